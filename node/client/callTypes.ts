@@ -1,8 +1,8 @@
 /**
- * The types of a service's calls, taken from its declarations. Only types are used, so none of
- * the service's code is included.
+ * The types of a service's calls, derived from its declarations. Only types are imported, so the client bundles none of
+ * the service's code.
  *
- * For each route, a service's `asked` gives the types of request and result.
+ * A service's `asked` property maps each route to its request and result types.
  */
 
 import type { CallInput } from "./request.ts";
@@ -27,23 +27,26 @@ export type WatchRoutes<Of extends Declared> = {
     : never;
 }[RoutesOf<Of>];
 
-export type ResultOf<Call> = PartOf<Call, "result">;
-export type RowOf<Call> = PartOf<Call, "row">;
+export type ResultOf<Call> = JsonProperty<Call, "result">;
+export type RowOf<Call> = JsonProperty<Call, "row">;
 
-type PartOf<Call, Name extends string> = unknown extends Call
+type JsonProperty<Call, Name extends string> = unknown extends Call
   ? unknown
   : Call extends { readonly [Key in Name]: infer Value }
     ? Json<Value>
     : never;
 
-/** The type of a value after JSON: a Date becomes text. */
+/** The type of a value after a JSON round trip: for example, a Date becomes a string. */
 type Json<Value> = Value extends { toJSON(): infer Written }
   ? Written
   : Value extends object
     ? { [Name in keyof Value]: Json<Value[Name]> }
     : Value;
 
-/** The arguments of a call, from its route and schemas. They are required only if these require them. */
+/**
+ * The arguments of a call, derived from its route and schemas. An argument is required only if the route or its schema
+ * requires it.
+ */
 export type CallArguments<Call> = unknown extends Call
   ? Pick<CallInput, "params" | "query" | "body">
   : Call extends {
@@ -51,10 +54,15 @@ export type CallArguments<Call> = unknown extends Call
         readonly query: infer Query;
         readonly body: infer Body;
       }
-    ? Part<"params", Params, object> & Part<"query", QueryInput<Query>, object> & Part<"body", Body>
+    ? ArgumentProperty<"params", Params, object> &
+        ArgumentProperty<"query", QueryInput<Query>, object> &
+        ArgumentProperty<"body", Body>
     : never;
 
-/** A call without the fields that the client adds when it signs. A body that has no others may be left out. */
+/**
+ * A call without the fields that the client adds when it signs. If the body has no other required fields, it may be
+ * omitted.
+ */
 export type Unsigned<Call> = Call extends { readonly body: infer Body }
   ? Omit<Call, "body"> & { readonly body: RemainingBody<Omit<Body, "by" | "nonce" | "signature">> }
   : Call;
@@ -62,15 +70,19 @@ export type Unsigned<Call> = Call extends { readonly body: infer Body }
 type RemainingBody<Body> = object extends Body ? Body | undefined : Body;
 
 /** @param Default the value that is sent when the argument is left out */
-type Part<Name extends string, Given, Default = undefined> = [Given] extends [undefined]
+type ArgumentProperty<Name extends string, Argument, Default = undefined> = [Argument] extends [
+  undefined,
+]
   ? unknown
-  : [keyof Given, Default] extends [never, object]
+  : [keyof Argument, Default] extends [never, object]
     ? unknown
-    : [Default] extends [Given]
-      ? { readonly [Key in Name]?: Given }
-      : { readonly [Key in Name]: Given };
+    : [Default] extends [Argument]
+      ? { readonly [Key in Name]?: Argument }
+      : { readonly [Key in Name]: Argument };
 
-/** A URL's query is text. Where a schema converts it to a number, a number may be given directly. */
+/**
+ * Query parameters are strings. If a schema converts a parameter to a number, the caller may pass a number directly.
+ */
 type QueryInput<Query> = Query extends object
   ? { [Name in keyof Query]: unknown extends Query[Name] ? string | number | boolean : Query[Name] }
   : Query;

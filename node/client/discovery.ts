@@ -1,9 +1,9 @@
-/** Learns the cluster's members from any of them, in the background: no call waits for it. */
+/** Fetches the member list from any member. This runs in the background, so no call waits for it. */
 
 import type { Members } from "./members.ts";
 import { createTimeout } from "./timeout.ts";
 
-/** Asks `member` for the others, if that is due. */
+/** Fetches the member list from `member`, unless the list was refreshed recently. */
 export type Discover = (member: string) => void;
 
 const discoveryIntervalMs = 60_000;
@@ -15,12 +15,12 @@ export function createDiscovery(
   { members, fetch }: { readonly members: Members; readonly fetch: typeof globalThis.fetch },
   nowMs: () => number,
 ): Discover {
-  let dueMs = Number.NEGATIVE_INFINITY;
+  let nextDiscoveryMs = Number.NEGATIVE_INFINITY;
 
   async function fetchMembers(member: string): Promise<void> {
-    const limit = createTimeout(requestTimeoutMs, undefined);
+    const timeout = createTimeout(requestTimeoutMs, undefined);
     try {
-      const response = await fetch(`${member}/members`, { signal: limit.signal });
+      const response = await fetch(`${member}/members`, { signal: timeout.signal });
       const rows: unknown = await response.json();
       if (!response.ok || !Array.isArray(rows)) throw new Error(`${member} names no members`);
       // Pending members do not serve clients yet.
@@ -30,15 +30,15 @@ export function createDiscovery(
       members.learn(serving.map(({ endpoint }) => endpoint));
     } catch {
       // Try again with the next call.
-      dueMs = Number.NEGATIVE_INFINITY;
+      nextDiscoveryMs = Number.NEGATIVE_INFINITY;
     } finally {
-      limit.clear();
+      timeout.clear();
     }
   }
 
   return (member) => {
-    if (nowMs() < dueMs) return;
-    dueMs = nowMs() + discoveryIntervalMs;
+    if (nowMs() < nextDiscoveryMs) return;
+    nextDiscoveryMs = nowMs() + discoveryIntervalMs;
     void fetchMembers(member);
   };
 }

@@ -1,6 +1,8 @@
 /** The errors of a call. */
 
-/** `definite`: nothing happened, and nothing will. `indefinite`: it may have happened, or may still happen. */
+/**
+ * `definite`: the call had no effect, and never will. `indefinite`: the call may have taken effect, or may still do so.
+ */
 export type Outcome = "definite" | "indefinite";
 
 /** A problem document (RFC 9457), with any fields that a service adds. */
@@ -18,7 +20,9 @@ export type Problem = {
 export class CallError extends Error {
   override readonly name: string = "CallError";
   readonly outcome: Outcome;
-  /** The key of a command. A new call with the same key gets the first call's response, if there was one. */
+  /**
+   * The idempotency key of a command. A new call with the same key gets the first call's response, if there was one.
+   */
   readonly idempotencyKey: string | null;
 
   constructor(
@@ -49,14 +53,16 @@ export class RefusedError extends CallError {
 }
 
 /**
- * No member answered in time. The message gives each member's last error, or why it could not be asked.
- * `cause` is the last error of all.
+ * No member responded in time. The message gives each member's last error, or the reason why it could not be called.
+ * `cause` is the most recent error.
  */
 export class UnansweredError extends CallError {
   override readonly name = "UnansweredError";
 }
 
-/** Nothing was sent, and another try at this member would fail too. The call ends once that holds for all members. */
+/**
+ * Nothing was sent, and retrying this member would fail too. The call fails once every member has failed in this way.
+ */
 export class DoNotRetryError extends Error {}
 
 /** An error of the member that relays an oblivious call. */
@@ -72,7 +78,7 @@ export class RelayError extends Error {
   }
 }
 
-/** Includes the cause's message: only there does Node.js's `fetch` say what failed. */
+/** Includes the cause's message, because that is the only place where Node.js's `fetch` reports what failed. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const causeMessage = error.cause instanceof Error ? error.cause.message : "";

@@ -25,19 +25,21 @@ import { type Account, withSignatures } from "./signed.ts";
 import { type Change, watch } from "./watch.ts";
 
 export type ClientOptions = {
-  /** URLs of some members. The client learns the others from them. */
+  /** URLs of some members. The client discovers the remaining members through them. */
   readonly members: readonly string[];
-  /** A token from `login`. Tokens expire, so a function is called before each try. */
+  /** A token from `login`. Tokens expire, so you can pass a function instead, which is called before each attempt. */
   readonly token?: string | (() => string | Promise<string>);
-  /** The default timeout for a call, with all its tries and pauses; 30 s if not given. */
+  /** The default timeout for a call, including all retries and backoff. The default is 30 s. */
   readonly timeoutMs?: number;
   /** Replaces the platform's `fetch`, for example to pin certificates. */
   readonly fetch?: typeof fetch;
   /**
    * One member relays each call and another answers it, so that no single host knows both the caller and the call. The
-   * client chooses its relay at random once, and keeps it while it works, so no other host learns its address. `check`
-   * verifies the members' keys. Without it, two of `members` must report the same key, neither of which answers the
-   * call, and only `members` are used. Watches are not possible in this mode.
+   * client chooses its relay at random once, and keeps that relay while it works, so no other host learns the client's
+   * address.
+   *
+   * `check` verifies the members' keys. Without `check`, the client uses only the URLs in `members`, and trusts a third
+   * member's key only if two of them report that same key. Watches are not possible in this mode.
    */
   readonly oblivious?: boolean | { readonly check: KeyCheck };
 };
@@ -54,9 +56,11 @@ export type Cluster = {
    * @param domain the cluster's chain and contract, as in `chain` of `GET /status`
    */
   signedBy<Of extends Declared>(account: Account, domain: Domain): SignedClient<Of>;
-  /** Proves an entry of the log, once the members have signed for it. `client/verify` checks the proof. */
+  /**
+   * Returns a proof of a log entry, once the members have signed a checkpoint for it. `client/verify` checks the proof.
+   */
   receipt(index: number, terms?: CallOptions): Promise<string>;
-  /** Proves what a key of the store holds, or that it holds nothing. */
+  /** Returns a proof of a key's value in the store, or of the key's absence. */
   proof(key: string, terms?: CallOptions): Promise<string>;
 };
 
@@ -77,7 +81,7 @@ export type ServiceClient<Of extends Declared> = {
 };
 
 export type SignedClient<Of extends Declared> = {
-  /** @throws as `ServiceClient`'s; or the account's error */
+  /** @throws the same errors as `ServiceClient.call`, or the account's error if signing fails */
   call<Route extends RoutesOf<Of>>(
     route: Route,
     ...args: OptionalIfEmpty<CallArguments<Unsigned<CallsOf<Of>[Route]>> & CallOptions>

@@ -1,8 +1,8 @@
 /**
- * Decides which members' keys to trust, for each relay.
+ * Decides, for each relay, which members' keys to trust.
  *
  * Safety assumes: at least one of the members that report a key has an honest host, and nobody tampers with the
- * connection to it. The caller chose these members.
+ * connection to that member. The caller chose these members.
  */
 import type { KeyStatement } from "../src/services/privacy/keyStatement.ts";
 import { DoNotRetryError, describeError, type Problem, RelayError } from "./errors.ts";
@@ -11,59 +11,69 @@ import { parseRetryAfterMs, readProblem } from "./problem.ts";
 import { createTimeout, runUntilAborted } from "./timeout.ts";
 
 /**
- * @param relay the URL to which the request would go
- * @throws Error, or returns a rejected promise, if the key is not that member's, or is the relay's own. An error with
- * `outcome: "definite"` means that the key can never pass. If that applies to all keys, a call fails at once.
+ * @param relay the URL to which the request would be sent
+ * @throws Error, or returns a rejected promise, if the key does not belong to the member that it names, or belongs to
+ * the relay. An error with `outcome: "definite"` means that the key can never pass the check. If that applies to all
+ * keys, a call fails immediately.
  */
 export type KeyCheck = (key: KeyStatement, relay: string) => void | Promise<void>;
 
 export type KeyDependencies = {
   readonly members: Members;
   readonly fetch: typeof fetch;
-  /** If null, a key is trusted when two members report the same, and `members` contains only the caller's own. */
+  /**
+   * If null, a key is trusted when two members report the same key, and `members` contains only the URLs that the
+   * caller configured.
+   */
   readonly check: KeyCheck | null;
 };
 
 export type TrustedKeys = {
-  /** The key of a member that can answer calls passed on by `relay`. Rejects with RelayError, DoNotRetryError */
+  /**
+   * Returns the key of a member that can answer calls forwarded by `relay`. Rejects with RelayError or DoNotRetryError.
+   */
   for(relay: string, signal: AbortSignal): Promise<KeyStatement>;
-  /** The key is no longer in use. If `relay` reported it, that relay is asked again. */
+  /** Drops a key that is no longer in use. If `relay` reported the key, that relay's keys are fetched again. */
   forget(key: KeyStatement, relay: string): void;
-  /** The key's member does not serve, through any relay. For a while it is chosen only if there is no other. */
+  /**
+   * Marks the key's member as unavailable through every relay. For a while, its key is chosen only if there is no
+   * alternative.
+   */
   avoid(key: KeyStatement): void;
 };
 
-/** One member's report of all keys. `relay` is its own wallet. */
+/** One member's list of all members' keys. `relay` is the wallet of the reporting member. */
 type KeyReport = { readonly relay: string; readonly keys: readonly KeyStatement[] };
 type CachedKeys = { readonly untilMs: number; readonly keys: readonly KeyStatement[] };
 
 /** Members accept an old key for an hour after they have a new one. */
 const cacheTtlMs = 1_800_000;
-/** Longer than a try, so that the next try can use the result. */
+/** Longer than the timeout of one attempt, so that the next attempt can use the result. */
 const refreshTimeoutMs = 15_000;
 /** Members wait up to 3 s for each other's keys. */
 const requestTimeoutMs = 4_000;
-const avoidedMs = 60_000;
+const avoidDurationMs = 60_000;
 
 export function createTrustedKeys(dependencies: KeyDependencies, nowMs: () => number): TrustedKeys {
   const cacheByRelay = new Map<string, CachedKeys>();
-  /** Checking keys takes a second, so calls that start together share it. */
+  /** Checking keys takes a second, so concurrent calls share one refresh. */
   const refreshByRelay = new Map<string, Promise<CachedKeys>>();
   /** Until when each member is avoided, by its wallet. */
-  const avoided = new Map<string, number>();
-  const isUsable = ({ member }: KeyStatement): boolean => nowMs() >= (avoided.get(member) ?? 0);
+  const avoidedUntilMs = new Map<string, number>();
+  const isUsable = ({ member }: KeyStatement): boolean =>
+    nowMs() >= (avoidedUntilMs.get(member) ?? 0);
 
   async function refresh(relay: string): Promise<CachedKeys> {
-    const limit = createTimeout(refreshTimeoutMs, undefined);
+    const timeout = createTimeout(refreshTimeoutMs, undefined);
     try {
-      const keys = await runUntilAborted(limit.signal, () =>
-        fetchTrustedKeys(dependencies, relay, limit.signal),
+      const keys = await runUntilAborted(timeout.signal, () =>
+        fetchTrustedKeys(dependencies, relay, timeout.signal),
       );
-      const known = { untilMs: nowMs() + cacheTtlMs, keys };
-      cacheByRelay.set(relay, known);
-      return known;
+      const cachedKeys = { untilMs: nowMs() + cacheTtlMs, keys };
+      cacheByRelay.set(relay, cachedKeys);
+      return cachedKeys;
     } finally {
-      limit.clear();
+      timeout.clear();
       refreshByRelay.delete(relay);
     }
   }
@@ -76,13 +86,14 @@ export function createTrustedKeys(dependencies: KeyDependencies, nowMs: () => nu
 
   return {
     async for(relay, signal) {
-      const known = cacheByRelay.get(relay);
-      const isFresh = known !== undefined && nowMs() < known.untilMs && known.keys.some(isUsable);
+      const cachedKeys = cacheByRelay.get(relay);
+      const isFresh =
+        cachedKeys !== undefined && nowMs() < cachedKeys.untilMs && cachedKeys.keys.some(isUsable);
       const { keys } = isFresh
-        ? known
+        ? cachedKeys
         : await runUntilAborted(signal, () => refreshOnce(relay)).catch(throwNotSent);
-      const choice = keys.some(isUsable) ? keys.filter(isUsable) : keys;
-      const key = choice[Math.floor(Math.random() * choice.length)];
+      const candidates = keys.some(isUsable) ? keys.filter(isUsable) : keys;
+      const key = candidates[Math.floor(Math.random() * candidates.length)];
       if (key !== undefined) return key;
       return throwNotSent("it knows no other member that could answer");
     },
@@ -90,24 +101,24 @@ export function createTrustedKeys(dependencies: KeyDependencies, nowMs: () => nu
       if (cacheByRelay.get(relay)?.keys.includes(key)) cacheByRelay.delete(relay);
     },
     avoid({ member }) {
-      avoided.set(member, nowMs() + avoidedMs);
+      avoidedUntilMs.set(member, nowMs() + avoidDurationMs);
     },
   };
 }
 
 function throwNotSent(error: unknown): never {
-  if (isFinal(error)) throw new DoNotRetryError(describeError(error));
+  if (isPermanentError(error)) throw new DoNotRetryError(describeError(error));
   const backoffMs = error instanceof RelayError ? error.backoffMs : undefined;
   throw new RelayError(describeError(error), { outcome: "definite", backoffMs });
 }
 
 /** Whether a `check` reported that the key can never pass. */
-const isFinal = (error: unknown): boolean =>
+const isPermanentError = (error: unknown): boolean =>
   !(error instanceof RelayError) && (error as { outcome?: unknown } | null)?.outcome === "definite";
 
 /**
- * Returns keys of members other than the relay and the member that confirms them, as that
- * one's host also knows the caller.
+ * Returns the trusted keys. The keys of the relay and of the confirming member are excluded, because both their hosts
+ * know the caller.
  */
 async function fetchTrustedKeys(
   { members, fetch, check }: KeyDependencies,
@@ -115,36 +126,38 @@ async function fetchTrustedKeys(
   signal: AbortSignal,
 ): Promise<readonly KeyStatement[]> {
   const report = await fetchKeyReport(fetch, relay, signal);
-  const others = report.keys.filter(({ member }) => member !== report.relay);
+  const gatewayKeys = report.keys.filter(({ member }) => member !== report.relay);
   if (check !== null) {
-    const checked = await Promise.allSettled(others.map(async (key) => check(key, relay)));
-    const passing = others.filter((_, at) => checked[at]?.status === "fulfilled");
-    const reasons = checked.flatMap((one) => (one.status === "rejected" ? [one.reason] : []));
+    const checked = await Promise.allSettled(gatewayKeys.map(async (key) => check(key, relay)));
+    const passing = gatewayKeys.filter((_, index) => checked[index]?.status === "fulfilled");
+    const reasons = checked.flatMap((result) =>
+      result.status === "rejected" ? [result.reason] : [],
+    );
     if (passing.length > 0 || reasons.length === 0) return passing;
     // A transient error is more informative than a permanent one.
-    throw reasons.find((error) => !isFinal(error)) ?? reasons[0];
+    throw reasons.find((error) => !isPermanentError(error)) ?? reasons[0];
   }
   const reasons: string[] = [];
   for (const witness of members.all().filter((url) => !isSameOrigin(url, relay))) {
-    const seen = await fetchKeyReport(fetch, witness, signal).catch((error: unknown) => {
+    const witnessReport = await fetchKeyReport(fetch, witness, signal).catch((error: unknown) => {
       reasons.push(`${witness}: ${describeError(error)}`);
       return null;
     });
-    const matching = others.filter(
+    const matching = gatewayKeys.filter(
       ({ member, config }) =>
-        member !== seen?.relay &&
-        seen?.keys.some(
+        member !== witnessReport?.relay &&
+        witnessReport?.keys.some(
           // The relay may have pretended to be another member.
-          (known) =>
-            known.member === member &&
-            known.config === config &&
-            !isSameOrigin(known.endpoint, relay),
+          (cachedKeys) =>
+            cachedKeys.member === member &&
+            cachedKeys.config === config &&
+            !isSameOrigin(cachedKeys.endpoint, relay),
         ),
     );
-    if (seen === null) continue;
-    const isConfirmed = seen.relay !== report.relay && matching.length > 0;
+    if (witnessReport === null) continue;
+    const isConfirmed = witnessReport.relay !== report.relay && matching.length > 0;
     // With another URL, the relay's host could pretend to be another member, and answer the call itself.
-    const isListed = seen.keys.some(({ endpoint }) => isSameOrigin(endpoint, relay));
+    const isListed = witnessReport.keys.some(({ endpoint }) => isSameOrigin(endpoint, relay));
     if (isConfirmed && isListed) return matching;
     reasons.push(
       isConfirmed

@@ -1,16 +1,16 @@
 /**
- * Chooses which member to call: the given ones, and those that they report. The member that answered last comes first,
- * and one that failed comes last and is not called for a while.
+ * Chooses which member to call, from the configured members and the members that they report. The member that responded
+ * last is tried first. A member that failed is tried last, after a backoff.
  */
 export type Members = {
-  /** @returns the best member to call, and in how many ms that is allowed */
+  /** @returns the best member to call, and how many milliseconds to wait before calling it */
   next(): { readonly url: string; readonly inMs: number };
   answered(url: string): void;
   /** @param backoffMs how long to avoid the member, if it sent `Retry-After` */
   failed(url: string, backoffMs?: number): void;
-  /** Another member has reported that this one leads. */
+  /** Records that another member has reported this URL as the leader. */
   leads(url: string): void;
-  /** Replaces all known members except the given ones. */
+  /** Replaces the discovered members. The configured members are always kept. */
   learn(urls: readonly string[]): void;
   all(): readonly string[];
 };
@@ -21,7 +21,7 @@ const backoffMsMin = 100;
 const backoffMsMax = 2_000;
 
 export type SelectionOptions = {
-  /** Only the given members are called, whatever members they report. */
+  /** Call only the configured members, and ignore any other members that they report. */
   readonly configuredOnly?: boolean;
   /** Starts with a random member, so that clients do not all use the same one. */
   readonly randomStart?: boolean;
@@ -35,15 +35,15 @@ export function createMembers(
 ): Members {
   const configured = urls.map(parseBaseUrl);
   if (configured.length === 0) throw new TypeError("members: expected at least one URL");
-  // If all given members use https, never call others over plain http.
+  // If all configured members use https, never call discovered members over plain http.
   const isSecure = configured.every((url) => url.startsWith("https:"));
   const backoffs = new Map<string, Backoff>();
-  const first = randomStart ? Math.floor(Math.random() * configured.length) : 0;
-  let all = [...configured.slice(first), ...configured.slice(0, first)];
+  const startIndex = randomStart ? Math.floor(Math.random() * configured.length) : 0;
+  let all = [...configured.slice(startIndex), ...configured.slice(0, startIndex)];
 
   function prefer(url: string): void {
     backoffs.delete(url);
-    if (all[0] !== url) all = [url, ...all.filter((one) => one !== url)];
+    if (all[0] !== url) all = [url, ...all.filter((candidate) => candidate !== url)];
   }
 
   const isUsable = (url: string): boolean =>
@@ -55,7 +55,9 @@ export function createMembers(
     next() {
       const now = nowMs();
       const inMs = (url: string): number => Math.max(0, (backoffs.get(url)?.untilMs ?? 0) - now);
-      const url = all.reduce((best, one) => (inMs(one) < inMs(best) ? one : best));
+      const url = all.reduce((best, candidate) =>
+        inMs(candidate) < inMs(best) ? candidate : best,
+      );
       return { url, inMs: inMs(url) };
     },
     answered: prefer,
@@ -63,9 +65,9 @@ export function createMembers(
       const failures = (backoffs.get(url)?.failures ?? 0) + 1;
       const exponentialMs = Math.min(backoffMsMax, backoffMsMin * 2 ** (failures - 1));
       backoffs.set(url, { untilMs: nowMs() + (backoffMs ?? exponentialMs), failures });
-      // Move it to the end: its backoff may expire before the next attempt ends, and two unresponsive members would
-      // then take turns forever.
-      if (all.includes(url)) all = [...all.filter((one) => one !== url), url];
+      // Move the member to the end of the list. Its backoff may expire before the next attempt ends, and the client
+      // would otherwise alternate between two unresponsive members forever.
+      if (all.includes(url)) all = [...all.filter((candidate) => candidate !== url), url];
     },
     leads(url) {
       if (isUsable(url)) prefer(parseBaseUrl(url));

@@ -14,13 +14,15 @@ export function isRetryable({ status, code, outcome }: Problem): boolean {
   );
 }
 
-/** A proxy may answer too, in another format. Then it is unknown how far the call got. */
+/**
+ * The response may come from a proxy, in another format. In that case it is unknown whether the call reached a member.
+ */
 export async function readProblem(response: Response): Promise<Problem> {
   const { status, headers } = response;
-  // Web pages cannot see anything of a redirection, not even its status.
+  // A browser hides everything about a redirect from the page, even its status.
   if (response.type === "opaqueredirect" || (status >= 300 && status < 400)) {
-    const to = headers.get("location") ?? "another place";
-    const title = `expected a member, got a redirection to ${to}, which no command follows`;
+    const location = headers.get("location") ?? "another place";
+    const title = `expected a member, got a redirection to ${location}, which no command follows`;
     return { status, code: "http.redirection", title, outcome: "indefinite" };
   }
   const text = await response.text();

@@ -4,7 +4,7 @@
 export type CallOptions = {
   /** Aborts the call, which then throws the signal's reason. */
   readonly signal?: AbortSignal;
-  /** For all tries together, including pauses; the default is set in `createClient`. */
+  /** The total time for all attempts, including backoff. The default is set in `createClient`. */
   readonly timeoutMs?: number;
 };
 
@@ -22,14 +22,14 @@ export type Request = {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | null;
-  /** The same for all tries of a command; null for a call that changes nothing. */
+  /** The same for all attempts of a command; null for a read-only call. */
   readonly idempotencyKey: string | null;
 };
 
 /** @throws TypeError for a parameter that is missing, or cannot be part of a path */
 export function buildRequest(route: string, input: CallInput): Request {
   const [method = "", path = ""] = route.split(" ", 2);
-  const filled = path.replace(/:(\w+)/g, (_, name: string) =>
+  const filledPath = path.replace(/:(\w+)/g, (_, name: string) =>
     encodeSegment(name, input.params?.[name]),
   );
   const { consistency } = input;
@@ -41,9 +41,9 @@ export function buildRequest(route: string, input: CallInput): Request {
   const idempotencyKey = isQuery ? null : (input.idempotencyKey ?? createIdempotencyKey());
   return {
     method,
-    path: `${filled}${search}`,
+    path: `${filledPath}${search}`,
     idempotencyKey,
-    // From web pages, members accept only this type, with or without a body.
+    // For requests from web pages, members accept only this content type, even if there is no body.
     headers: isQuery
       ? {}
       : { "content-type": "application/json", "idempotency-key": `${idempotencyKey}` },
@@ -52,13 +52,14 @@ export function buildRequest(route: string, input: CallInput): Request {
 }
 
 function encodeSegment(name: string, value: string | undefined): string {
-  // URLs drop segments that are empty or dots, even if encoded, so it would be another call.
+  // URL normalization drops empty, "." and ".." segments, even if they are encoded, so the request would reach a
+  // different route.
   if (value !== undefined && !/^\.{0,2}$/.test(value)) return encodeURIComponent(value);
   const got = value === undefined ? "nothing" : JSON.stringify(value);
   throw new TypeError(`params.${name}: expected a text other than "", "." and "..", got ${got}`);
 }
 
-/** On web pages `randomUUID` exists only over TLS. */
+/** Does not use `randomUUID`, which browsers provide only to pages served over TLS. */
 function createIdempotencyKey(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");

@@ -37,16 +37,17 @@ type AttemptResult<Result> =
   | {
       readonly kind: "failed";
       readonly outcome: Outcome;
+      /** The error with which the attempt failed. */
       readonly why: unknown;
-      /** How long not to call any member. */
+      /** How long to wait before calling any member again. */
       readonly pauseMs: number;
-      /** This member would fail again. */
+      /** Whether a retry at this member would fail too. */
       readonly isFinal: boolean;
     };
 
-/** A working member answers within 5 s, if only with an error. */
+/** A working member responds within 5 s, at least with an error. */
 const attemptTimeoutMs = 6_000;
-/** Random part of a pause, so that clients refused together do not return together. */
+/** The random fraction added to each backoff, so that clients that were refused together do not retry together. */
 const jitter = 0.25;
 
 /**
@@ -60,7 +61,7 @@ export async function callWithRetries<Result>(
   read: (response: Response, member: string) => Result | Promise<Result>,
 ): Promise<Result> {
   const { idempotencyKey } = request;
-  const limit = createTimeout(timeoutMs, signal);
+  const timeout = createTimeout(timeoutMs, signal);
   let outcome: Outcome = "definite";
   let [why, pauseMs]: [unknown, number] = [undefined, 0];
   const reasons = new Map<string, string>();
@@ -74,40 +75,40 @@ export async function callWithRetries<Result>(
     for (;;) {
       const { url, inMs } = connection.members.next();
       const waitMs = Math.max(inMs, pauseMs);
-      await pause(waitMs * (1 + jitter * Math.random()), limit.signal);
+      await pause(waitMs * (1 + jitter * Math.random()), timeout.signal);
       pauseMs = 0;
       // Another member may have become known meanwhile.
       if (waitMs > 0) continue;
       why = new Error("the token has not come yet");
-      const token = await runUntilAborted(limit.signal, connection.token).catch(
+      const token = await runUntilAborted(timeout.signal, connection.token).catch(
         (error: unknown) => {
-          if (error === limit.signal.reason) throw error;
+          if (error === timeout.signal.reason) throw error;
           const message = `there is no token to ask with: ${error}`;
           throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: error });
         },
       );
-      const context = { ...connection, token, signal: limit.signal };
-      const attempted = await attemptCall(context, request, url, read);
-      if (attempted.kind === "answered") return attempted.result;
-      if (attempted.kind === "refused")
-        throw toRefusedError(attempted.problem, { outcome, idempotencyKey });
-      if (idempotencyKey !== null && attempted.outcome === "indefinite") outcome = "indefinite";
-      ({ why, pauseMs } = attempted);
+      const context = { ...connection, token, signal: timeout.signal };
+      const attemptResult = await attemptCall(context, request, url, read);
+      if (attemptResult.kind === "answered") return attemptResult.result;
+      if (attemptResult.kind === "refused")
+        throw toRefusedError(attemptResult.problem, { outcome, idempotencyKey });
+      if (idempotencyKey !== null && attemptResult.outcome === "indefinite") outcome = "indefinite";
+      ({ why, pauseMs } = attemptResult);
       // An attempt that the timeout cut off is less informative than the previous one.
-      if (!limit.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(why));
-      if (attempted.isFinal) permanentlyFailed.add(url);
-      if (connection.members.all().every((one) => permanentlyFailed.has(one))) {
+      if (!timeout.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(why));
+      if (attemptResult.isFinal) permanentlyFailed.add(url);
+      if (connection.members.all().every((memberUrl) => permanentlyFailed.has(memberUrl))) {
         const message = `no member can be asked: ${describeFailures().join(", ")}`;
         throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: why });
       }
     }
   } catch (error) {
-    if (error !== limit.signal.reason) throw error;
+    if (error !== timeout.signal.reason) throw error;
     signal?.throwIfAborted();
     const message = `no answer in ${timeoutMs} ms from ${describeFailures().join(", ")}`;
     throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: why });
   } finally {
-    limit.clear();
+    timeout.clear();
   }
 }
 
@@ -116,10 +117,16 @@ export async function callWithRetries<Result>(
  * exceptions. Authentication and permission errors can change between attempts. And checks before the command is executed ignore idempotency keys: a
  * member with another release, or a proxy, may have other routes.
  */
-function toRefusedError(problem: Problem, before: Pick<CallError, "outcome" | "idempotencyKey">) {
+function toRefusedError(
+  problem: Problem,
+  earlierAttempts: Pick<CallError, "outcome" | "idempotencyKey">,
+) {
   const { status, code } = problem;
   const isBeforeService = status === 401 || status === 403 || /^(request|http)\./.test(code);
-  return new RefusedError(problem, isBeforeService ? before : { ...before, outcome: "definite" });
+  return new RefusedError(
+    problem,
+    isBeforeService ? earlierAttempts : { ...earlierAttempts, outcome: "definite" },
+  );
 }
 
 type AttemptContext = Omit<Connection, "token"> & {
@@ -133,14 +140,24 @@ async function attemptCall<Result>(
   member: string,
   read: (response: Response, member: string) => Result | Promise<Result>,
 ): Promise<AttemptResult<Result>> {
-  const all = new Headers({ ...headers, ...(token === undefined ? {} : { authorization: token }) });
-  // If redirected, a command would arrive as a query, whose response could be taken for the command's.
+  const requestHeaders = new Headers({
+    ...headers,
+    ...(token === undefined ? {} : { authorization: token }),
+  });
+  // A redirect would turn a command into a GET request, whose response could be mistaken for the command's result.
   const redirect = idempotencyKey === null ? "follow" : "manual";
   discover(member);
-  const limit = createTimeout(attemptTimeoutMs, outer);
+  const timeout = createTimeout(attemptTimeoutMs, outer);
   try {
-    const { signal } = limit;
-    const init = { method, headers: all, body, signal, redirect, cache: "no-store" } as const;
+    const { signal } = timeout;
+    const init = {
+      method,
+      headers: requestHeaders,
+      body,
+      signal,
+      redirect,
+      cache: "no-store",
+    } as const;
     const response = await send(member, path, init);
     if (response.ok) {
       const result = await read(response, member);
@@ -154,16 +171,16 @@ async function attemptCall<Result>(
     members.failed(member, backoffMs);
     if (typeof leader === "string") members.leads(leader);
     const why = new Error(`${code}: ${detail}`);
-    // Other members would only ask the same leader.
+    // Back off from all members, because they would forward the call to the same overloaded leader.
     const pauseMs = code === "overloaded" ? (backoffMs ?? 0) : 0;
     return { kind: "failed", outcome, why, pauseMs, isFinal: false };
   } catch (error) {
-    const relay = error instanceof RelayError ? error : null;
-    members.failed(member, relay?.backoffMs);
+    const relayError = error instanceof RelayError ? error : null;
+    members.failed(member, relayError?.backoffMs);
     const isFinal = error instanceof DoNotRetryError;
-    const outcome = isFinal ? "definite" : (relay?.outcome ?? "indefinite");
+    const outcome = isFinal ? "definite" : (relayError?.outcome ?? "indefinite");
     return { kind: "failed", outcome, why: error, pauseMs: 0, isFinal };
   } finally {
-    limit.clear();
+    timeout.clear();
   }
 }

@@ -2,20 +2,21 @@
 
 export type Timeout = {
   readonly signal: AbortSignal;
-  /** Stops the timer. The signal still aborts with the outer one. */
+  /** Stops the timer. The signal still aborts when the parent signal does. */
   clear(): void;
 };
 
-/** A longer time than timers support means no timeout. */
+/** The longest delay that timers support. A longer timeout is treated as no timeout. */
 const timerMsMax = 2 ** 31 - 1;
 
-export function createTimeout(ms: number, outer: AbortSignal | undefined): Timeout {
+export function createTimeout(ms: number, parentSignal: AbortSignal | undefined): Timeout {
   const controller = new AbortController();
   const abort = (): void =>
     controller.abort(new DOMException(`no answer in ${ms} ms`, "TimeoutError"));
   const timer = ms > timerMsMax ? undefined : setTimeout(abort, ms);
-  const all = outer === undefined ? [controller.signal] : [controller.signal, outer];
-  return { signal: AbortSignal.any(all), clear: () => clearTimeout(timer) };
+  const signals =
+    parentSignal === undefined ? [controller.signal] : [controller.signal, parentSignal];
+  return { signal: AbortSignal.any(signals), clear: () => clearTimeout(timer) };
 }
 
 /**

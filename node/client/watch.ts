@@ -3,18 +3,20 @@ import type { CallOptions, Request } from "./request.ts";
 import { type Connection, callWithRetries } from "./retries.ts";
 
 export type Change<Row> = {
-  /** The whole current table by ids. It is always the same map, updated before each turn. */
+  /** The whole current table, keyed by row id. It is always the same map, which is updated before each iteration. */
   readonly rows: ReadonlyMap<string, Row>;
-  /** The changes since the last turn; at first, every row. `row` is `null` if it was deleted. */
-  readonly changes: readonly Changed<Row>[];
+  /**
+   * The changes since the previous iteration. The first iteration lists every row. `row` is `null` for a deleted row.
+   */
+  readonly changes: readonly RowChange<Row>[];
   /** The store's revision. */
   readonly revision: number;
 };
-type Changed<Row> = { readonly id: string; readonly row: Row | null };
+type RowChange<Row> = { readonly id: string; readonly row: Row | null };
 
 /** Members send something at least every 10 s, even if it is only a comment. */
 const idleTimeoutMs = 25_000;
-/** Pause before a member that ended a stream is asked for the next one. */
+/** How long to wait before reconnecting to a member that ended a stream. */
 const reconnectDelayMs = 1_000;
 
 /**
@@ -29,7 +31,7 @@ export async function* watch<Row>(
 ): AsyncGenerator<Change<Row>, void, undefined> {
   const rows = new Map<string, Row>();
   let resumeHeaders: Readonly<Record<string, string>> = {};
-  for (let isFirst = true; ; ) {
+  for (let isFirstEvent = true; ; ) {
     const init = {
       ...request,
       headers: { ...headers, accept: "text/event-stream", ...resumeHeaders },
@@ -42,8 +44,8 @@ export async function* watch<Row>(
         else rows.set(id, row);
       }
       resumeHeaders = { "last-event-id": event.id };
-      if (isFirst || changes.length > 0) yield { rows, changes, revision: Number(event.id) };
-      isFirst = false;
+      if (isFirstEvent || changes.length > 0) yield { rows, changes, revision: Number(event.id) };
+      isFirstEvent = false;
     }
     options.signal?.throwIfAborted();
     connection.members.failed(member, reconnectDelayMs);
@@ -56,14 +58,22 @@ function openStream({ body, headers }: Response, member: string) {
   throw new Error(`${member}: expected a stream of events, got the content type ${type}`);
 }
 
-/** After a long absence the whole table is sent again. Returns only what has changed. */
+/**
+ * Returns the rows that an event changes. After a long disconnection the member sends the whole table again, so that
+ * table is compared with the known rows.
+ */
 function computeChanges<Row>({ event, data }: Event, rows: ReadonlyMap<string, Row>) {
-  if (event !== "state") return (JSON.parse(data) as { changes: Changed<Row>[] }).changes;
-  const now = new Map(Object.entries((JSON.parse(data) as { rows: Record<string, Row> }).rows));
-  const deleted = [...rows.keys()].filter((id) => !now.has(id)).map((id) => ({ id, row: null }));
-  const isNew = ([id, row]: [string, Row]) => JSON.stringify(row) !== JSON.stringify(rows.get(id));
-  const updated = [...now].filter(isNew).map(([id, row]) => ({ id, row }));
-  return [...deleted, ...updated] as readonly Changed<Row>[];
+  if (event !== "state") return (JSON.parse(data) as { changes: RowChange<Row>[] }).changes;
+  const currentRows = new Map(
+    Object.entries((JSON.parse(data) as { rows: Record<string, Row> }).rows),
+  );
+  const deleted = [...rows.keys()]
+    .filter((id) => !currentRows.has(id))
+    .map((id) => ({ id, row: null }));
+  const isChanged = ([id, row]: [string, Row]) =>
+    JSON.stringify(row) !== JSON.stringify(rows.get(id));
+  const updated = [...currentRows].filter(isChanged).map(([id, row]) => ({ id, row }));
+  return [...deleted, ...updated] as readonly RowChange<Row>[];
 }
 
 type Event = { readonly event: string; readonly id: string; readonly data: string };
@@ -77,33 +87,33 @@ async function* readEvents(
 ): AsyncGenerator<Event, void, undefined> {
   const reader = stream.getReader();
   const decoder = new TextDecoder();
-  const end = (): Promise<void> => reader.cancel().catch(() => undefined);
-  let pieces: string[] = [];
-  let last = "";
+  const cancelStream = (): Promise<void> => reader.cancel().catch(() => undefined);
+  let chunks: string[] = [];
+  let lastCharacter = "";
   try {
     for (;;) {
-      const silence = setTimeout(end, idleTimeoutMs);
-      const piece = await reader.read().catch(() => null);
-      clearTimeout(silence);
-      // An event without an empty line after it was cut off.
-      if (piece === null || piece.done) return;
-      const text = decoder.decode(piece.value, { stream: true });
-      pieces.push(text);
-      const hasCompleteEvent = (last + text).includes("\n\n");
-      last = text.at(-1) ?? last;
-      // A large table arrives in thousands of pieces, so join them only once.
+      const idleTimer = setTimeout(cancelStream, idleTimeoutMs);
+      const chunk = await reader.read().catch(() => null);
+      clearTimeout(idleTimer);
+      // Discard any buffered text: an event that is not followed by an empty line is incomplete.
+      if (chunk === null || chunk.done) return;
+      const text = decoder.decode(chunk.value, { stream: true });
+      chunks.push(text);
+      const hasCompleteEvent = (lastCharacter + text).includes("\n\n");
+      lastCharacter = text.at(-1) ?? lastCharacter;
+      // A large table arrives in thousands of chunks, so join them only once the event is complete.
       if (!hasCompleteEvent) continue;
-      const blocks = pieces.join("").split("\n\n");
-      pieces = [blocks.pop() ?? ""];
+      const blocks = chunks.join("").split("\n\n");
+      chunks = [blocks.pop() ?? ""];
       yield* blocks.map(parseEvent).filter(({ data }) => data !== "");
     }
   } finally {
-    await end();
+    await cancelStream();
   }
 }
 
 function parseEvent(block: string): Event {
   const fields = block.split("\n").map((line) => /^(event|id|data): (.*)$/s.exec(line) ?? []);
-  const field = (name: string): string => fields.find((one) => one[1] === name)?.[2] ?? "";
+  const field = (name: string): string => fields.find((match) => match[1] === name)?.[2] ?? "";
   return { event: field("event"), id: field("id"), data: field("data") };
 }

@@ -1,7 +1,7 @@
-/** Could the refused work still take effect? When unsure, it is `indefinite`. */
+/** Whether a failed operation could still take effect. If that is uncertain, the outcome is `indefinite`. */
 export type Outcome = "definite" | "indefinite";
 
-/** A fault of the outside world, raised by an adapter: a code with its data, and a message that a person can act on. */
+/** An external failure, raised by an adapter. It has a code with its data, and a message that a person can act on. */
 export class ClusterError<F extends { readonly code: string }> extends Error {
   override readonly name: string = "ClusterError";
   readonly fault: F;
@@ -22,7 +22,7 @@ export function describe(error: unknown): string {
   return toBoundedText(() => (error instanceof Error ? (error.stack ?? error.message) : error));
 }
 
-/** Megabytes in a log line or a response would block the node. */
+/** Maximum length of an error text. Megabytes of text in a log line or a response would block the node. */
 const textLengthMax = 4_096;
 
 function toBoundedText(read: () => unknown): string {
@@ -50,13 +50,13 @@ function stringifySafely(value: unknown): string {
   }
 }
 
-/** Keeps only the start of a value, because serializing all of a large one is slow. */
+/** Keeps only the start of a value, because serializing a large value in full is slow. */
 function truncateValue(value: unknown, budget: { values: number }): unknown {
   budget.values -= 1;
   if (typeof value === "string") return value.slice(0, 100);
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value))
-    return takeFirst(value, budget).map((each) => truncateValue(each, budget));
+    return takeFirst(value, budget).map((item) => truncateValue(item, budget));
   if (Object.getPrototypeOf(value) !== Object.prototype) return value;
   const names = takeFirst(Object.keys(value), budget);
   const fields = value as Readonly<Record<string, unknown>>;

@@ -19,7 +19,7 @@ export type Files = {
   readonly osMeasurements: readonly OsMeasurements[];
   /** null: every instance of the app can derive this node's wallet. */
   readonly walletSecret: string | null;
-  /** null: no certificate from files. */
+  /** The TLS certificate and key; null if they are not configured as files. */
   readonly certificate: ServerTls | null;
 };
 

@@ -26,8 +26,8 @@ export async function makeFolder(path: string): Promise<readonly string[]> {
 
 /**
  * Like `makeFolder`, but only this user has access: for folders with stored values or secrets. An existing folder is
- * restricted too, which protects all its contents. One that belongs to another user, such as a mounted one, is left
- * unchanged.
+ * restricted too, which protects all its contents. A folder that belongs to another user, such as a mounted volume, is
+ * left unchanged.
  */
 export async function makePrivateFolder(path: string): Promise<readonly string[]> {
   const created = await makeFolder(path);

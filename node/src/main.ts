@@ -2,14 +2,14 @@
 import { readFileSync } from "node:fs";
 import { enableCompileCache } from "node:module";
 
-// Loading the sources from the cache spares the memory of the type stripper and the compiler, so
-// everything else is imported after this. NODE_COMPILE_CACHE names another place.
+// Loading the sources from the compile cache saves the memory that the type stripper and the compiler would use, so
+// everything else is imported after this call. NODE_COMPILE_CACHE sets another cache directory.
 enableCompileCache();
 
 const stopMsMax = 4_500;
 /** Until the node has started, the process can exit without losing anything. */
 let stop = (_: NodeJS.Signals): void => process.exit(0);
-// Register these before anything slow: process 1 of a container ignores signals for which it has no handler.
+// Register these handlers before anything slow: PID 1 of a container ignores signals for which it has no handler.
 process.on("SIGTERM", (signal) => stop(signal));
 process.on("SIGINT", (signal) => stop(signal));
 
@@ -26,23 +26,28 @@ async function main(): Promise<void> {
   const { readFiles } = await import("./files.ts");
   const { exitBadConfiguration, startNode } = await import("./startNode.ts");
   const { loadServices } = await import("./startup/services.ts");
-  const read = readConfig(process.env, process.argv.slice(2));
-  const logDir = read.ok ? read.config.logDir : null;
+  const configResult = readConfig(process.env, process.argv.slice(2));
+  const logDir = configResult.ok ? configResult.config.logDir : null;
   const copy = logDir
     ? (await import("./telemetry/logFile.ts")).createLogFileWriter(logDir)
     : undefined;
-  const log = createLogger({ level: read.ok ? read.config.logLevel : "info", copy });
-  const found = readFiles(read.ok ? read.config : read.files, log);
-  if (!read.ok || !found.ok) {
-    const problems = [read, found].flatMap((one) => (one.ok ? [] : one.problems));
+  const log = createLogger({
+    level: configResult.ok ? configResult.config.logLevel : "info",
+    copy,
+  });
+  const filesResult = readFiles(configResult.ok ? configResult.config : configResult.files, log);
+  if (!configResult.ok || !filesResult.ok) {
+    const problems = [configResult, filesResult].flatMap((result) =>
+      result.ok ? [] : result.problems,
+    );
     const list = problems.map((problem) => `  - ${problem}`).join("\n");
     await printError(`The configuration cannot be used:\n${list}`);
     process.exit(exitBadConfiguration);
   }
-  const { config } = read;
+  const { config } = configResult;
   const version = readVersion();
   log.info({ version, endpoint: config.endpoint }, "starting");
-  for (const warning of read.warnings) log.warn({}, warning);
+  for (const warning of configResult.warnings) log.warn({}, warning);
   const exit = (exitCode: number, why: string): void => {
     log.error({ exitCode, why }, "ending");
     process.exit(exitCode);
@@ -55,7 +60,7 @@ async function main(): Promise<void> {
     else log.error({ service, reason: why }, "uncaught exception in a service's background task");
   });
   const metrics = createMetrics();
-  const { files } = found;
+  const { files } = filesResult;
   const services = await loadServices(config.services, config, config.servicesOff);
   const node = await startNode({ config, files, services, version, log, metrics, onHalt: exit });
   collectWhenFirstIdle(() => measureProcessLoad(metrics.loopDelayMs()));

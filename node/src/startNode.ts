@@ -1,8 +1,8 @@
 /**
  * Starts and stops a node. `startup/` builds each component from its adapters.
  *
- * The order matters: the node responds to clients, with what it is waiting for, before the guest agent, the chain or a
- * peer has responded.
+ * The order matters: before the guest agent, the chain or a peer has responded, the node already responds to clients
+ * and tells them what it is waiting for.
  */
 
 import { fillPlaceholders, hasPlaceholders } from "./config/placeholders.ts";
@@ -112,7 +112,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   context.callContract = chain.callContract;
 
   const member = await createMember(context, enclave, chain);
-  const endStart = member.peerEvents.attesting(enclave.wallet.address);
+  const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
   const memberServices = connectServices(context, enclave, chain, member, clients);
   nodeState.here = memberServices;
 
@@ -132,7 +132,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
 
   startDaemons({ services, at: memberServices.at, log: log.child({ part: "services" }), signal });
   monitorEndpoints(context, member);
-  endStart();
+  reportStartFinished();
 }
 
 async function stop(

@@ -1,11 +1,11 @@
 /**
- * Reads text files from users, as editors and shells of any system save them. Invalid input is refused with its
- * position; nothing is guessed.
+ * Reads users' text files, in the encodings and line endings that editors and shells use on any system. Invalid input
+ * is refused with its position; nothing is guessed.
  */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 
-/** The message is a clause about the text, after the file's name if that is known. */
+/** The message describes the problem with the text, and starts with the file's name if that is known. */
 export class TextError extends Error {
   override readonly name = "TextError";
 }
@@ -64,13 +64,13 @@ export function decodeText(bytes: Uint8Array): string {
 export async function* linesIn(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<{ readonly text: string; readonly number: number }> {
-  let [rest, number] = ["", 0];
+  let [partialLine, number] = ["", 0];
   for await (const piece of decodeChunks(chunks)) {
-    rest += piece;
+    partialLine += piece;
     if (!lineEnd.test(piece)) continue;
     // A carriage return at the end may be the first half of a line end.
-    const lines = rest.split(/\r\n|\r(?!$)|\n/);
-    rest = lines.pop() ?? "";
+    const lines = partialLine.split(/\r\n|\r(?!$)|\n/);
+    partialLine = lines.pop() ?? "";
     for (const line of lines) {
       number += 1;
       if (line.trim() !== "") yield { text: normalizeText(line), number };
@@ -78,25 +78,25 @@ export async function* linesIn(
   }
 }
 
-/** Ends with a line end. */
+/** The decoded text always ends with a newline. */
 async function* decodeChunks(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<string> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
-  let waiting = Buffer.alloc(0);
+  let pendingBytes = Buffer.alloc(0);
   const decode = (stream: boolean): string => {
-    decoder ??= new TextDecoder(detectEncoding(waiting), { fatal: true });
+    decoder ??= new TextDecoder(detectEncoding(pendingBytes), { fatal: true });
     try {
-      return decoder.decode(waiting, { stream });
+      return decoder.decode(pendingBytes, { stream });
     } catch {
       throw new TextError(`it has another encoding; ${expectedEncoding}`);
     } finally {
-      waiting = Buffer.alloc(0);
+      pendingBytes = Buffer.alloc(0);
     }
   };
   for await (const chunk of chunks) {
-    waiting = Buffer.concat([waiting, chunk]);
-    if (waiting.length >= 2) yield decode(true);
+    pendingBytes = Buffer.concat([pendingBytes, chunk]);
+    if (pendingBytes.length >= 2) yield decode(true);
   }
   yield `${decode(false)}\n`;
 }
@@ -106,7 +106,7 @@ function detectEncoding([first, second]: Uint8Array): string {
   return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
 }
 
-/** Zero bytes are the sign of UTF-16 without its mark, of UTF-32 and of binary files. */
+/** Zero bytes indicate UTF-16 without a byte-order mark, UTF-32 or a binary file. */
 function normalizeText(text: string): string {
   if (text.includes("\0")) throw new TextError(`it has zero bytes; ${expectedEncoding}`);
   return splitLines(text).join("\n");
@@ -128,31 +128,32 @@ export function parseJsonText(text: string): unknown {
   } catch {
     if (text.trim() === "") throw new TextError("it is empty");
     const offset = findValidJsonLength(text);
-    const found = text.codePointAt(offset);
-    const problem = found === undefined ? "it ends early" : `unexpected ${characterName(found)}`;
+    const codePoint = text.codePointAt(offset);
+    const problem =
+      codePoint === undefined ? "it ends early" : `unexpected ${characterName(codePoint)}`;
     throw new TextError(`it is not JSON: ${problem} at ${formatPosition(text, offset)}`);
   }
 }
 
 /** The length of the longest prefix that could continue as JSON. The parser reports no position for most errors. */
 function findValidJsonLength(text: string): number {
-  let [good, bad] = [0, text.length + 1];
-  while (bad - good > 1) {
-    const middle = (good + bad) >>> 1;
-    if (isJsonPrefix(text.slice(0, middle))) good = middle;
-    else bad = middle;
+  let [validLength, invalidLength] = [0, text.length + 1];
+  while (invalidLength - validLength > 1) {
+    const middle = (validLength + invalidLength) >>> 1;
+    if (isJsonPrefix(text.slice(0, middle))) validLength = middle;
+    else invalidLength = middle;
   }
-  return good;
+  return validLength;
 }
 
-function isJsonPrefix(start: string): boolean {
+function isJsonPrefix(prefix: string): boolean {
   try {
-    JSON.parse(start);
+    JSON.parse(prefix);
     return true;
   } catch (error) {
     const { message } = error as SyntaxError;
     const position = / at position (\d+)(?: \(.*\))?$/.exec(message)?.[1];
-    return message.startsWith("Unexpected end") || Number(position) >= start.length;
+    return message.startsWith("Unexpected end") || Number(position) >= prefix.length;
   }
 }
 
@@ -162,10 +163,11 @@ function characterName(code: number): string {
 }
 
 /**
- * Finds certificates and keys among other text, also on one line, indented, or with `\n` written out.
+ * Finds certificates and keys among other text, even if they are on one line, indented, or have a literal `
+ * ` for line breaks.
  *
  * @param bytes PEM, or one certificate as DER
- * @returns the blocks alone, in the form that every library takes
+ * @returns only the PEM blocks, in the form that every library accepts
  * @throws TextError
  */
 export function extractPem(bytes: Uint8Array): string {
@@ -193,10 +195,10 @@ function normalizePemBlock(block: string, index: number): string {
 }
 
 /**
- * Reads an environment file. `export`, blanks around a name or value, and quotes that protect nothing are dropped.
+ * Reads an environment file. `export`, whitespace around a name or value, and unnecessary quotes are dropped.
  *
- * @returns its text, each variable as `NAME=value`; null if there is no such file
- * @throws as `readText`, also for a line that is not a variable, a comment or empty
+ * @returns the file's text, with each variable as `NAME=value`; null if there is no such file
+ * @throws as `readText`, and also for a line that is not a variable, a comment or empty
  */
 export function readEnvironmentText(file: string): string | null {
   const text = readTextIfExists(file);
@@ -205,7 +207,7 @@ export function readEnvironmentText(file: string): string | null {
     if (/^\s*(#|$)/.test(line)) return line;
     const [, name, value = ""] = /^\s*(?:export\s+)?(\w+)\s*=(.*)$/s.exec(line) ?? [];
     if (name === undefined) throw new TextError(`${file}: line ${index + 1}: expected NAME=value`);
-    // Some hosts' programs take it for a comment, and others for a part of the value.
+    // A trailing `#` is ambiguous: some hosts' programs read it as a comment, and others as part of the value.
     if (/^\s*[^\s'"].*\s#/.test(value)) {
       throw new TextError(`${file}: line ${index + 1}: expected a comment on a line of its own`);
     }

@@ -17,11 +17,11 @@ const topBit = 1n << 255n;
 
 /** @returns the one form that contracts accept: 65 bytes, low s, v 27 or 28; null if it is not a signature by a key */
 export function normalizeSignature(text: string): Hex.Hex | null {
-  const [, first, second, v] = keySignatureShape.exec(text) ?? [];
+  const [, rHex, sHex, v] = keySignatureShape.exec(text) ?? [];
   if (v === undefined) return null;
-  const [r, written] = [BigInt(`0x${first}`), BigInt(`0x${second}`)];
-  const s = v === "" ? written % topBit : written;
-  const yParity = v === "" ? Number(written / topBit) : readParity(BigInt(`0x${v}`));
+  const [r, encodedS] = [BigInt(`0x${rHex}`), BigInt(`0x${sHex}`)];
+  const s = v === "" ? encodedS % topBit : encodedS;
+  const yParity = v === "" ? Number(encodedS / topBit) : readParity(BigInt(`0x${v}`));
   if (yParity === null || [r, s].some((part) => part === 0n || part >= order)) return null;
   const isLow = s <= order / 2n;
   return Signature.toHex(isLow ? { r, s, yParity } : { r, s: order - s, yParity: 1 - yParity });
@@ -34,10 +34,10 @@ function readParity(v: bigint): number | null {
 
 /** @returns the address whose key signed the hash, in lower case; null if the text is not a signature */
 export function recoverHashSigner(hash: Hex.Hex, text: string): string | null {
-  const standard = normalizeSignature(text);
-  if (standard === null) return null;
+  const normalized = normalizeSignature(text);
+  if (normalized === null) return null;
   try {
-    const signature = Signature.fromHex(standard);
+    const signature = Signature.fromHex(normalized);
     return Secp256k1.recoverAddress({ payload: hash, signature }).toLowerCase();
   } catch {
     return null; // no point has that r
@@ -50,14 +50,17 @@ type SignedHash = {
   readonly signature: string;
 };
 
-/** `eth_call` at the newest block. @returns the result; null if the contract reverts */
+/**
+ * Runs `eth_call` at the newest block.
+ * @returns the result; null if the contract reverts
+ */
 export type CallContract = (to: string, data: Hex.Hex) => Promise<string | null>;
 
 const isValidSignature = AbiFunction.from(
   "function isValidSignature(bytes32 hash, bytes signature) view returns (bytes4)",
 );
 /** The whole result is compared, because a contract that returns its input begins with the same four bytes. */
-const valid = Hex.padRight(AbiFunction.getSelector(isValidSignature), 32);
+const validSignatureResult = Hex.padRight(AbiFunction.getSelector(isValidSignature), 32);
 /** Enough for a multisig of a hundred owners. */
 const contractSignatureBytesMax = 8_192;
 
@@ -76,5 +79,5 @@ export async function verifyContractSignature(
   if (digits.length % 2 === 1 || digits.length > 2 * contractSignatureBytesMax) return null;
   const bytes = `0x${digits}` as const;
   const result = await call(address, AbiFunction.encodeData(isValidSignature, [hash, bytes]));
-  return result === valid ? bytes : null;
+  return result === validSignatureResult ? bytes : null;
 }

@@ -1,8 +1,9 @@
 /**
  * Runs tests with bundled programs: `node scripts/build/bundled.ts vitest run --project cluster`.
  *
- * The cluster tests start some thousand processes, and each would spend a third of its start on finding and loading
- * modules. Without this wrapper the tests run the sources, as `npm start` does. Images and the package are not bundled.
+ * The cluster tests start a few thousand processes, and each would spend a third of its start-up time finding and
+ * loading modules. Without this wrapper the tests run the sources, as `npm start` does. The Docker images and the npm
+ * package are not bundled.
  */
 import { spawnSync } from "node:child_process";
 import { renameSync, writeFileSync } from "node:fs";
@@ -23,13 +24,16 @@ const programs = [
   "scripts/main.ts",
 ];
 
-/** Each program is built alone: it would otherwise load what it shares with others in many small pieces. */
+/**
+ * Each program is bundled separately. Otherwise it would load the code that it shares with other programs from many
+ * small chunks.
+ */
 async function bundle(program: string): Promise<void> {
   const build = await rolldown({
     cwd: root,
     input: program,
     platform: "node",
-    // `sim` changes the core's sources as it loads them. `pg` names a package that is not installed.
+    // `sim` patches the core's source files as it loads them. `pg` imports a package that is not installed.
     external: [/\/test\/simulation\//, "pg-native"],
     makeAbsoluteExternalsRelative: false,
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },

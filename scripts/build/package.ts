@@ -1,8 +1,8 @@
 /**
  * Builds `dist/`, the code that the npm package ships. Run by `npm ci` and `npm pack`.
  *
- * Node.js runs no TypeScript below `node_modules`. So `dist/` mirrors the project's folders in JavaScript, with types
- * for the modules that `package.json` exports.
+ * Node.js does not run TypeScript inside `node_modules`. So `dist/` mirrors the project's folders in JavaScript, with
+ * types for the modules that `package.json` exports.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -25,12 +25,13 @@ const template = "scripts/commands/new/template";
 /** Holds the hash of the sources from which `dist/` was built. */
 const hashFile = "sources.sha256";
 
-// npm also asks for a build when npx runs a command in a clone, and twice when it installs from git.
+// Skip the build if the sources are unchanged: npm also triggers one when npx runs a command in a clone, and two when
+// it installs from git.
 const hash = hashSources();
 const hashPath = join(output, hashFile);
 if (!existsSync(hashPath) || readFileSync(hashPath, "utf8") !== hash) await replaceOutput();
 
-/** Builds beside the old output, which programs may be reading, and then puts the new one into its place. */
+/** Builds in a temporary folder, because programs may be reading the old output, and then swaps the new output in. */
 async function replaceOutput(): Promise<void> {
   const staging = await mkdtemp(`${output}.`);
   const previous = `${staging}.former`;
@@ -50,7 +51,7 @@ async function buildInto(folder: string): Promise<void> {
   run(tsc, "-p", "tsconfig.package.json", "--noCheck", "--outDir", folder);
   for (const file of globSync("**/*.d.ts", { cwd: folder }))
     rewriteDeclarationImports(join(folder, file));
-  // `sim` is for work on the protocol: it is not in the package's list of commands.
+  // `sim` is a tool for protocol developers, so the package does not include that command.
   await rm(join(folder, "test"), { recursive: true });
   await rm(join(folder, "scripts/commands/sim.js"));
   for (const path of ["package.json", template]) {
@@ -66,11 +67,11 @@ function hashSources(): string {
   const files = globSync(patterns, { cwd: root, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => relative(root, resolve(root, parentPath, name)));
-  const all = createHash("sha256");
+  const hasher = createHash("sha256");
   for (const file of files.toSorted()) {
-    all.update(`\0${file}\0`).update(readFileSync(join(root, file)));
+    hasher.update(`\0${file}\0`).update(readFileSync(join(root, file)));
   }
-  return all.digest("hex");
+  return hasher.digest("hex");
 }
 
 function run(program: string, ...args: readonly string[]): void {
@@ -80,7 +81,10 @@ function run(program: string, ...args: readonly string[]): void {
   });
 }
 
-/** The compiler leaves imports of declarations as they are in the source: `./route.ts`. */
+/**
+ * Changes `.ts` imports to `.js` in a declaration file. The compiler leaves them as they are in the source:
+ * `./route.ts`.
+ */
 function rewriteDeclarationImports(file: string): void {
   const text = readFileSync(file, "utf8");
   writeFileSync(file, text.replaceAll(/((?:from |import\()"\.[^"\n]+)\.ts"/g, '$1.js"'));

@@ -1,8 +1,8 @@
 /**
  * Generates the tables of docs/performance.md: `node scripts/build/performanceTables.ts`.
  *
- * The figures come from the reports of `bench` in docs/benchmarks, and from the gas that the contracts' tests measured.
- * On the page, each table stands between the lines `<!-- generated: NAME -->` and `<!-- end -->`.
+ * The figures come from the `bench` reports in docs/benchmarks, and from the gas that the contracts' tests measured. On
+ * the page, each table is placed between the lines `<!-- generated: NAME -->` and `<!-- end -->`.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -66,10 +66,10 @@ function callsTable(): Table {
   const rows = readPairs("calls")
     .filter(({ ours }) => ours.connections === 64 && ours.workload !== "lease")
     .flatMap(({ ours, etcd }) => [ours, etcd])
-    .map((each) => [
-      `\`${each.workload}\``,
-      each.subject,
-      ...listFigures(each).map((figure) => formatNumber(figure)),
+    .map((measurement) => [
+      `\`${measurement.workload}\``,
+      measurement.subject,
+      ...listFigures(measurement).map((figure) => formatNumber(figure)),
     ]);
   return [["load", "system", "requests/s", "p50, ms", "p99, ms", "CPU, µs"], ...rows];
 }
@@ -90,7 +90,7 @@ function ratiosTable(): Table {
   ];
 }
 
-/** Pairs each measurement of this cluster with that of etcd under the same load. */
+/** Pairs each dstack-cluster measurement with the etcd measurement for the same load. */
 function readPairs(report: string): readonly { ours: Measurement; etcd: Measurement }[] {
   const { measurements } = readReport<{ measurements: readonly Measurement[] }>(report);
   return measurements
@@ -138,13 +138,13 @@ function scaleTable(): Table {
   const rows = readScaleRows()
     .filter(({ part }) => part !== "large")
     .map((row) => {
-      const about = row.isEtcdEstimated ? "~" : "";
+      const estimateMark = row.isEtcdEstimated ? "~" : "";
       return [
         `\`${row.part}\``,
         row.label,
         formatNumber(row.ours, row.digits),
-        about + formatNumber(row.etcd ?? Number.NaN, row.digits),
-        about + formatNumber(row.ratio ?? Number.NaN, 2),
+        estimateMark + formatNumber(row.etcd ?? Number.NaN, row.digits),
+        estimateMark + formatNumber(row.ratio ?? Number.NaN, 2),
         describeGoal(row),
       ];
     });
@@ -182,7 +182,7 @@ function membershipGasTable(): Table {
   return [["call", ...sizes.map((size) => `${size} members`)], ...rows];
 }
 
-/** The other calls, by their names in the snapshot. */
+/** Table labels for the remaining contract calls, keyed by their names in the gas snapshot. */
 const otherCalls: Readonly<Record<string, string>> = {
   createJob: "`JobBook`: `createJob`",
   "settle, 3 signers": "`JobBook`: `settle`, with three signers",

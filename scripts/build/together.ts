@@ -1,11 +1,12 @@
 /**
- * Runs npm scripts at the same time, and fails if one does: `node scripts/build/together.ts test:cluster test:fuzz`.
- * The scripts after `--then` start once all before it have passed.
+ * Runs npm scripts in parallel, and fails if any of them fails: `node scripts/build/together.ts test:cluster
+ * test:fuzz`. The scripts after `--then` start once all earlier scripts have passed.
  *
- * A script that passes prints its totals. One that fails prints everything, and the summary repeats its failures.
+ * For a script that passes, only the totals are printed. For a script that fails, all output is printed, and the
+ * summary repeats its failures.
  *
- * The first script of a group has priority over the others: name the one that depends on clocks there, as clusters do.
- * Scripts after `--idle` have the lowest priority.
+ * The first script of a group gets a higher CPU priority than the rest, so put a timing-sensitive script, such as the
+ * cluster tests, first. Scripts after `--idle` have the lowest priority.
  */
 import { describeFailedTest, describeResult, describeSummary } from "./steps/describe.ts";
 import { type Priority, runStep, type Step, type StepResult } from "./steps/runStep.ts";

@@ -1,11 +1,12 @@
-/** Copies the files of other packages that the npm package ships itself into `node/vendor/` of the build. */
+/** Copies the third-party files that the npm package includes into the build's `node/vendor/`. */
 import { cpSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
 const packages = join(import.meta.dirname, "../../node_modules");
 
 const files = [
-  // `GET /docs` serves these. Depending on the package would run its install counter on users' machines.
+  // `GET /docs` serves these files. A dependency on the package would run its installation analytics on users'
+  // machines.
   "swagger-ui-dist/swagger-ui.css",
   "swagger-ui-dist/swagger-ui-bundle.js",
   "swagger-ui-dist/swagger-ui-bundle.js.LICENSE.txt",
@@ -20,13 +21,13 @@ const files = [
 export function vendorPackages(build: string): void {
   const vendor = join(build, "node/vendor");
   for (const file of globSync("node/**/*.js", { cwd: build })) {
-    importByPath(join(build, file), "hpke", join(vendor, "hpke/index.js"));
+    rewriteImport(join(build, file), "hpke", join(vendor, "hpke/index.js"));
   }
   for (const file of files) cpSync(join(packages, file), join(vendor, file));
 }
 
 /** Makes a module's dynamic import of a package load the copy instead. */
-function importByPath(module: string, name: string, copy: string): void {
+function rewriteImport(module: string, name: string, copy: string): void {
   const code = readFileSync(module, "utf8");
   const path = relative(dirname(module), copy);
   const changed = code.replaceAll(`import("${name}")`, `import("${path}")`);

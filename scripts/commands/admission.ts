@@ -68,7 +68,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   return { exitCode: exitCodes.done, document, text: `${user}\n${certificateFile}\n${keyFile}` };
 }
 
-/** Outside of CVMs, only the local cluster has a guest agent. */
+/** Suggests a value for `--agent`. Outside a CVM, only the local cluster has a guest agent. */
 function suggestAgent(dataDir: string): string {
   const record = readRecord(createLayout(dataDir).record);
   const [node] = record?.nodes ?? [];

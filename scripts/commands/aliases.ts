@@ -1,4 +1,7 @@
-/** `deploy IMAGE` is the former name of `run IMAGE`. This sends each form of `deploy` to its own command. */
+/**
+ * `deploy IMAGE` is the former name of `run IMAGE`. This file dispatches `deploy` either to `run` or to the command
+ * that deploys a cluster.
+ */
 
 import { Command } from "commander";
 import type { Result } from "../lib/command.ts";
@@ -6,14 +9,19 @@ import { addSpecOptions } from "../operations/deployments/specOptions.ts";
 import { command as deployCommand } from "./deploy/cli.ts";
 import { imageCommand } from "./deployment/cli.ts";
 
-/** Whether the command deploys an image on a running cluster. Values for all nodes have a `=`, images have none. */
+/**
+ * Whether the arguments deploy an image on a running cluster. A NAME=value argument contains `=`, and an image name
+ * does not.
+ */
 export function isImageDeployment(args: readonly string[]): boolean {
   const deploy = imageCommand();
   const { operands } = deploy.parseOptions([...args]);
-  const own = addSpecOptions(new Command()).options.map((option) => option.attributeName());
+  const imageOptionNames = addSpecOptions(new Command()).options.map((option) =>
+    option.attributeName(),
+  );
   return (
     operands.some((operand) => !operand.includes("=")) ||
-    own.some((name) => deploy.getOptionValueSource(name) === "cli")
+    imageOptionNames.some((name) => deploy.getOptionValueSource(name) === "cli")
   );
 }
 

@@ -15,9 +15,9 @@ export function command(): Command {
   }).addArgument(new Argument("<shell>").choices(["bash", "zsh"]));
 }
 
-export async function main(args: readonly string[], all: Commands): Promise<Result> {
+export async function main(args: readonly string[], commands: Commands): Promise<Result> {
   const [shell] = command().parse(args, { from: "user" }).args;
-  const rows = [...all].map(async ([name, { options }]) => {
+  const rows = [...commands].map(async ([name, { options }]) => {
     return [name, listWords((await options()).command())] as const;
   });
   const script = renderScript(await Promise.all(rows), shell === "zsh");
@@ -26,19 +26,19 @@ export async function main(args: readonly string[], all: Commands): Promise<Resu
 
 /** The command's subcommands, choices for arguments, and options. */
 function listWords(command: Command): readonly string[] {
-  const inner = command.commands.flatMap((each) => [each.name(), ...listWords(each)]);
+  const subcommandWords = command.commands.flatMap((each) => [each.name(), ...listWords(each)]);
   const choices = command.registeredArguments.flatMap(({ argChoices = [] }) => argChoices);
   const options = command.options.filter(({ hidden }) => !hidden).map(({ long }) => long ?? "");
-  return [...new Set([...inner, ...choices, ...options, "--help"])];
+  return [...new Set([...subcommandWords, ...choices, ...options, "--help"])];
 }
 
 function renderScript(
   rows: readonly (readonly [string, readonly string[]])[],
-  zsh: boolean,
+  isZsh: boolean,
 ): string {
   const names = rows.map(([name]) => name).join(" ");
   const choices = rows.map(([name, words]) => `    ${name}) words="${words.join(" ")}" ;;`);
-  return `${zsh ? "autoload -U +X bashcompinit && bashcompinit\n" : ""}_dstack_cluster() {
+  return `${isZsh ? "autoload -U +X bashcompinit && bashcompinit\n" : ""}_dstack_cluster() {
   local words="${names}"
   [ "$COMP_CWORD" -eq 1 ] || case "\${COMP_WORDS[1]}" in
 ${choices.join("\n")}

@@ -22,7 +22,7 @@ const challengeSchema = z.object({ message: z.string() });
 const tokenSchema = z.object({ token: z.string() });
 
 export function command(): Command {
-  const unsigned = newCommand({
+  const baseCommand = newCommand({
     name: "login",
     description:
       "Signs in to a cluster's store with a wallet, and prints a token that is valid for an hour. The contract's owner " +
@@ -34,8 +34,8 @@ export function command(): Command {
     ],
     exitMeanings: ["signed in", "refused, or it is not the expected node"],
   }).argument("[url]", "the same as --url: a node's URL, as the contract lists it", httpUrl);
-  withClusterOptions(unsigned, { rpc: rpcOption().env("ETH_RPC_URL") });
-  return withSigner(unsigned, "let the development chain at --rpc sign for this account").option(
+  withClusterOptions(baseCommand, { rpc: rpcOption().env("ETH_RPC_URL") });
+  return withSigner(baseCommand, "let the development chain at --rpc sign for this account").option(
     "--pin <sha256//…>",
     "the node's TLS key, as `verify` prints it",
   );
@@ -47,8 +47,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { pin = null, contract = "" } = options;
   const url = new URL("/login", await findMember(options));
   requireHttpsForPin([url.origin], options.pin);
-  const chainSigns = options.unlocked !== undefined;
-  const rpc = chainSigns ? await findChain(options, signTimeoutMs) : null;
+  const usesUnlockedAccount = options.unlocked !== undefined;
+  const rpc = usesUnlockedAccount ? await findChain(options, signTimeoutMs) : null;
   const signer = await openTextSigner({ ...options, calldata: false }, rpc);
   if (signer === null) throw new UsageError("expected --account, or another way to sign");
   const { message } = challengeSchema.parse(
@@ -61,15 +61,15 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /**
- * Guards against a node that relays another node's message in order to sign in there.
+ * Guards against a node that relays another node's sign-in message in order to sign in to that other node as the user.
  *
- * @param contract "": any
+ * @param contract the expected membership contract, or "" to accept any contract
  */
 function requireMessageFromNode(message: string, { host, origin }: URL, contract: string): void {
-  const isOwn =
+  const namesThisNode =
     message.startsWith(`${host} wants you to sign in with your Ethereum account:\n`) &&
     message.includes(`\nURI: ${origin}\n`);
-  if (!isOwn) {
+  if (!namesThisNode) {
     const [uri = ""] = /(?<=^URI: ).*$/m.exec(message) ?? [];
     throw new Error(
       `this node calls itself ${JSON.stringify(uri)}, not ${origin}; ` +

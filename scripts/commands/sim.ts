@@ -1,4 +1,4 @@
-/** `sim`: explores the deterministic simulation, or replays one seed or schedule of it. */
+/** `sim`: runs the deterministic simulation with many seeds, or replays one seed or schedule. */
 
 import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError } from "commander";
@@ -37,7 +37,7 @@ type Options = {
   readonly trace?: true;
   readonly rules?: true;
   readonly members?: true;
-  /** A schedule's name, or its moves; true: all named schedules. */
+  /** The name of a schedule, or its moves as text. `true` selects all named schedules. */
   readonly exhaust?: string | true;
   readonly replay?: string;
 };
@@ -98,7 +98,7 @@ async function tabulateRules(): Promise<Result> {
   );
   const table = columns(writeFindings(rules, findings)).join("\n");
   const document = {
-    rules: rules.map(({ name, section }, at) => ({ name, section, found: findings[at] })),
+    rules: rules.map(({ name, section }, index) => ({ name, section, found: findings[index] })),
   };
   return { exitCode: exitCodeFor(findings.includes(null)), document, text: table };
 }
@@ -120,23 +120,27 @@ const reportIntervalMs = 60_000;
 
 async function explore({ minutes, from, failures }: Options): Promise<Result> {
   const startedMs = Date.now();
-  const first = from ?? startedMs % 1_000_000_000;
-  let [ran, failed, reportedAtMs] = [0, 0, startedMs];
-  const totals = await runSeeds({ first, last: null }, ({ seed, violation }) => {
+  const firstSeed = from ?? startedMs % 1_000_000_000;
+  let [seedCount, failureCount, reportedAtMs] = [0, 0, startedMs];
+  const totals = await runSeeds({ first: firstSeed, last: null }, ({ seed, violation }) => {
     if (violation !== null) {
-      failed += 1;
+      failureCount += 1;
       printLine(reportFailure(drawScenario(seed)));
     }
-    ran += 1;
+    seedCount += 1;
     if (Date.now() - reportedAtMs >= reportIntervalMs) {
       reportedAtMs = Date.now();
-      printLine(`from ${first}: ${ran} seeds so far, ${failed} failed`);
+      printLine(`from ${firstSeed}: ${seedCount} seeds so far, ${failureCount} failed`);
     }
-    const hasEnough = failures > 0 && failed >= failures;
-    return !hasEnough && Date.now() - startedMs < minutes * 60_000;
+    const hasEnoughFailures = failures > 0 && failureCount >= failures;
+    return !hasEnoughFailures && Date.now() - startedMs < minutes * 60_000;
   });
-  const text = `from ${first}: ${describeTotals(totals)}`;
-  return { exitCode: exitCodeFor(failed > 0), document: { first, ...totals }, text };
+  const text = `from ${firstSeed}: ${describeTotals(totals)}`;
+  return {
+    exitCode: exitCodeFor(failureCount > 0),
+    document: { first: firstSeed, ...totals },
+    text,
+  };
 }
 
 async function simulateMembers({ seed, trace, minutes, from, failures }: Options): Promise<Result> {
@@ -152,31 +156,37 @@ async function simulateMembers({ seed, trace, minutes, from, failures }: Options
       return (failures > 0 && failed >= failures) || Date.now() - startedMs >= minutes * 60_000;
     },
   });
-  const broken = runs.filter(({ violation }) => violation !== null);
+  const failedRuns = runs.filter(({ violation }) => violation !== null);
   const lines = [
     ...runs.flatMap((run) => run.trace),
-    ...broken.map(describeFailure),
+    ...failedRuns.map(describeFailure),
     `from ${first}: ${describeRuns(runs)}`,
   ];
-  const document = { first, runs: runs.length, failed: broken };
+  const document = { first, runs: runs.length, failed: failedRuns };
   return { exitCode: exitCodeFor(failed > 0), document, text: lines.join("\n") };
 }
 
-/** Starts from each schedule, or from one. Bounds grow as long as time is left. */
-async function exhaust(from: string | true, { seconds }: Options): Promise<Result> {
-  const chosen = from === true ? schedules : { [from]: schedules[from] ?? readSchedule(from) };
-  const turns = Math.ceil(Object.keys(chosen).length / processCount);
+/**
+ * Searches exhaustively, starting from every named schedule or from the given one. The search bounds grow until the
+ * time is up.
+ */
+async function exhaust(startSchedule: string | true, { seconds }: Options): Promise<Result> {
+  const selectedSchedules =
+    startSchedule === true
+      ? schedules
+      : { [startSchedule]: schedules[startSchedule] ?? readSchedule(startSchedule) };
+  const roundCount = Math.ceil(Object.keys(selectedSchedules).length / processCount);
   const explore = createExplorers();
-  const found = await Promise.all(
-    Object.entries(chosen).map(async ([schedule, moves]) => {
-      const each = await explore({ schedule: moves, seconds: seconds / turns });
+  const results = await Promise.all(
+    Object.entries(selectedSchedules).map(async ([schedule, moves]) => {
+      const each = await explore({ schedule: moves, seconds: seconds / roundCount });
       const verdict = `${schedule}: ${each.isBroken ? "BROKEN" : "nothing breaks"}`;
       printLine([verdict, ...each.lines].join("\n    "));
       return { schedule, ...each };
     }),
   );
-  const isBroken = found.some((each) => each.isBroken);
-  return { exitCode: exitCodeFor(isBroken), document: { schedules: found } };
+  const isBroken = results.some((each) => each.isBroken);
+  return { exitCode: exitCodeFor(isBroken), document: { schedules: results } };
 }
 
 function playSchedule(text: string): Result {

@@ -31,11 +31,11 @@ export async function main(args: readonly string[]): Promise<Result> {
   const dataDirIsDefault = status.getOptionValueSource("dataDir") === "default";
   const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, printError);
   const observation = await cluster.observe();
-  const serves = observation.nodes.every(({ trouble }) => trouble === null);
-  const exitCode = serves ? exitCodes.done : exitCodes.notDone;
+  const allServe = observation.nodes.every(({ trouble }) => trouble === null);
+  const exitCode = allServe ? exitCodes.done : exitCodes.notDone;
   // A cluster that is starting has no contracts yet.
   const contracts = await cluster.contracts().catch(() => ({}));
-  const troubles = formatLongProblems(observation);
+  const problemLines = formatLongProblems(observation);
   const responding = observation.nodes.filter((node) => node.status !== null);
   const identities = await fetchIdentities(responding.map(({ url }) => url));
   const nodes = observation.nodes.map((node) => {
@@ -48,7 +48,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     ...columns([["chain", describeChain(observation)], ...Object.entries(contracts)]).map(
       (row) => `  ${row}`,
     ),
-    ...(troubles.length === 0 ? [] : ["", ...troubles]),
+    ...(problemLines.length === 0 ? [] : ["", ...problemLines]),
   ].join("\n");
   return { exitCode, document: { ...observation, nodes, ...contracts }, text };
 }

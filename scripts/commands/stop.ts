@@ -26,15 +26,16 @@ export async function main(args: readonly string[]): Promise<Result> {
   const ended = (await stopRecorded(layout)).map(({ name, pid }) => ({ name, pid }));
   const containers = await endWorkloads(layout);
   const wasRunning = ended.length > 0;
-  const all = [...ended.map(({ name, pid }) => `${name} (pid ${pid})`), ...containers];
-  const outcome = all.length > 0 ? `stopped: ${all.join(", ")}` : `nothing runs on ${dataDir}`;
-  const others = projects.map(
+  const stoppedNames = [...ended.map(({ name, pid }) => `${name} (pid ${pid})`), ...containers];
+  const outcome =
+    stoppedNames.length > 0 ? `stopped: ${stoppedNames.join(", ")}` : `nothing runs on ${dataDir}`;
+  const composeNotes = projects.map(
     (project) =>
       `Compose project ${project} is still running. To stop it: docker compose -p ${project} down`,
   );
   return {
     exitCode: exitCodes.done,
     document: { dataDir, wasRunning, ended, containers },
-    text: [outcome, ...others].join("\n"),
+    text: [outcome, ...composeNotes].join("\n"),
   };
 }

@@ -1,4 +1,4 @@
-/** `parseWorkload`: grants or revokes a workload's roles in a cluster's store. The contract's owner signs. */
+/** `workload`: grants or revokes a workload's roles in a cluster's store. The contract's owner signs. */
 import { type Command, InvalidArgumentError } from "commander";
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
@@ -35,7 +35,7 @@ type ParsedOptions = SignerOptions &
 
 const callTimeoutMs = 30_000;
 /** Gas limits of whole transactions. */
-const gas = { create: 900_000n, change: 700_000n };
+const gasLimits = { create: 900_000n, change: 700_000n };
 const noSalt = `0x${"00".repeat(32)}` as const;
 const functions = {
   allow: AbiFunction.fromAbi(workloadsAbi, "allow"),
@@ -43,7 +43,7 @@ const functions = {
 };
 
 export function command(): Command {
-  const unsigned = newCommand({
+  const baseCommand = newCommand({
     name: "workload",
     description:
       "Grants a workload a role in a cluster's store, by a transaction. The workload proves its app id and " +
@@ -64,8 +64,12 @@ export function command(): Command {
     .option("--role <name>", "the role to grant")
     .option("--remove", "revoke all its roles", false)
     .option("--yes", "send without asking for confirmation", false);
-  withClusterOptions(unsigned, { url: null, cluster: null, rpc: rpcOption().env("ETH_RPC_URL") });
-  return withSigner(unsigned).option(
+  withClusterOptions(baseCommand, {
+    url: null,
+    cluster: null,
+    rpc: rpcOption().env("ETH_RPC_URL"),
+  });
+  return withSigner(baseCommand).option(
     "--calldata",
     "print the calls instead of sending them, for a multisig",
     false,
@@ -82,9 +86,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   const user = parsed.processedArgs[0] as string;
   const price = 2n * (await viemAt(rpc).getGasPrice());
   const owner = await readOwner(rpc, contract);
-  // The chain cannot sign if governance owns the local cluster.
-  const chainSigns = isLocal && !hasSignerOption(options) && (await isUnlocked(rpc, owner));
-  const signing = chainSigns ? { ...options, unlocked: owner } : options;
+  // If governance owns the local cluster, the owner is not an unlocked account.
+  const usesUnlockedOwner = isLocal && !hasSignerOption(options) && (await isUnlocked(rpc, owner));
+  const signing = usesUnlockedOwner ? { ...options, unlocked: owner } : options;
   const signer = await openSigner(signing, { rpc, priceMax: price });
   const steps = await planSteps(rpc, { contract, owner, user, role: role ?? null });
   return confirmAndSend(rpc, steps, { signer, price, yes: options.yes }, { user, contract });
@@ -132,7 +136,10 @@ function hasSignerOption({
   calldata,
 }: ParsedOptions): boolean {
   return (
-    [account, keystore, unlocked].some((way) => way !== undefined) || ledger || trezor || calldata
+    [account, keystore, unlocked].some((option) => option !== undefined) ||
+    ledger ||
+    trezor ||
+    calldata
   );
 }
 
@@ -140,7 +147,7 @@ type RoleChange = {
   readonly contract: Address;
   readonly owner: Address;
   readonly user: string;
-  /** null: no role. */
+  /** The role to grant, or null to revoke all roles. */
   readonly role: string | null;
 };
 
@@ -149,29 +156,29 @@ async function planSteps(
   { contract, owner, user, role }: RoleChange,
 ): Promise<readonly Step[]> {
   const calls = createViewCalls(rpc, workloadsContract);
-  const known = await readWorkloads(calls, contract, "latest");
-  const roles = known.filter((each) => each.user === user).map((each) => each.role);
+  const workloads = await readWorkloads(calls, contract, "latest");
+  const roles = workloads.filter((each) => each.user === user).map((each) => each.role);
   if (role === null ? roles.length === 0 : roles.includes(role)) return [];
   const [appId, composeHash] = user.split("/").map((part) => `0x${part}` as const);
-  const named = [contract, appId ?? "0x", composeHash ?? "0x"] as const;
+  const workloadArgs = [contract, appId ?? "0x", composeHash ?? "0x"] as const;
   const data =
     role === null
-      ? AbiFunction.encodeData(functions.disallow, named)
-      : AbiFunction.encodeData(functions.allow, [...named, role]);
+      ? AbiFunction.encodeData(functions.disallow, workloadArgs)
+      : AbiFunction.encodeData(functions.allow, [...workloadArgs, role]);
   const what = role === null ? "take all roles from it" : `give it the role ${role}`;
-  const call = { to: workloadsContract, data, value: 0n, gas: gas.change } as const;
+  const call = { to: workloadsContract, data, value: 0n, gas: gasLimits.change } as const;
   const contractExists = await hasCode(rpc, workloadsContract);
-  return [...(contractExists ? [] : [creation]), { what, by: owner, ...call }];
+  return [...(contractExists ? [] : [createContractStep]), { what, by: owner, ...call }];
 }
 
-/** Anyone can create it, once for each chain. */
-const creation: Step = {
+/** Creates the contract that lists workloads. Anyone can send this transaction, which is needed once per chain. */
+const createContractStep: Step = {
   what: "create the contract that lists workloads, for all clusters of this chain",
   by: "anyone",
   to: factory,
   data: `${noSalt}${workloadsBytecode.slice(2)}`,
   value: 0n,
-  gas: gas.create,
+  gas: gasLimits.create,
   creates: workloadsContract,
 };
 

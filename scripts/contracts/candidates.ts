@@ -4,7 +4,7 @@ import { type Enclave, openEnclave } from "../../node/src/tee/own/enclave.ts";
 import { describeError } from "../lib/failure.ts";
 
 export type AgentAddress = {
-  /** The token's name, for people. */
+  /** The human-readable name of the member's token. */
   readonly name: string;
   /** A socket's path, or an http URL. */
   readonly endpoint: string;
@@ -47,7 +47,7 @@ async function readCandidate(
 }
 
 /**
- * @param candidate.walletSecret the same value as the node's
+ * @param candidate.walletSecret must equal the node's wallet secret
  * @throws Error that says what did not respond, or what was wrong
  */
 export async function openCandidateEnclave(candidate: {

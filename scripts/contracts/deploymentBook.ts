@@ -1,4 +1,6 @@
-/** The contract by which an account, such as a DAO's timelock, says what a cluster should run. */
+/**
+ * The deployment book is the contract in which an account, such as a DAO's timelock, records what a cluster should run.
+ */
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import { deploymentBookAbi } from "../../node/src/chain/abi/deploymentBook.abi.ts";
@@ -9,18 +11,18 @@ import { type Creation, encodeCreation } from "./factory.ts";
 /** anvil's first account, which sets up a development chain. */
 export const developer = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
 
-/** The book that a new development chain gets today. */
+/** The deployment book that the current build creates on a new development chain. */
 export function developmentBookCreation(membership: string): Creation {
   return deploymentBookCreation(membership, developer);
 }
 
-/** The book that this development chain has had from the start. */
+/** Finds the deployment book that was created when this development chain was set up. */
 export async function findDevelopmentBook(rpc: Endpoint, membership: string): Promise<Creation> {
   const createdBy = (build: Build) => deploymentBookCreation(membership, developer, build);
   return createdBy(await findDeployedBuild(rpc, createdBy));
 }
 
-/** There is one for each cluster and first owner, whoever creates it. */
+/** There is one book for each pair of cluster and initial owner, regardless of who sends the transaction. */
 export function deploymentBookCreation(
   membership: string,
   owner: string,

@@ -1,6 +1,6 @@
 /**
- * Creates contracts whose addresses follow from their content, not from the sender or the time of the transaction. The
- * factory has the same address on nearly every chain.
+ * Creates contracts with CREATE2, so that their addresses depend on their code, not on the sender or the time of the
+ * transaction. The factory has the same address on nearly every chain.
  *
  * @see https://github.com/Arachnid/deterministic-deployment-proxy; EIP-1014
  */
@@ -26,10 +26,10 @@ export function encodeCreation(bytecode: `0x${string}`, salt: `0x${string}`): Cr
 /** Contracts that do not exist yet, in the order in which to create them. @throws ChainError, RpcRefusal */
 export async function findMissingContracts<Kind extends Creation>(
   rpc: Endpoint,
-  all: readonly Kind[],
+  creations: readonly Kind[],
 ): Promise<readonly Kind[]> {
   const codes = await Promise.all(
-    all.map(({ address }) => rpc.call("eth_getCode", [address, "latest"])),
+    creations.map(({ address }) => rpc.call("eth_getCode", [address, "latest"])),
   );
-  return all.filter((_, at) => codes[at] === "0x");
+  return creations.filter((_, index) => codes[index] === "0x");
 }

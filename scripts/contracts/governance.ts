@@ -1,6 +1,6 @@
 /**
- * A cluster's token, and the contracts by which its holders govern. All addresses follow from the membership contract's
- * and from the account that gets the tokens.
+ * A cluster's voting token, and the contracts through which its holders govern. All addresses are derived from the
+ * membership contract's address and from the account that gets the tokens.
  */
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as AbiFunction from "ox/AbiFunction";
@@ -21,7 +21,10 @@ export type GovernanceContract = Creation & { readonly kind: "token" | "governan
 /** The vote timing of a newly created governance. */
 export const { pace } = currentBuild.votes;
 
-/** In the order in which to create them. @param founder gets all tokens, and is the first guardian */
+/**
+ * Returns the token and the governance contract, in the order in which to create them.
+ * @param founder gets all tokens, and is the first guardian
+ */
 export function governanceCreations(
   membership: string,
   founder: string,
@@ -34,7 +37,7 @@ export function governanceCreations(
     bytecode: bytecode.clusterToken,
     args: ["dstack cluster", "CLUSTER", guardian, Value.fromEther(String(votes.supply))],
   });
-  const created = encodeCreation(token, salt);
+  const tokenCreation = encodeCreation(token, salt);
   const terms = {
     votingDelay,
     votingPeriod,
@@ -48,15 +51,17 @@ export function governanceCreations(
   }));
   const governance = AbiConstructor.encode(AbiConstructor.fromAbi(clusterGovernanceAbi), {
     bytecode: bytecode.clusterGovernance,
-    args: [created.address, BigInt(delay), terms, limits],
+    args: [tokenCreation.address, BigInt(delay), terms, limits],
   });
   return [
-    { kind: "token", ...created },
+    { kind: "token", ...tokenCreation },
     { kind: "governance", ...encodeCreation(governance, salt) },
   ];
 }
 
-/** The governance in which this founder's tokens vote. If it does not exist yet, the one to create. */
+/**
+ * Finds the governance contracts for this founder's tokens. If they do not exist yet, returns the contracts to create.
+ */
 export async function findGovernance(
   rpc: Endpoint,
   membership: string,
@@ -67,7 +72,7 @@ export async function findGovernance(
   return createdBy(await findDeployedBuild(rpc, (build) => createdBy(build)[1]));
 }
 
-/** The contracts that this development chain has had from the start. */
+/** Finds the governance contracts that were created when this development chain was set up. */
 export async function findDevelopmentContracts(rpc: Endpoint, membership: string) {
   return developmentCreations(
     membership,
@@ -83,7 +88,7 @@ export async function findDevelopmentGovernance(
   return address;
 }
 
-/** The governance that a new development chain gets today. */
+/** The governance contract that the current build creates on a new development chain. */
 export function developmentGovernanceCreation(membership: string): GovernanceContract {
   return developmentCreations(membership, currentBuild)[1];
 }
@@ -92,7 +97,7 @@ function developmentCreations(membership: string, build: Build) {
   return governanceCreations(membership, developer, build.votes.developmentPace, build);
 }
 
-/** The governance contract creates it first, so its nonce is 1. */
+/** The timelock is the first contract that the governance contract creates, so the nonce is 1. */
 export function computeTimelockAddress(governance: Address): Address {
   return ContractAddress.fromCreate({ from: governance, nonce: 1n }).toLowerCase() as Address;
 }
@@ -106,19 +111,19 @@ const getters = {
 };
 export type GovernanceAddresses = Readonly<Record<keyof typeof getters, Address>>;
 
-/** @throws Error if there is no `ClusterGovernance`, or one of a later release */
+/** @throws Error if there is no `ClusterGovernance` at the address, or if a later release created it */
 export async function readGovernanceAddresses(
   rpc: Endpoint,
   governance: string,
 ): Promise<GovernanceAddresses> {
   // The governance contract creates the other contracts, so they have its version.
   await readVersion(rpc, governance, "ClusterGovernance");
-  const parts = Object.entries(getters).map(async ([name, getter]) => {
+  const addressEntries = Object.entries(getters).map(async ([name, getter]) => {
     const call = { to: governance, data: AbiFunction.encodeData(getter) };
     const response = parseResult(hexText, await rpc.call("eth_call", [call, "latest"]), name);
     if (response === "0x") throw new Error(`there is no ClusterGovernance at ${governance}`);
-    const part = AbiFunction.decodeResult(getter, response as Hex.Hex);
-    return [name, part.toLowerCase()] as const;
+    const contractAddress = AbiFunction.decodeResult(getter, response as Hex.Hex);
+    return [name, contractAddress.toLowerCase()] as const;
   });
-  return Object.fromEntries(await Promise.all(parts)) as GovernanceAddresses;
+  return Object.fromEntries(await Promise.all(addressEntries)) as GovernanceAddresses;
 }

@@ -15,7 +15,10 @@ export type JobContract = Creation & { readonly kind: "receiptVerifier" | "jobBo
 
 const salt = Hex.padLeft("0x", 32);
 
-/** Addresses of the existing contracts, or else of those to create. @throws ChainError, RpcRefusal */
+/**
+ * Returns the addresses of the existing contracts, or else the addresses at which they will be created.
+ * @throws ChainError, RpcRefusal
+ */
 export async function findJobAddresses(
   rpc: Endpoint,
   membership: string,
@@ -24,7 +27,7 @@ export async function findJobAddresses(
   return { receiptVerifier: receiptVerifier.address, jobBook: jobBook.address };
 }
 
-/** Addresses of the contracts that would be created today. */
+/** Returns the addresses at which the current build creates the contracts. */
 export function computeJobAddresses(
   membership: string,
 ): Readonly<Record<JobContract["kind"], Address>> {

@@ -1,6 +1,6 @@
 /**
- * Stands in for dstack's KMS contract on a development chain. It is written from its interface, has
- * the root key of the simulator's KMS, and is open to everyone.
+ * A mock of dstack's KMS contract for development chains. It is written from that contract's interface, has the root
+ * key of the simulator's KMS, and has no access control.
  */
 import { bytesToHex } from "@noble/hashes/utils";
 import * as AbiConstructor from "ox/AbiConstructor";
@@ -14,7 +14,7 @@ import { openOutbox } from "./outbox.ts";
 
 /** The simulator's seed. */
 const seed = "dstack-cluster";
-const minedWithinMs = 10_000;
+const miningTimeoutMs = 10_000;
 const listingGas = 100_000n;
 
 /** @returns the contract's address, in lower case */
@@ -30,11 +30,15 @@ export async function deployDevelopmentKms(
   });
   const nonce = BigInt(await outbox.send("deploy the KMS contract", { data }));
   const address = ContractAddress.fromCreate({ from: outbox.from, nonce });
-  const allow = AbiFunction.fromAbi(developmentKmsAbi, "addOsImageHash");
+  const addOsImageHash = AbiFunction.fromAbi(developmentKmsAbi, "addOsImageHash");
   for (const image of osImages) {
-    const call = { to: address, data: AbiFunction.encodeData(allow, [image]), gas: listingGas };
+    const call = {
+      to: address,
+      data: AbiFunction.encodeData(addOsImageHash, [image]),
+      gas: listingGas,
+    };
     await outbox.send(`allow the OS image ${image}`, call);
   }
-  await outbox.settled(minedWithinMs);
+  await outbox.settled(miningTimeoutMs);
   return address.toLowerCase() as `0x${string}`;
 }

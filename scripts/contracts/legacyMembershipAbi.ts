@@ -1,4 +1,7 @@
-/** Functions that only membership contracts of version 1 have. Votes may still call them there. */
+/**
+ * Functions that exist only in version 1 of the membership contract. Governance proposals may still call them on
+ * contracts of that version.
+ */
 import * as Abi from "ox/Abi";
 
 export const legacyMembershipAbi = Abi.from([

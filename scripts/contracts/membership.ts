@@ -20,12 +20,12 @@ export type RegisteredNode = {
 
 export type Membership = {
   readonly mandate: number;
-  /** Both are in ascending order of slots. */
+  /** `members` and `pending` are both sorted by slot, in ascending order. */
   readonly members: readonly RegisteredNode[];
   readonly pending: readonly RegisteredNode[];
 };
 
-/** The contract's `NodeStanding`, in its order. */
+/** The values of the contract's `NodeStanding` enum, in the same order. */
 const standings = ["none", "genesis", "active", "pending", "left", "revoked"] as const;
 export type NodeStanding = (typeof standings)[number];
 
@@ -38,7 +38,7 @@ export type NodeOnChain = {
 export type Token = {
   readonly id: bigint;
   readonly holder: string;
-  /** The wallet that may register with it: the holder's, unless the token was lent. */
+  /** The wallet that may register with this token. It is the holder's wallet unless the token was lent. */
   readonly wallet: string;
   readonly revoked: boolean;
 };
@@ -50,7 +50,10 @@ export type MembershipReader = {
   /** The number of tokens. Their ids count from 1. */
   tokenCount(): Promise<bigint>;
   token(id: bigint): Promise<Token>;
-  /** Ids of the holder's tokens that are not lent to any node: the newest `countMax`, in ascending order. */
+  /**
+   * Returns the ids of the holder's tokens that are not lent to any node: at most the newest `countMax` ids, in
+   * ascending order.
+   */
   spareTokens(holder: string, countMax: number): Promise<readonly bigint[]>;
   /** The owner's address, in lower case. */
   owner(): Promise<string>;
@@ -70,14 +73,15 @@ const functions = {
 
 type ListedMember = ReturnType<typeof decodePending>[number];
 
-/** Tokens that are read at once: there may be thousands, and each takes a connection. */
+/** Maximum number of tokens that are read concurrently. There may be thousands, and each read takes a connection. */
 const concurrentReadsMax = 32;
 
 const bytesSchema = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]*$/)]);
 
 export function membershipReader(rpc: Endpoint, contract: string): MembershipReader {
   /** Pins a block number, so that several calls see the same state. */
-  const at = async () => Hex.fromNumber(await fetchQuantity(rpc, "eth_blockNumber", []));
+  const fetchBlockNumber = async () =>
+    Hex.fromNumber(await fetchQuantity(rpc, "eth_blockNumber", []));
   let version: Promise<number> | null = null;
   const callContract = async (data: string, block: string) => {
     version ??= contractVersion(rpc, contract).catch((error: unknown) => {
@@ -97,7 +101,7 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
       callContract(data, block);
   return {
     async membership() {
-      const block = await at();
+      const block = await fetchBlockNumber();
       const [cluster, pending] = await Promise.all([
         callContract(AbiFunction.encodeData(functions.cluster), block),
         callContract(AbiFunction.encodeData(functions.pending), block),
@@ -110,7 +114,7 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
       };
     },
     async node(wallet) {
-      const [block, account] = [await at(), wallet as `0x${string}`];
+      const [block, account] = [await fetchBlockNumber(), wallet as `0x${string}`];
       const [nodeOf, tokenFor] = await Promise.all([
         callContract(AbiFunction.encodeData(functions.nodeOf, [account]), block),
         callContract(AbiFunction.encodeData(functions.tokenFor, [account]), block),
@@ -121,27 +125,31 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
         tokenId: AbiFunction.decodeResult(functions.tokenFor, tokenFor),
       };
     },
-    tokenCount: async () => await readTokenCount(callerAt(await at())),
-    token: async (id) => await readToken(id, callerAt(await at())),
+    tokenCount: async () => await readTokenCount(callerAt(await fetchBlockNumber())),
+    token: async (id) => await readToken(id, callerAt(await fetchBlockNumber())),
     async spareTokens(holder, countMax) {
-      const callAtBlock = callerAt(await at());
+      const callAtBlock = callerAt(await fetchBlockNumber());
       // The contract itself searches all tokens. If the holder has none, this takes one call instead of thousands.
       const data = AbiFunction.encodeData(functions.tokenFor, [holder as `0x${string}`]);
       if (AbiFunction.decodeResult(functions.tokenFor, await callAtBlock(data)) === 0n) return [];
-      const found: bigint[] = [];
-      let left = Number(await readTokenCount(callAtBlock));
-      while (left > 0 && found.length < countMax) {
-        const ids = Array.from({ length: Math.min(left, concurrentReadsMax) }, (_, at) =>
-          BigInt(left - at),
+      const spareIds: bigint[] = [];
+      let uncheckedCount = Number(await readTokenCount(callAtBlock));
+      while (uncheckedCount > 0 && spareIds.length < countMax) {
+        const ids = Array.from(
+          { length: Math.min(uncheckedCount, concurrentReadsMax) },
+          (_, index) => BigInt(uncheckedCount - index),
         );
         const areSpare = await Promise.all(ids.map((id) => isSpareToken(id, holder, callAtBlock)));
-        found.push(...ids.filter((_, at) => areSpare[at]));
-        left -= ids.length;
+        spareIds.push(...ids.filter((_, index) => areSpare[index]));
+        uncheckedCount -= ids.length;
       }
-      return found.slice(0, countMax).reverse();
+      return spareIds.slice(0, countMax).reverse();
     },
     async owner() {
-      const response = await callContract(AbiFunction.encodeData(functions.owner), await at());
+      const response = await callContract(
+        AbiFunction.encodeData(functions.owner),
+        await fetchBlockNumber(),
+      );
       return AbiFunction.decodeResult(functions.owner, response).toLowerCase();
     },
   };

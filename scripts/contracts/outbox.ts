@@ -15,8 +15,8 @@ export type Call = {
   readonly data?: string;
   readonly value?: bigint;
   /**
-   * If absent, the chain estimates it, and a call that the contract would refuse is not sent. It is
-   * needed if the contract may not be mined yet.
+   * The gas limit. If it is absent, the chain estimates it, and a call that would revert is not sent. It is required if
+   * the target contract may not be mined yet.
    */
   readonly gas?: bigint;
 };
@@ -29,7 +29,10 @@ export type Outbox = {
    * @throws Error saying what cannot be done, and why
    */
   send(purpose: string, call: Call): Promise<number>;
-  /** @throws Error naming the first call that failed or was not mined within `timeoutMs` */
+  /**
+   * Waits until all sent transactions are mined.
+   * @throws Error naming the first call that failed or was not mined within `timeoutMs`
+   */
   settled(timeoutMs: number): Promise<void>;
 };
 
@@ -41,8 +44,8 @@ const receiptSchema = z.object({ status: hexNumber }).nullable();
 const pollMs = 20;
 
 /**
- * @param account one that the chain signs for; the first of them by default
- * @throws Error if the chain has none
+ * @param account an unlocked account of the RPC endpoint; by default its first one
+ * @throws Error if the endpoint has no unlocked account
  */
 export async function openOutbox(rpc: Endpoint, account?: string): Promise<Outbox> {
   const accounts = account === undefined ? await rpc.call("eth_accounts", []) : [account];
@@ -70,7 +73,7 @@ export async function openOutbox(rpc: Endpoint, account?: string): Promise<Outbo
     },
     async settled(timeoutMs) {
       const deadlineMs = performance.now() + timeoutMs;
-      for (const each of sent) await requireSuccess(rpc, each, deadlineMs);
+      for (const sentTransaction of sent) await requireSuccess(rpc, sentTransaction, deadlineMs);
     },
   };
 }

@@ -19,47 +19,57 @@ const ownerFunctions = [...membershipAbi, ...legacyMembershipAbi, ...workloadsAb
   (item) => item.type === "function",
 );
 
-/** @param options the governance and the signer, with a space before */
+/** @param options the command-line options that name the governance contract and the signer, with a leading space */
 export function formatProposeCommand(calls: readonly OwnerCall[], options: string): string {
-  const named = calls.map(({ to, data }) => {
-    const words = formatCallArguments(data);
-    assert(words !== null, `${to} has a function that begins with ${data.slice(0, 10)}`);
-    return ` --call ${to} ${words}`;
+  const callOptions = calls.map(({ to, data }) => {
+    const callArguments = formatCallArguments(data);
+    assert(callArguments !== null, `${to} has a function that begins with ${data.slice(0, 10)}`);
+    return ` --call ${to} ${callArguments}`;
   });
-  return `npx dstack-cluster governance propose${named.join("")}${options}`;
+  return `npx dstack-cluster governance propose${callOptions.join("")}${options}`;
 }
 
-/** A function's signature and its values, as `cast` and `--call` take them; null: no known contract has it. */
+/**
+ * Formats a function's signature and arguments as `cast` and `--call` expect them. Returns null if no known contract
+ * has the function.
+ */
 export function formatCallArguments(data: `0x${string}`): string | null {
-  const called = ownerFunctions.find((item) => AbiFunction.getSelector(item) === data.slice(0, 10));
-  if (called === undefined) return null;
-  const values = called.inputs.length === 0 ? [] : [AbiFunction.decodeData(called, data)].flat();
-  return [AbiItem.getSignature(called), ...values.map(String)].map(shellWord).join(" ");
+  const calledFunction = ownerFunctions.find(
+    (item) => AbiFunction.getSelector(item) === data.slice(0, 10),
+  );
+  if (calledFunction === undefined) return null;
+  const values =
+    calledFunction.inputs.length === 0 ? [] : [AbiFunction.decodeData(calledFunction, data)].flat();
+  return [AbiItem.getSignature(calledFunction), ...values.map(String)].map(shellWord).join(" ");
 }
 
-const created = AbiEvent.fromAbi(clusterGovernorAbi, "ProposalCreated");
+const proposalCreatedEvent = AbiEvent.fromAbi(clusterGovernorAbi, "ProposalCreated");
 const stateFunction = AbiFunction.fromAbi(clusterGovernorAbi, "state");
 const hex = z.templateLiteral(["0x", z.string()]);
-const logsShape = z.array(z.object({ topics: z.tuple([hex], hex), data: hex }));
+const logsSchema = z.array(z.object({ topics: z.tuple([hex], hex), data: hex }));
 /** The governor's states Pending, Active, Succeeded and Queued. */
 const liveStates = [0n, 1n, 4n, 5n];
 
 /**
- * Only for development chains: others refuse a search from the first block on.
+ * Works only on development chains, because other chains refuse a log search that starts at the first block.
  *
- * @returns the id of a proposal for exactly this call that may still be executed; null: there is none
+ * @returns the id of a proposal for exactly this call that may still be executed, or null if there is none
  */
 export async function findProposal(
   { to, data }: OwnerCall,
   governor: string,
   rpc: Endpoint,
 ): Promise<bigint | null> {
-  const filter = { address: governor, topics: [AbiEvent.getSelector(created)], fromBlock: "0x0" };
-  const logs = parseResult(logsShape, await rpc.call("eth_getLogs", [filter]), "eth_getLogs");
+  const filter = {
+    address: governor,
+    topics: [AbiEvent.getSelector(proposalCreatedEvent)],
+    fromBlock: "0x0",
+  };
+  const logs = parseResult(logsSchema, await rpc.call("eth_getLogs", [filter]), "eth_getLogs");
   for (const log of logs) {
-    const { proposalId, targets, calldatas } = AbiEvent.decode(created, log);
+    const { proposalId, targets, calldatas } = AbiEvent.decode(proposalCreatedEvent, log);
     const matches = calldatas.some(
-      (calldata, at) => calldata === data && targets[at]?.toLowerCase() === to,
+      (calldata, index) => calldata === data && targets[index]?.toLowerCase() === to,
     );
     if (!matches) continue;
     const request = { to: governor, data: AbiFunction.encodeData(stateFunction, [proposalId]) };

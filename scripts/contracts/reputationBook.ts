@@ -14,7 +14,10 @@ export type ReputationBookTerms = {
   readonly writer: string;
 };
 
-/** The book with these terms, whichever build created it. If there is none yet, the one to create. */
+/**
+ * Finds the reputation book with these constructor arguments, whichever build created it. If it does not exist yet,
+ * returns the contract to create.
+ */
 export async function findReputationBook(
   rpc: Endpoint,
   terms: ReputationBookTerms,
@@ -23,7 +26,10 @@ export async function findReputationBook(
   return createdBy(await findDeployedBuild(rpc, createdBy));
 }
 
-/** Each chain needs its own: nodes store their progress by the contract's address. */
+/**
+ * The chain id is the salt. Each chain needs a different address, because nodes store their progress by the contract's
+ * address.
+ */
 export function reputationBookCreation(
   { chainId, owner, writer }: ReputationBookTerms,
   build: Build,

@@ -1,12 +1,12 @@
 /**
- * An operator's calls for its tokens. It holds them and lends each to one node's wallet, so that it can ask for a
- * node's removal when that node can no longer ask itself.
+ * The contract calls with which an operator manages membership tokens. The operator holds the tokens and lends each to
+ * one node's wallet, so that the operator can request a node's removal when the node itself no longer can.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import type { Outbox } from "./outbox.ts";
 
-/** For calls to a contract that may not be mined yet: no chain can estimate their gas. */
+/** The gas limit for calls to a contract that may not be mined yet, for which the chain cannot estimate gas. */
 export const callGas = 400_000n;
 const noWallet = `0x${"00".repeat(20)}` as const;
 
@@ -28,7 +28,10 @@ export function encodeMint(holder: string, name: string): `0x${string}` {
   return AbiFunction.encodeData(functions.mintNodeAccess, [holder as `0x${string}`, name]);
 }
 
-/** Mints a token for the operator. It can be lent before it is mined: nonces keep the order, and so the ids. */
+/**
+ * Mints a token for the operator. The token can be lent before this transaction is mined: nonces fix the order of
+ * transactions, and therefore the token ids.
+ */
 export async function mint(outbox: Outbox, contract: string, name: string): Promise<void> {
   const data = encodeMint(outbox.from, name);
   await outbox.send(`mint ${name}'s token`, { to: contract, gas: callGas, data });
@@ -54,7 +57,7 @@ export function encodeTakeBack(tokenId: bigint): `0x${string}` {
   return AbiFunction.encodeData(functions.assign, [tokenId, noWallet]);
 }
 
-/** Takes back a lent token: a node that has left cannot register with it again. */
+/** Takes back a lent token, so that a node that has left cannot register with it again. */
 export async function takeBack(outbox: Outbox, contract: string, tokenId: bigint): Promise<void> {
   await outbox.send(`take back token ${tokenId}`, { to: contract, data: encodeTakeBack(tokenId) });
 }

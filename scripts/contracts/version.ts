@@ -1,4 +1,4 @@
-/** Reads the version of a job, governance or other contract. The membership contract has `contractVersion`. */
+/** Reads the version of a job, governance or other contract. For the membership contract, use `contractVersion`. */
 import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { nullIfLacking, viemAt } from "../lib/viem.ts";
@@ -7,12 +7,12 @@ import { nullIfLacking, viemAt } from "../lib/viem.ts";
 export const newestVersion = 2;
 
 /**
- * @param name the contract's name, for the message
- * @returns 1 for the released contracts, which have no such function
+ * @param name the contract's name, for the error message
+ * @returns the version; 1 for the released contracts, which have no `VERSION` function
  * @throws Error if the contract is newer than this program; ChainError, RpcRefusal
  */
 export async function readVersion(rpc: Endpoint, address: string, name: string): Promise<number> {
-  // All contracts declare the function alike.
+  // All contracts declare `VERSION` in the same way, so the job book's ABI works for each of them.
   const contract = { address: address as `0x${string}`, abi: jobBookAbi };
   const read = viemAt(rpc).readContract({ ...contract, functionName: "VERSION" });
   const version = Number((await read.catch(nullIfLacking)) ?? 1);

@@ -1,4 +1,4 @@
-/** A cluster that was started for faults, and its own evidence of the run. */
+/** A cluster that was started for fault injection, and the evidence that it records about a run. */
 import { describeError } from "../lib/failure.ts";
 import type { DiskConditions } from "./diskFaults/conditions.ts";
 import type { FaultInjector } from "./faultInjector.ts";
@@ -8,7 +8,7 @@ import type { FaultInjector } from "./faultInjector.ts";
  */
 export type Capability = "shaping" | "mount" | "rpc";
 
-/** Why clusters of containers lack an ability, as far as that is known before one is started. */
+/** Why a cluster of containers lacks a capability, as far as that is known before the cluster starts. */
 export const unsupportedInContainers: ReadonlyMap<Capability, string> = new Map([
   [
     "shaping",
@@ -23,7 +23,7 @@ export type NodeUnderTest = {
 };
 
 export type ClusterUnderTestOptions = {
-  /** All files of the run are below it. */
+  /** The folder that holds all files of the run. */
   readonly dataDir: string;
   readonly nodeCount: number;
   readonly basePort: number;
@@ -33,22 +33,31 @@ export type ClusterUnderTestOptions = {
 
 export type ClusterUnderTest = {
   readonly cluster: FaultInjector;
-  /** node1 is the first. */
+  /** The nodes in order, starting with node1. */
   readonly nodes: readonly NodeUnderTest[];
   /** The capabilities that this cluster lacks, each with a readable reason. */
   readonly unsupported: ReadonlyMap<Capability, string>;
-  /** Fills the file system of a node's disk, which needs `mount`. Returns a function that makes room again. */
+  /**
+   * Fills the file system of a node's disk. This needs the `mount` capability. Returns a function that frees the space
+   * again.
+   */
   fillDisk(number: number): Promise<() => Promise<void>>;
   /** Makes a node's disk slow or full from within its process. */
   readonly impairDisk: DiskConditions["impair"];
   /** The folder on this machine that holds a node's disk. */
   diskFolder(number: number): string;
-  /** Called before one node's bytes are handed to the other. Returns a function that ends this. */
+  /**
+   * Calls `listener` just before bytes from node `from` are delivered to node `to`. Returns a function that
+   * unsubscribes.
+   */
   onDelivery(from: number, to: number, listener: () => void): () => void;
   /** null: the members run no containers. */
   readonly workloads: Workloads | null;
   evidence(): Promise<Evidence>;
-  /** Ends everything. @param keepDisks whether the nodes' disks are needed to examine the run */
+  /**
+   * Stops the cluster.
+   * @param keepDisks whether to keep the nodes' disks, so that the run can be examined
+   */
   stop(keepDisks: boolean): Promise<void>;
 };
 
@@ -67,15 +76,15 @@ export type Workloads = {
 export type Evidence = {
   /** Elections won, from the log of each boot that became leader. */
   readonly elections: readonly Election[];
-  /** Nodes that ended by themselves. */
+  /** Nodes that exited on their own. */
   readonly endings: readonly NodeExit[];
-  /** Mandates that the contract's present chain shows as begun, in its order. */
+  /** The mandates that have begun according to the contract on the current chain, in on-chain order. */
   readonly mandates: readonly number[] | Unobserved;
 };
 
-/** Stands for something that could not be observed. */
+/** A placeholder for a value that could not be observed. */
 export type Unobserved = {
-  /** The reason, for people. */
+  /** The human-readable reason why it could not be observed. */
   readonly unseen: string;
 };
 

@@ -1,4 +1,4 @@
-/** Nodes' disks as folders. Each is a small file system of its own, if one can be mounted. */
+/** The folders that serve as the nodes' disks. Each is a separate small file system, if mounting is possible. */
 import { execFileSync } from "node:child_process";
 import { constants, readdirSync } from "node:fs";
 import { cp, lstat, rm, statfs, writeFile } from "node:fs/promises";
@@ -11,9 +11,12 @@ const sizeMiB = 128;
 export type SmallDisks = {
   /** Why disks cannot be filled here; `null` if they can. */
   readonly unfillableReason: string | null;
-  /** Fills the node's disk. Returns a function that makes room again. */
+  /** Fills the node's disk. Returns a function that frees the space again. */
   fill(number: number): Promise<() => Promise<void>>;
-  /** All nodes must have ended. @param keepIn a folder for copies of the disks; `null`: none */
+  /**
+   * All nodes must have exited.
+   * @param keepIn the folder to copy the disks to, or `null` to discard them
+   */
   close(keepIn: string | null): Promise<void>;
 };
 
@@ -28,13 +31,13 @@ export async function openSmallDisks(folders: readonly string[]): Promise<SmallD
     unfillableReason: mountAll(folders, mounted),
     async fill(number) {
       const folder = folders[number - 1] ?? "";
-      const ballast = join(folder, "ballast");
+      const fillerFile = join(folder, "ballast");
       const { bavail, bsize } = await statfs(folder);
       // The node writes as well, so the disk may be full even earlier.
-      await writeFile(ballast, Buffer.alloc(bavail * bsize)).catch((error) => {
+      await writeFile(fillerFile, Buffer.alloc(bavail * bsize)).catch((error) => {
         if (error.code !== "ENOSPC") throw error;
       });
-      return () => rm(ballast, { force: true });
+      return () => rm(fillerFile, { force: true });
     },
     async close(keepIn) {
       try {

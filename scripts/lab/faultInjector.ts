@@ -27,7 +27,7 @@ export type FaultInjector = {
   applyFault(request: EnvironmentFaultRequest): Promise<void>;
   /** Undoes everything that `applyFault` did. */
   clearFaults(): Promise<void>;
-  /** The leader itself calls the contract. */
+  /** Transfers leadership by making the leader itself call the contract. */
   handOver(leader: number, successor: number): Promise<void>;
 };
 
@@ -55,7 +55,7 @@ export type DiskFaults = {
   /** Replaces an earlier copy. The node must not write meanwhile. */
   save(number: number): Promise<void>;
   requireSaved(number: number): Promise<void>;
-  /** The node must be down. The copy stays, for another time. */
+  /** Restores the saved copy. The node must be down. The copy is kept, so it can be restored again. */
   restore(number: number): Promise<void>;
   /** The node must be down. */
   wipe(number: number): Promise<void>;
@@ -79,7 +79,7 @@ export type ChainFaults = Blocks & {
 export type AgentFaults = {
   /** Stops all guest agents. */
   stop(): Promise<void>;
-  /** Hides the guest agent of one node: it is not found where it should be. */
+  /** Hides the guest agent of one node, so that the node cannot find its socket. */
   hide(number: number): Promise<void>;
   /**
    * Restores all agents that are stopped or hidden.

@@ -1,4 +1,4 @@
-/** Reads from logs what nodes reported of themselves. */
+/** Reads the nodes' elections and exits from their logs. */
 import type { Election, NodeExit } from "./clusterUnderTest.ts";
 
 export type NodeReports = {
@@ -6,12 +6,12 @@ export type NodeReports = {
   readonly endings: readonly NodeExit[];
 };
 
-/** @param text a node's log: a JSON object a line, and the output of a crash */
+/** @param text a node's log: one JSON object per line, and possibly the output of a crash */
 export function readNodeLog(node: string, text: string): NodeReports {
   const elections: Election[] = [];
   const endings: NodeExit[] = [];
   for (const line of text.split("\n")) {
-    const entry = parse(line);
+    const entry = parseLogLine(line);
     if (entry === null) continue;
     const { event, pid, term, exitCode, why } = entry;
     if (event === "became-leader") elections.push({ node, boot: String(pid), term: Number(term) });
@@ -20,7 +20,7 @@ export function readNodeLog(node: string, text: string): NodeReports {
   return { elections, endings: [...endings, ...findCrashes(node, text)] };
 }
 
-/** If nobody caught an error, Node.js itself reports why it ends. */
+/** Finds an uncaught error, which Node.js prints as plain text before it exits. */
 function findCrashes(node: string, text: string): readonly NodeExit[] {
   const thrown = /^(?:\w*Error\b.*|node:internal.*|FATAL ERROR.*)$/m.exec(text);
   const uncaught = thrown !== null && /^Node\.js v\d+/m.test(text);
@@ -35,7 +35,7 @@ type LogLine = {
   readonly why?: unknown;
 };
 
-function parse(line: string): LogLine | null {
+function parseLogLine(line: string): LogLine | null {
   if (!line.startsWith("{")) return null;
   try {
     return JSON.parse(line) as LogLine;

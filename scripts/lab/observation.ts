@@ -24,7 +24,7 @@ export type Observation = {
 };
 
 export const agentlessMark: FaultLabel = { text: "no guest agent", hampers: true };
-/** The timeout of the second request to a node that missed the first. */
+/** The timeout of the retry, if a node did not respond to the first request. */
 const secondTimeoutMs = 5_000;
 
 /**
@@ -32,15 +32,17 @@ const secondTimeoutMs = 5_000;
  * never answers, so it is not asked.
  */
 export async function observeNode(
-  seen: Omit<ObservedNode, "status" | "trouble">,
+  node: Omit<ObservedNode, "status" | "trouble">,
 ): Promise<ObservedNode> {
-  if (seen.process !== "runs") return { ...seen, status: null, trouble: seen.process };
-  const { url } = seen;
+  if (node.process !== "runs") return { ...node, status: null, trouble: node.process };
+  const { url } = node;
   const [status, { trouble }] = await Promise.all([
-    fetchStatus(url).then((first) => first ?? fetchStatus(url, secondTimeoutMs)),
-    checkHealth(url).then((first) => (first.responded ? first : checkHealth(url, secondTimeoutMs))),
+    fetchStatus(url).then((firstResult) => firstResult ?? fetchStatus(url, secondTimeoutMs)),
+    checkHealth(url).then((firstResult) =>
+      firstResult.responded ? firstResult : checkHealth(url, secondTimeoutMs),
+    ),
   ]);
-  return { ...seen, status, trouble };
+  return { ...node, status, trouble };
 }
 
 /** Whether a fault on the node may keep it from serving. */
@@ -48,7 +50,7 @@ export function isImpaired({ marks }: ObservedNode): boolean {
   return marks.some(({ hampers }) => hampers);
 }
 
-/** The leader of the newest term, by its own account; `null`: nobody leads. */
+/** The node that reports itself as leader with the highest term, or `null` if there is no leader. */
 export function findLeader(nodes: readonly ObservedNode[]): ObservedNode | null {
   const leading = nodes.filter(({ status }) => status?.role === "leader");
   return leading.sort((a, b) => (b.status?.term ?? 0) - (a.status?.term ?? 0))[0] ?? null;

@@ -12,7 +12,7 @@ export function httpUrl(text: string): string {
   throw new InvalidArgumentError("Expected an http or https URL.");
 }
 
-/** URLs with commas between them. */
+/** Parses a comma-separated list of URLs. */
 export function urls(text: string): readonly string[] {
   return text.split(",").map((each) => httpUrl(each.trim()));
 }
@@ -34,38 +34,41 @@ export function address(text: string): string {
 
 export const defaultDataDir = ".cluster";
 
-/** The data directory of a local cluster. It can be set once for all commands, or for each. */
-export function dataDirOption(about: string): Option {
-  return new Option("--data-dir <dir>", about)
+/**
+ * The option for a local cluster's data directory. The environment variable sets it for all commands, and the flag for
+ * one command.
+ */
+export function dataDirOption(description: string): Option {
+  return new Option("--data-dir <dir>", description)
     .env("DSTACK_CLUSTER_DATA_DIR")
     .default(defaultDataDir)
     .argParser(folder);
 }
 
 /** The caller's token, for a cluster with permissions turned on. */
-export function tokenOption(about: string): Option {
-  return new Option("--token <token>", about).env("DSTACK_CLUSTER_TOKEN");
+export function tokenOption(description: string): Option {
+  return new Option("--token <token>", description).env("DSTACK_CLUSTER_TOKEN");
 }
 
-/** @throws InvalidArgumentError: an empty name would be the current folder */
+/** @throws InvalidArgumentError if the name is empty, which would mean the current folder */
 export function folder(text: string): string {
   if (text !== "") return text;
   throw new InvalidArgumentError("Expected a folder.");
 }
 
-/** An amount of the chain's own coin. */
+/** Parses an amount of the chain's native coin, and returns it in wei. */
 export function wei(text: string): bigint {
   if (/^\d{1,9}(\.\d{1,18})?$/.test(text) && Number(text) > 0) return Value.fromEther(text);
   throw new InvalidArgumentError("Expected a number of coins, such as 0.5.");
 }
 
 /**
- * The options for a signer.
- * @param unlocked the help text of `--unlocked`
+ * Adds the options that select a signer.
+ * @param unlockedHelp the help text of `--unlocked`
  */
 export function withSigner(
   command: Command,
-  unlocked = "let a development chain sign for this account",
+  unlockedHelp = "let a development chain sign for this account",
 ): Command {
   return command
     .option("--account <name>", "sign with this Foundry keystore")
@@ -77,10 +80,10 @@ export function withSigner(
     )
     .option("--ledger", "sign with a Ledger", false)
     .option("--trezor", "sign with a Trezor", false)
-    .option("--unlocked <address>", unlocked, address);
+    .option("--unlocked <address>", unlockedHelp, address);
 }
 
-/** A number of processors, which may have a fraction. */
+/** Parses a number of CPU cores, which may be fractional. */
 export function cores(text: string): number {
   const number = Number(text);
   if (number > 0 && number <= 4_096) return number;
@@ -89,10 +92,13 @@ export function cores(text: string): number {
 
 type Variables = Readonly<Record<string, string>>;
 
-/** Any local user can read command lines, so a bare name takes its value from the environment. */
-export function variable(text: string, before: Variables): Variables {
+/**
+ * Parses NAME=VALUE. A name without a value takes its value from the environment, because any local user can read
+ * command lines.
+ */
+export function variable(text: string, previous: Variables): Variables {
   const [, name = "", value = process.env[name]] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
-  if (name !== "" && value !== undefined) return { ...before, [name]: value };
+  if (name !== "" && value !== undefined) return { ...previous, [name]: value };
   throw new InvalidArgumentError(
     "Expected NAME=VALUE, or the name of a variable that is set here.",
   );

@@ -1,7 +1,7 @@
-/** The bundles that `scripts/build/bundled.ts` builds for tests. They start sooner than the sources. */
+/** The bundles that `scripts/build/bundled.ts` builds for tests. A bundle starts faster than the program's sources. */
 import { join } from "node:path";
 
-/** @param program its source, relative to the project's root */
+/** @param program the path of the program's source file, relative to the project's root */
 export const bundleName = (program: string): string =>
   program.replaceAll("/", "-").replace(/\.ts$/, ".mjs");
 

@@ -16,7 +16,7 @@ export type ExitStatus = { readonly code: number | null; readonly signal: NodeJS
 
 export type Child = {
   readonly identity: ProcessIdentity;
-  /** Resolves once the process is gone; never rejects. */
+  /** Resolves once the process has exited; never rejects. */
   readonly ended: Promise<ExitStatus>;
   /** How the process ended; `null` while it runs. */
   ending(): ExitStatus | null;
@@ -30,8 +30,8 @@ export async function run(command: Command): Promise<Child> {
     const child = spawn(command.program, command.args, {
       env: { ...process.env, ...command.env },
       stdio: ["ignore", log, log],
-      // The child has its own process group. So Ctrl-C in a terminal reaches the starter alone,
-      // which then stops everything in order.
+      // The child has its own process group, so Ctrl-C in a terminal reaches only the parent, which then stops
+      // everything in order.
       detached: true,
     });
     return await waitForSpawn(child, command);
@@ -41,11 +41,11 @@ export async function run(command: Command): Promise<Child> {
 }
 
 function waitForSpawn(child: ChildProcess, command: Command): Promise<Child> {
-  let ending: ExitStatus | null = null;
+  let exitStatus: ExitStatus | null = null;
   const ended = new Promise<ExitStatus>((resolve) => {
     child.once("exit", (code, signal) => {
-      ending = { code, signal };
-      resolve(ending);
+      exitStatus = { code, signal };
+      resolve(exitStatus);
     });
   });
   return new Promise((resolve, reject) => {
@@ -57,10 +57,10 @@ function waitForSpawn(child: ChildProcess, command: Command): Promise<Child> {
       resolve({
         identity: identifyProcess(pid) ?? { pid, bornAt: "ended at once" },
         ended,
-        ending: () => ending,
+        ending: () => exitStatus,
         signal: (signal) => {
-          // The handle knows whether the process is gone. Its pid is not reused before.
-          if (ending === null) child.kill(signal);
+          // The child handle knows whether the process has exited, and the pid cannot be reused until then.
+          if (exitStatus === null) child.kill(signal);
         },
       });
     });

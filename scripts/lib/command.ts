@@ -10,11 +10,11 @@ export const exitCodes = {
   done: 0,
   /** The command was refused or failed, or a check did not pass. */
   notDone: 1,
-  /** Nothing was done: an option, or the thing that it names, cannot be used. */
+  /** Nothing was done, because an option is invalid or names something that cannot be used. */
   misused: 2,
 } as const;
 
-/** The thing that an argument names cannot be used. */
+/** An argument is invalid, or names something that cannot be used. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
@@ -35,16 +35,19 @@ export type Result = {
   readonly rest?: Promise<unknown>;
 };
 
-/** A command. Nothing of it is loaded before it is needed. */
+/** An entry in the command table. The command's modules are loaded only when they are needed. */
 export type CommandEntry = {
   readonly about: string;
-  /** It runs nodes or jobs, which may need a newer Node.js than the caller's. */
+  /** Set if the command runs nodes or jobs, which may need a newer Node.js than the caller's. */
   readonly runsNodes?: true;
-  /** Whether it locks a folder with these arguments. That needs SQLite, and so the same Node.js as nodes. */
+  /**
+   * Whether the command locks a folder when it gets these arguments. Locking needs SQLite, and therefore the same
+   * Node.js version as nodes.
+   */
   readonly locksFolder?: (args: readonly string[]) => boolean;
   /** A module that defines the command's options and arguments. */
   readonly options: () => Promise<{ readonly command: () => Command }>;
-  /** A module that runs the command; `args` are those after the command's name. */
+  /** A module that runs the command; `args` are the arguments after the command's name. */
   readonly program: () => Promise<{
     readonly main: (args: readonly string[], all: Commands) => Promise<Result>;
   }>;
@@ -73,7 +76,7 @@ export function newCommand({
   exitMeanings: ends,
 }: CommandHelp): Command {
   const [done, notDone] = ends ?? ["done", "refused or failed"];
-  const after = [
+  const helpFooter = [
     ...(notes === undefined ? [] : [notes.trim(), ""]),
     "Examples:",
     ...examples.map(
@@ -82,9 +85,10 @@ export function newCommand({
     "",
     `Exit code: 0 ${done}, 1 ${notDone}, 2 wrong usage.`,
   ];
-  // Errors say what is wrong. If a subcommand is missing, the help is shown as well.
+  // Commander's help output is captured here. A usage error prints only its message, but a missing subcommand prints
+  // the help too.
   let help = "";
-  const showHelp = (text: string) => {
+  const captureHelp = (text: string) => {
     help += text;
   };
   return new Command(`dstack-cluster ${name}`)
@@ -94,16 +98,16 @@ export function newCommand({
     .helpCommand(false)
     .allowExcessArguments(false)
     .configureHelp({ visibleOptions: optionsInOrder })
-    .configureOutput({ writeOut: showHelp, writeErr: showHelp, outputError: () => undefined })
-    .addHelpText("after", `\n${after.join("\n")}`)
+    .configureOutput({ writeOut: captureHelp, writeErr: captureHelp, outputError: () => undefined })
+    .addHelpText("after", `\n${helpFooter.join("\n")}`)
     .exitOverride(({ exitCode, code, message }) => {
       if (exitCode === 0) throw new HelpWanted(help.trimEnd());
       if (code !== "commander.help") {
-        const wrong = message.replace(/^error: /, "").replace("\n", " ");
+        const problem = message.replace(/^error: /, "").replace("\n", " ");
         const hint = code.startsWith("commander.unknown")
           ? `; see \`dstack-cluster ${name} --help\``
           : "";
-        throw new UsageError(`${wrong}${hint}`);
+        throw new UsageError(`${problem}${hint}`);
       }
       printError(help);
       throw new UsageError("expected one of these commands");
@@ -112,7 +116,7 @@ export function newCommand({
 
 const jsonFlag = "--json";
 
-/** Lists a command's own options before those that all commands have. */
+/** Lists a command's own options before the options that all commands share. */
 function optionsInOrder(command: Command) {
   const options = new Help().visibleOptions(command);
   const isCommon = ({ long }: { readonly long?: string | undefined }) =>
@@ -143,7 +147,7 @@ export async function runAndReport(
   }
 }
 
-/** Returns the command's result, or the one that its error stands for. */
+/** Returns the command's result. If the command throws, the error is converted to a result. */
 export async function catchToResult(work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();

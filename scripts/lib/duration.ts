@@ -21,8 +21,8 @@ export function readDuration(text: string): number {
 }
 
 /**
- * Uses the largest unit that leaves no remainder.
- * @param ms whole seconds, not 0
+ * Formats a duration in the largest unit that leaves no remainder.
+ * @param ms a nonzero multiple of 1000
  */
 export function signedDuration(ms: number): string {
   const units = Object.keys(unitMs) as readonly Unit[];

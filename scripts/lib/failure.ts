@@ -12,7 +12,7 @@ export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = "", path, syscall, message } = error as NodeJS.ErrnoException;
   const { [code]: words } = systemErrors;
-  if (words === undefined) return message.replace(advice, "");
+  if (words === undefined) return message.replace(nodeAdvicePattern, "");
   if (syscall === "mkdir" && code === "ENOENT") {
     return `${path}: the system lets nobody make a folder there; expected one on a disk`;
   }
@@ -20,8 +20,8 @@ export function describeError(error: unknown): string {
   return path === undefined ? message : `${path}: ${words}`;
 }
 
-/** Node.js's advice about its own options, which cannot be set here. */
-const advice = /; if the root CA is installed locally, .*$/;
+/** Matches Node.js's advice about its own command-line options, which users of this program cannot set. */
+const nodeAdvicePattern = /; if the root CA is installed locally, .*$/;
 
 /** The meaning of system error codes, for users who do not know them. */
 const systemErrors: Readonly<Record<string, string>> = {

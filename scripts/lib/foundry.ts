@@ -5,10 +5,10 @@ import { npmProgram } from "./npmProgram.ts";
 export type FoundryProgram = "anvil" | "cast" | "forge";
 
 /**
- * Path of the program itself, as `npm ci` installs it. The wrapper in `node_modules/.bin` exits with 0 even if the program
- * fails, and leaves it running when the wrapper is killed.
+ * The path of the native binary that `npm ci` installs. The wrapper in `node_modules/.bin` is avoided: it exits with 0
+ * even if the program fails, and killing the wrapper leaves the program running.
  *
- * @throws Error if it is not installed for this platform
+ * @throws Error if the program is not installed for this platform
  */
 export function foundryProgram(name: FoundryProgram): string {
   const source = platformPackage(name);
@@ -22,9 +22,9 @@ export function foundryProgram(name: FoundryProgram): string {
 }
 
 /**
- * The same; if it is not installed, it is fetched.
+ * Like `foundryProgram`, but downloads the program if it is not installed.
  *
- * @throws StartError that says what else can be done
+ * @throws StartError with advice on other ways to get the program
  */
 export async function findOrFetchFoundryProgram(name: FoundryProgram): Promise<string> {
   try {
@@ -32,8 +32,8 @@ export async function findOrFetchFoundryProgram(name: FoundryProgram): Promise<s
   } catch {
     const dependency = `@foundry-rs/${name}`;
     const program = { dependency, source: platformPackage(name), file: `bin/${name}` };
-    const path = name === "anvil" ? ", or set ANVIL to the path of one" : "";
-    return npmProgram(program, `install ${dependency} with npm${path}`);
+    const anvilHint = name === "anvil" ? ", or set ANVIL to the path of one" : "";
+    return npmProgram(program, `install ${dependency} with npm${anvilHint}`);
   }
 }
 

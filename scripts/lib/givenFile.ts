@@ -3,7 +3,10 @@ import { readText } from "../../node/src/textFile.ts";
 import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
 
-/** @param option named before the problem @throws UsageError with the file's name */
+/**
+ * @param option the option's name, with which an error message begins
+ * @throws UsageError with the file's name
+ */
 export function readGivenText(file: string, option?: string): string {
   try {
     return readText(file);

@@ -1,5 +1,5 @@
 /**
- * Identifies a process that outlives its starter, by pid and start time. The system reuses pids, and another program
+ * Identifies a process that may outlive its parent, by pid and start time. The system reuses pids, and another program
  * must not be killed by mistake.
  */
 import { execFileSync } from "node:child_process";
@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 
 export type ProcessIdentity = {
   readonly pid: number;
-  /** Only for comparison: clock ticks since boot on Linux, `ps`'s text elsewhere. */
+  /** The start time, used only for comparison: clock ticks since boot on Linux, and the output of `ps` elsewhere. */
   readonly bornAt: string;
 };
 
@@ -23,7 +23,7 @@ export function isRunning(process: ProcessIdentity): boolean {
   return identifyProcess(process.pid)?.bornAt === process.bornAt;
 }
 
-/** Signals this very process, and never another one that has its pid by now. */
+/** Sends a signal to this exact process, and never to another process that has reused its pid. */
 export function signalVerified(identity: ProcessIdentity, signal: NodeJS.Signals): void {
   if (!isRunning(identity)) return;
   try {
@@ -36,7 +36,8 @@ export function signalVerified(identity: ProcessIdentity, signal: NodeJS.Signals
 function readStartTimeOnLinux(pid: number): string | null {
   const stat = readOrNull(`/proc/${pid}/stat`);
   if (stat === null) return null;
-  // The second field is the program's name and may hold spaces and brackets: count from its end.
+  // The second field is the program's name, which may contain spaces and brackets. So fields are counted from the end
+  // of that name.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const [state, bornAt] = [fields[0], fields[19]];
   return bornAt === undefined || state === "Z" || state === "X" ? null : bornAt;
@@ -44,11 +45,11 @@ function readStartTimeOnLinux(pid: number): string | null {
 
 function readStartTimeWithPs(pid: number): string | null {
   try {
-    const out = execFileSync("ps", ["-o", "state=,lstart=", "-p", String(pid)], {
+    const output = execFileSync("ps", ["-o", "state=,lstart=", "-p", String(pid)], {
       encoding: "utf8",
       stdio: ["ignore", "pipe", "ignore"],
     }).trim();
-    return out === "" || out.startsWith("Z") ? null : out.replace(/^\S+\s+/, "");
+    return output === "" || output.startsWith("Z") ? null : output.replace(/^\S+\s+/, "");
   } catch {
     return null;
   }

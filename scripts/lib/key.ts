@@ -1,4 +1,4 @@
-/** Reads a private key from a file of its own. */
+/** Reads a private key from a key file. */
 
 import { randomBytes } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
@@ -7,7 +7,10 @@ import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
 import { printLine } from "./terminal.ts";
 
-/** @returns 32 bytes as 0x-hex; a new key if there is no such file @throws UsageError */
+/**
+ * @returns the 32-byte key as 0x-prefixed hex. If the file does not exist, a new key is written to it.
+ * @throws UsageError
+ */
 export async function loadOrCreateKey(file: string): Promise<string> {
   try {
     const text = decodeText(await readFile(file)).trim();

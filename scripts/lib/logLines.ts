@@ -6,9 +6,9 @@ const linesMax = 6;
 const commonFields = new Set(["level", "time", "pid", "hostname", "version", "part", "msg"]);
 
 /**
- * For a log in JSON, its last warnings and errors. For any other, its last lines.
+ * Returns the last warnings and errors of a JSON log, or the last lines of any other log.
  *
- * @returns at most six lines, none if there is no log
+ * @returns at most six lines; an empty list if there is no log
  */
 export function lastLines(logFile: string): readonly string[] {
   const lines = readLog(logFile)
@@ -20,7 +20,7 @@ export function lastLines(logFile: string): readonly string[] {
     .slice(-linesMax);
 }
 
-/** `null`: the line is only informational. */
+/** @returns null for a line at debug or info level */
 function formatLine(line: string): string | null {
   const entry = parseEntry(line);
   if (entry === null) return line;
@@ -31,8 +31,8 @@ function formatLine(line: string): string | null {
     .map(
       ([name, value]) => `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`,
     );
-  const clock = String(time).slice(11, 19);
-  return `${clock} ${level}: ${msg}${fields.length === 0 ? "" : ` (${fields.join(", ")})`}`;
+  const timeOfDay = String(time).slice(11, 19);
+  return `${timeOfDay} ${level}: ${msg}${fields.length === 0 ? "" : ` (${fields.join(", ")})`}`;
 }
 
 function parseEntry(line: string): Readonly<Record<string, unknown>> | null {

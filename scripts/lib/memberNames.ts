@@ -1,17 +1,19 @@
-/** The names by which commands call members: those of their tokens, as in the nodes' own logs. */
+/**
+ * The names under which commands show members. They are the names of the membership tokens, as in the nodes' own logs.
+ */
 import { createTokenNameFinder } from "../../node/src/chain/contract/tokenNames.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { createMemberNames } from "../../node/src/runtime/contract/memberNames.ts";
 import type { ChainView } from "../../node/src/runtime/ports.ts";
 
-/** Names by wallet, in lower case. */
+/** Member names, keyed by lower-case wallet address. */
 export type NamesByWallet = ReadonlyMap<string, string>;
 
 /** Names are only for display, so a command does not wait long for them. */
 const searchMsMax = 5_000;
 const searchLimits = { pauseMs: 0, scanRequestsMax: 10 };
 
-/** Reads the names from the events of the tokens' mints. A token whose name is not found is called `token-ID`. */
+/** Reads the names from the tokens' mint events. A token whose name is not found is called `token-ID`. */
 export async function readMemberNames(
   rpc: Endpoint,
   contract: string,
@@ -20,8 +22,8 @@ export async function readMemberNames(
   const names = createMemberNames();
   names.onView(cluster);
   const records = [...cluster.members, ...cluster.pending];
-  const find = createTokenNameFinder(rpc, contract, searchLimits);
-  await find({
+  const findTokenNames = createTokenNameFinder(rpc, contract, searchLimits);
+  await findTokenNames({
     tokenIds: records.map(({ tokenId }) => tokenId),
     newestBlock: cluster.block.number,
     onName: names.add,

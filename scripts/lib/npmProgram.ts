@@ -1,6 +1,6 @@
 /**
- * Programs that the package does not bring, because only some commands need them: npm fetches each one once, into the
- * user's cache. In a clone they are development dependencies, whose versions apply here too.
+ * Programs that the package does not include, because only some commands need them. npm downloads each program once,
+ * into the user's cache. In a clone they are development dependencies, and the download uses the same versions.
  */
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import { describeError, StartError } from "./failure.ts";
 import { printError } from "./terminal.ts";
 
 export type NpmProgram = {
-  /** The development dependency whose version is meant, such as `@foundry-rs/anvil`. */
+  /** The development dependency whose version is downloaded, such as `@foundry-rs/anvil`. */
   readonly dependency: string;
   /** The package with the binary for this platform. */
   readonly source: string;
@@ -48,18 +48,21 @@ export async function npmProgram(
   return program;
 }
 
-/** Two commands may fetch the same package: the folder appears atomically, and the first one wins. */
+/**
+ * Two commands may download the same package at once. The folder is created by an atomic rename, so the first command
+ * to finish wins.
+ */
 async function fetchInto(folder: string, packageSpec: string): Promise<void> {
   await makeFolder(dirname(folder));
-  const fresh = await mkdtemp(`${folder}.`);
+  const stagingDir = await mkdtemp(`${folder}.`);
   try {
     const options = ["--ignore-scripts", "--no-save", "--no-audit", "--no-fund", "--no-global"];
-    await promisify(execFile)("npm", ["install", "--prefix", fresh, ...options, packageSpec]);
-    await rename(fresh, folder).catch((error: unknown) => {
+    await promisify(execFile)("npm", ["install", "--prefix", stagingDir, ...options, packageSpec]);
+    await rename(stagingDir, folder).catch((error: unknown) => {
       if (!existsSync(folder)) throw error;
     });
   } finally {
-    await rm(fresh, { recursive: true, force: true });
+    await rm(stagingDir, { recursive: true, force: true });
   }
 }
 

@@ -1,16 +1,19 @@
-/** Polyfills for Node.js 20, on which the libraries and the commands that start no cluster node can run. */
+/**
+ * Polyfills for Node.js 20. The libraries can run on that version, and so can the commands that do not start a cluster
+ * node.
+ */
 function groupInto<Key, Item>(
   items: Iterable<Item>,
-  keyOf: (item: Item, at: number) => Key,
+  getKey: (item: Item, index: number) => Key,
 ): Map<Key, Item[]> {
   const groups = new Map<Key, Item[]>();
-  let at = 0;
+  let index = 0;
   for (const item of items) {
-    const key = keyOf(item, at);
+    const key = getKey(item, index);
     const group = groups.get(key);
     if (group === undefined) groups.set(key, [item]);
     else group.push(item);
-    at += 1;
+    index += 1;
   }
   return groups;
 }
@@ -23,7 +26,7 @@ function withResolvers<Value>(): PromiseWithResolvers<Value> {
   return Object.assign(resolvers, { promise });
 }
 
-/** Adds a function as the platform would: not enumerable. Keeps an existing one. */
+/** Adds a function as a non-enumerable property, like a built-in. An existing function is left in place. */
 function polyfill(target: object, name: string, value: unknown): void {
   if (!(name in target)) {
     Object.defineProperty(target, name, { value, writable: true, configurable: true });
@@ -32,6 +35,6 @@ function polyfill(target: object, name: string, value: unknown): void {
 
 polyfill(Promise, "withResolvers", withResolvers);
 polyfill(Map, "groupBy", groupInto);
-polyfill(Object, "groupBy", (items: Iterable<unknown>, keyOf: (item: unknown) => PropertyKey) =>
-  Object.assign(Object.create(null), Object.fromEntries(groupInto(items, keyOf))),
+polyfill(Object, "groupBy", (items: Iterable<unknown>, getKey: (item: unknown) => PropertyKey) =>
+  Object.assign(Object.create(null), Object.fromEntries(groupInto(items, getKey))),
 );

@@ -1,6 +1,6 @@
 /**
- * An RPC endpoint for commands. They have only one, so they wait out its rate limit, whereas a node tries another
- * endpoint.
+ * An RPC endpoint that retries rate-limited calls. A command has only one endpoint, so it waits until the rate limit
+ * passes, whereas a node tries another endpoint.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import {
@@ -10,33 +10,33 @@ import {
 } from "../../node/src/chain/endpoints/rpc.ts";
 import { ChainError, unreachable } from "../../node/src/chain/errors.ts";
 
-const pauseMs = { first: 200, most: 2_000 } as const;
-/** Ends a call that is always refused while others get through. */
+const retryDelayMs = { first: 200, most: 2_000 } as const;
+/** Limits the retries of a call that is always refused while other calls succeed. */
 const triesMax = 60;
 
-/** @param timeoutMs for each response, and for a period in which the endpoint refuses every call */
+/** @param timeoutMs the timeout for each response, and also how long to retry while the endpoint refuses every call */
 export function patientEndpoint(url: string, timeoutMs: number): Endpoint {
   return withRateLimitRetries(createRpcEndpoint(url, 0, timeoutMs), timeoutMs);
 }
 
-/** Repeats calls that are over the limit, until no call at all has got through for `retryWindowMs`. */
+/** Retries rate-limited calls. It gives up once no call at all has succeeded for `retryWindowMs`. */
 export function withRateLimitRetries(rpc: Endpoint, retryWindowMs: number): Endpoint {
   let lastSuccessMs = 0;
   const call: Endpoint["call"] = async (method, ...rest) => {
     const startMs = performance.now();
     for (let tries = 1; ; tries += 1) {
       try {
-        const answer = await rpc.call(method, ...rest);
+        const response = await rpc.call(method, ...rest);
         lastSuccessMs = performance.now();
-        return answer;
+        return response;
       } catch (error) {
         if (classifyError(error) !== "busy") throw error;
         const refusedMs = performance.now() - Math.max(startMs, lastSuccessMs);
         if (refusedMs >= retryWindowMs || tries >= triesMax)
           throw rateLimitError(rpc, method, error);
       }
-      // Calls that were refused together must not come back together.
-      const waitMs = Math.min(pauseMs.first * tries, pauseMs.most);
+      // Add jitter, so that calls that were refused together are not retried together.
+      const waitMs = Math.min(retryDelayMs.first * tries, retryDelayMs.most);
       await pause(waitMs * (0.5 + Math.random()));
     }
   };
@@ -44,9 +44,9 @@ export function withRateLimitRetries(rpc: Endpoint, retryWindowMs: number): Endp
 }
 
 function rateLimitError({ name }: Endpoint, method: string, cause: unknown): ChainError {
-  const words = cause instanceof ChainError ? "status 429" : (cause as Error).message;
+  const reason = cause instanceof ChainError ? "status 429" : (cause as Error).message;
   const remedy = "try again later, or with an endpoint that allows more calls";
-  return unreachable(`${name}, ${method}: it stays over its rate limit (${words}); ${remedy}`, {
+  return unreachable(`${name}, ${method}: it stays over its rate limit (${reason}); ${remedy}`, {
     cause,
   });
 }

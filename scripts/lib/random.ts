@@ -1,8 +1,8 @@
 /**
- * Seeded randomness: equal seeds give equal draws, on every machine.
+ * Seeded random numbers: the same seed gives the same sequence on every machine.
  *
- * The generator is sfc32 (Chris Doty-Humphrey, PractRand, public domain): small, fast, and good
- * enough to draw delays and faults.
+ * The generator is sfc32 (Chris Doty-Humphrey, PractRand, public domain). It is small, fast, and good enough for
+ * choosing delays and faults.
  */
 
 export type Random = {
@@ -12,7 +12,7 @@ export type Random = {
   integer(min: number, max: number): number;
   chance(probability: number): boolean;
   pick<T>(from: readonly T[]): T;
-  /** An independent stream: draws from one do not change the draws from another. */
+  /** Creates an independent generator. Taking numbers from one generator does not change the sequence of another. */
   fork(stream: number): Random;
 };
 

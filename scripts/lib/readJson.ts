@@ -6,7 +6,7 @@ import { describeError } from "./failure.ts";
 
 export type ParseResult<Value> =
   | { readonly ok: true; readonly value: Value }
-  /** `problem`: a clause whose subject is the text. */
+  /** `problem` describes what is wrong with the text, as a clause to embed in an error message. */
   | { readonly ok: false; readonly problem: string };
 
 const reportedIssuesMax = 3;
@@ -26,9 +26,9 @@ export function readJson<Value>(text: string, schema: z.ZodType<Value>): ParseRe
     .map(({ path, message }) =>
       [...(path.length === 0 ? [] : [path.join(".")]), message].join(": "),
     );
-  const more = issues.length - problems.length;
+  const omittedCount = issues.length - problems.length;
   return {
     ok: false,
-    problem: [...problems, ...(more > 0 ? [`and ${more} more`] : [])].join("; "),
+    problem: [...problems, ...(omittedCount > 0 ? [`and ${omittedCount} more`] : [])].join("; "),
   };
 }

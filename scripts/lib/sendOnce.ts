@@ -1,7 +1,7 @@
 /**
- * Hands a transaction to an endpoint. An error does not prove that it was not taken: the answer may have been lost, and
- * a second try is then refused as known, or for its nonce. Somebody who is told of a failure would send it again and
- * pay twice, so the transaction is looked for first.
+ * Sends a transaction to an endpoint. An error does not prove that the transaction was rejected: the response may have
+ * been lost, and a retry is then refused as already known, or because of its nonce. A user who sees a failure would
+ * send the transaction again and pay twice, so this searches for the transaction before it reports a failure.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import * as Hash from "ox/Hash";
@@ -18,7 +18,7 @@ import { unreachable } from "../../node/src/chain/errors.ts";
 import { describeError } from "./failure.ts";
 
 /** A transaction for a development chain to sign. */
-type Unsigned = {
+type UnsignedTransaction = {
   readonly from: string;
   readonly nonce?: Hex;
   readonly to?: string;
@@ -26,12 +26,21 @@ type Unsigned = {
   readonly value?: Hex;
 };
 
-/** The pauses before each look. An endpoint may be several machines, of which one has it first. */
-const looksMs = [0, 250, 1_000] as const;
-const blocksMax = 16;
+/**
+ * The delay before each lookup. An endpoint may consist of several machines, and one of them gets the transaction
+ * before the rest.
+ */
+const lookupDelaysMs = [0, 250, 1_000] as const;
+const searchedBlocksMax = 16;
 
-/** @returns its hash @throws RpcRefusal; ChainError, which says so if the transaction may have been taken */
-export async function sendOnce(rpc: Endpoint, transaction: Hex | Unsigned): Promise<unknown> {
+/**
+ * @returns the transaction's hash
+ * @throws RpcRefusal; ChainError, whose message warns if the transaction may have been accepted
+ */
+export async function sendOnce(
+  rpc: Endpoint,
+  transaction: Hex | UnsignedTransaction,
+): Promise<unknown> {
   const isSigned = typeof transaction === "string";
   try {
     return await rpc.call(`eth_send${isSigned ? "Raw" : ""}Transaction`, [transaction]);
@@ -41,10 +50,10 @@ export async function sendOnce(rpc: Endpoint, transaction: Hex | Unsigned): Prom
     const isRefused = error instanceof RpcRefusal && kind === "answer";
     if (isRefused && !/nonce|replace/i.test(error.message)) throw error;
     let isAbsent = false;
-    for (const waitMs of looksMs) {
+    for (const waitMs of lookupDelaysMs) {
       await pause(waitMs);
-      const look = isSigned ? findSigned(rpc, transaction) : findUnsigned(rpc, transaction);
-      const hash = await look.catch(() => undefined);
+      const lookup = isSigned ? findSigned(rpc, transaction) : findUnsigned(rpc, transaction);
+      const hash = await lookup.catch(() => undefined);
       if (typeof hash === "string") return hash;
       isAbsent = hash === null;
       if (kind === "busy" && !isAbsent) break;
@@ -52,10 +61,10 @@ export async function sendOnce(rpc: Endpoint, transaction: Hex | Unsigned): Prom
     if (isAbsent && (kind === "busy" || (error instanceof RpcRefusal && kind !== "known"))) {
       throw error;
     }
-    const which = isSigned ? Hash.keccak256(transaction) : `of ${transaction.from}`;
-    const doubt = `the transaction ${which} may be mined all the same: look for it before you run this again`;
+    const transactionLabel = isSigned ? Hash.keccak256(transaction) : `of ${transaction.from}`;
+    const warning = `the transaction ${transactionLabel} may be mined all the same: look for it before you run this again`;
     const reason = describeError(error).replace("the chain cannot be reached: ", "");
-    throw unreachable(`${reason}; ${doubt}`, { cause: error });
+    throw unreachable(`${reason}; ${warning}`, { cause: error });
   }
 }
 
@@ -64,7 +73,7 @@ async function findSigned(rpc: Endpoint, transaction: Hex): Promise<string | nul
   return (await rpc.call("eth_getTransactionByHash", [hash])) === null ? null : hash;
 }
 
-const blockShape = z.object({
+const blockSchema = z.object({
   transactions: z.array(
     z.object({
       hash: z.string(),
@@ -77,24 +86,41 @@ const blockShape = z.object({
   ),
 });
 
-/** Only the chain knows its hash, so the newest blocks are searched for the same nonce and call. */
-async function findUnsigned(rpc: Endpoint, sent: Unsigned): Promise<string | null> {
+/**
+ * The chain signs this transaction, so its hash is unknown here. The latest blocks are searched for a transaction with
+ * the same nonce and call.
+ */
+async function findUnsigned(rpc: Endpoint, sent: UnsignedTransaction): Promise<string | null> {
   const { from, nonce, to, data = "0x", value = "0x0" } = sent;
   if (nonce === undefined) return null;
-  const keyOf = (...parts: readonly unknown[]) => parts.join().toLowerCase();
-  const wanted = keyOf(from, nonce, to, data, value);
-  const newest = Number(
+  const toComparisonKey = (...parts: readonly unknown[]) => parts.join().toLowerCase();
+  const sentKey = toComparisonKey(from, nonce, to, data, value);
+  const latestBlock = Number(
     parseResult(hexCount, await rpc.call("eth_blockNumber", []), "eth_blockNumber"),
   );
-  const count = Math.min(blocksMax, newest);
-  const mined = Array.from({ length: count }, (_, back) => `0x${(newest - back).toString(16)}`);
-  for (const block of [...mined, "pending"]) {
+  const count = Math.min(searchedBlocksMax, latestBlock);
+  const recentBlocks = Array.from(
+    { length: count },
+    (_, depth) => `0x${(latestBlock - depth).toString(16)}`,
+  );
+  for (const block of [...recentBlocks, "pending"]) {
     const method = "eth_getBlockByNumber";
-    const { transactions } = parseResult(blockShape, await rpc.call(method, [block, true]), method);
-    const found = transactions.find(
-      (one) => keyOf(one.from, one.nonce, one.to, one.input, one.value) === wanted,
+    const { transactions } = parseResult(
+      blockSchema,
+      await rpc.call(method, [block, true]),
+      method,
     );
-    if (found !== undefined) return found.hash;
+    const match = transactions.find(
+      (candidate) =>
+        toComparisonKey(
+          candidate.from,
+          candidate.nonce,
+          candidate.to,
+          candidate.input,
+          candidate.value,
+        ) === sentKey,
+    );
+    if (match !== undefined) return match.hash;
   }
   return null;
 }

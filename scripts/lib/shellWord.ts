@@ -4,20 +4,20 @@ export function shellWord(text: string): string {
 }
 
 /** Plain text, an escaped character, or a text in single or double quotes. */
-const part = /[^\s'"\\|&;<>]|\\.|'[^']*'|"(?:[^"\\]|\\.)*"/gs;
-const word = new RegExp(`(?:${part.source})+`, "gs");
+const wordPartPattern = /[^\s'"\\|&;<>]|\\.|'[^']*'|"(?:[^"\\]|\\.)*"/gs;
+const wordPattern = new RegExp(`(?:${wordPartPattern.source})+`, "gs");
 
 /**
  * Splits a command into words as a shell does, but expands nothing.
  *
- * @returns null if a quote is not closed, or if it has an operator such as `|`, which only a shell could run
+ * @returns null if a quote is not closed, or if the command has an operator such as `|`, which only a shell could run
  */
 export function shellWords(command: string): readonly string[] | null {
-  if (command.replace(word, "").trim() !== "") return null;
-  return (command.match(word) ?? []).map((each) => each.replace(part, unquoted));
+  if (command.replace(wordPattern, "").trim() !== "") return null;
+  return (command.match(wordPattern) ?? []).map((each) => each.replace(wordPartPattern, unquote));
 }
 
-function unquoted(text: string): string {
+function unquote(text: string): string {
   if (text.startsWith("'")) return text.slice(1, -1);
   if (text.startsWith('"')) return text.slice(1, -1).replace(/\\(["\\$`])/g, "$1");
   return text.replace(/^\\/, "");

@@ -5,10 +5,10 @@ import { pollUntil } from "./wait.ts";
 const stopTimeoutMs = 5_000;
 
 /**
- * Whether every thread has stopped: one may run on for a moment.
+ * Whether every thread of the process has stopped. A thread may keep running for a moment after the signal.
  *
  * @see proc(5), /proc/pid/task/tid/stat: state T
- * @returns null: the system does not say, or there is no such process
+ * @returns null if the system does not report the state, or there is no such process
  */
 export function isStopped(pid: number): boolean | null {
   const tasks = `/proc/${pid}/task`;

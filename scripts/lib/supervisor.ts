@@ -8,9 +8,9 @@ import { lastLines } from "./logLines.ts";
 export type Service = {
   readonly name: string;
   readonly command: Command;
-  /** The exit code by which the process asks for a restart; `null`: it never does. */
+  /** The exit code with which the process requests a restart, or `null` if it never requests one. */
   readonly restartCode: number | null;
-  /** The command that starts it again while the others run, if there is one. */
+  /** The command with which a user can restart this service while the other services run, if there is one. */
   readonly restartCommand?: string;
 };
 
@@ -23,13 +23,13 @@ export type Supervisor = {
   signal(name: string, signal: NodeJS.Signals): void;
   /** From now on, unexpected exits are reported. Until then, use `requireRunning`. */
   reportExits(): void;
-  /** From now on, this service is neither reported nor restarted when it ends. */
+  /** From now on, an exit of this service is not reported, and the service is not restarted. */
   expectExit(name: string): void;
   /** From now on, nothing is started or restarted. */
   close(): void;
   /** Ends services within `graceMs`: SIGTERM first, SIGKILL at the end of that time. */
   stop(names: readonly string[], graceMs: number): Promise<void>;
-  /** Resolves once the service's process is gone, for whatever reason. */
+  /** Resolves once the service's process has exited, for whatever reason. */
   ended(name: string): Promise<void>;
   isRunning(name: string): boolean;
   /** @throws StartError with the last lines of its log if the service has ended */
@@ -50,8 +50,8 @@ const restartWindowMs = 60_000;
 
 export function createSupervisor(events: SupervisorEvents): Supervisor {
   const entries = new Map<string, Entry>();
-  const mayRestart = restartLimit();
-  let announcing = false;
+  const mayRestart = createRestartLimiter();
+  let reportsExits = false;
   let closed = false;
 
   async function start(service: Service): Promise<void> {
@@ -61,20 +61,20 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
     if (closed) entry.child.signal("SIGKILL");
     entries.set(service.name, entry);
     events.changed();
-    void entry.child.ended.then((ending) => onEnd(entry, ending));
+    void entry.child.ended.then((exitStatus) => onExit(entry, exitStatus));
   }
 
-  async function onEnd(entry: Entry, ending: ExitStatus): Promise<void> {
+  async function onExit(entry: Entry, exitStatus: ExitStatus): Promise<void> {
     events.changed();
     if (entry.expected) return;
     const { name, restartCode } = entry.service;
-    if (ending.code !== null && ending.code === restartCode && mayRestart(name)) {
+    if (exitStatus.code !== null && exitStatus.code === restartCode && mayRestart(name)) {
       events.report(`${name} was replaced by a newer boot of its member; starting it again`);
       await start(entry.service).catch((error: Error) => events.report(error.message));
       return;
     }
-    if (!announcing) return;
-    events.report(describeUnexpectedExit(entry.service, ending, true));
+    if (!reportsExits) return;
+    events.report(describeUnexpectedExit(entry.service, exitStatus, true));
   }
 
   function findRunning(name: string): Entry | null {
@@ -83,20 +83,20 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
   }
 
   async function stop(names: readonly string[], graceMs: number): Promise<void> {
-    const live = names.map(findRunning).filter((entry) => entry !== null);
-    for (const entry of live) {
+    const runningEntries = names.map(findRunning).filter((entry) => entry !== null);
+    for (const entry of runningEntries) {
       entry.expected = true;
       entry.child.signal("SIGTERM");
       entry.child.signal("SIGCONT");
     }
-    await killAfterGrace(live, graceMs);
+    await killAfterGrace(runningEntries, graceMs);
   }
 
   return {
     start,
     stop,
     reportExits() {
-      announcing = true;
+      reportsExits = true;
     },
     expectExit(name) {
       const entry = findRunning(name);
@@ -117,9 +117,9 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
     isRunning: (name) => findRunning(name) !== null,
     requireRunning(name) {
       const { child, service } = entries.get(name) ?? {};
-      const ending = child?.ending();
-      if (service && ending)
-        throw new StartError(describeUnexpectedExit(service, ending, announcing));
+      const exitStatus = child?.ending();
+      if (service && exitStatus)
+        throw new StartError(describeUnexpectedExit(service, exitStatus, reportsExits));
     },
     processes: () => [...entries.values()].filter(isLive).map(toRecord),
   };
@@ -134,10 +134,10 @@ function toRecord({ service, child }: Entry): RecordedProcess {
 }
 
 /**
- * A boot that is replaced repeatedly has a second copy somewhere. The limit stops the two from replacing each other
- * forever.
+ * If a boot is replaced repeatedly, a second copy of the node is running somewhere. The limit stops the two copies from
+ * replacing each other forever.
  */
-function restartLimit(): (name: string) => boolean {
+function createRestartLimiter(): (name: string) => boolean {
   const restarts = new Map<string, readonly number[]>();
   return (name) => {
     const nowMs = performance.now();
@@ -147,27 +147,30 @@ function restartLimit(): (name: string) => boolean {
   };
 }
 
-async function killAfterGrace(live: readonly Entry[], graceMs: number): Promise<void> {
-  const allEnded = Promise.all(live.map(({ child }) => child.ended));
+async function killAfterGrace(runningEntries: readonly Entry[], graceMs: number): Promise<void> {
+  const allEnded = Promise.all(runningEntries.map(({ child }) => child.ended));
   const abort = new AbortController();
   const graceOver = delay(graceMs, undefined, { signal: abort.signal }).catch(() => undefined);
   await Promise.race([allEnded, graceOver]);
   abort.abort();
-  for (const { child } of live) child.signal("SIGKILL");
+  for (const { child } of runningEntries) child.signal("SIGKILL");
   await allEnded;
 }
 
-/** @param othersRun if not, the cluster does not come up, and nobody restarts the service */
+/**
+ * @param othersRun whether the other services keep running. If false, the cluster's start fails, and the service cannot
+ * be restarted by itself.
+ */
 function describeUnexpectedExit(
   { name, command, restartCommand: revival }: Service,
-  ending: ExitStatus,
+  exitStatus: ExitStatus,
   othersRun: boolean,
 ): string {
   const { logFile } = command;
-  const again = othersRun ? `${revival} starts it again` : "fix that, and start again";
-  const remedy = revival === undefined ? "" : `; ${again}`;
-  const how = `${name} ${describeExit(ending)}${remedy}`;
+  const restartAdvice = othersRun ? `${revival} starts it again` : "fix that, and start again";
+  const remedy = revival === undefined ? "" : `; ${restartAdvice}`;
+  const summary = `${name} ${describeExit(exitStatus)}${remedy}`;
   // The log of a process that was killed from outside does not say why.
-  const lines = ending.signal === null ? lastLines(logFile) : [];
-  return [`${how}; its log is ${logFile}`, ...lines.map((line) => `  ${line}`)].join("\n");
+  const lines = exitStatus.signal === null ? lastLines(logFile) : [];
+  return [`${summary}; its log is ${logFile}`, ...lines.map((line) => `  ${line}`)].join("\n");
 }

@@ -1,16 +1,16 @@
 /**
- * All output for people passes here. Much of it comes from nodes, endpoints and files, and none of
- * that may control the terminal.
+ * All human-readable output goes through this file. Much of it comes from nodes, endpoints and files, which must not be
+ * able to send control characters to the terminal.
  */
 import { printableLines } from "../../node/src/runtime/lib/printable.ts";
 
-// A reader that goes away, as `head` does, must not end a program in the middle of its work: a
-// fault would stay half done, a starter would leave its processes behind.
+// Ignore write errors. A reader that closes the pipe, as `head` does, must not end a program in the middle of its work:
+// a fault would stay half injected, or `start` would leave its processes behind.
 for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
 
 let isStdoutReserved = false;
 
-/** @param forPrograms whether standard output is reserved for one document, by `printJson` */
+/** @param forPrograms whether standard output is reserved for the one JSON document that `printJson` prints */
 export function reserveStdout(forPrograms: boolean): void {
   isStdoutReserved = forPrograms;
 }
@@ -20,7 +20,7 @@ export function humanStream(): NodeJS.WriteStream {
   return isStdoutReserved ? process.stderr : process.stdout;
 }
 
-/** @param text without the end of its last line */
+/** @param text the text to print, without a trailing newline */
 export function printLine(text: string): void {
   humanStream().write(`${printableLines(text)}\n`);
 }
@@ -32,8 +32,9 @@ export function printProgress(text: string): void {
 
 /** Prints a JSON document. Big integers become strings. */
 export function printJson(document: object): void {
-  const plain = (_: string, value: unknown) => (typeof value === "bigint" ? `${value}` : value);
-  process.stdout.write(`${printableLines(JSON.stringify(document, plain, 2))}\n`);
+  const stringifyBigInts = (_: string, value: unknown) =>
+    typeof value === "bigint" ? `${value}` : value;
+  process.stdout.write(`${printableLines(JSON.stringify(document, stringifyBigInts, 2))}\n`);
 }
 
 /** Prints errors, and progress that is never part of the result. */
@@ -41,7 +42,7 @@ export function printError(text: string): void {
   process.stderr.write(`${printableLines(text)}\n`);
 }
 
-/** Resolves once all output is written, or its reader is gone. */
+/** Resolves once all output is written, or the reader has closed the stream. */
 export async function flushed(): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) {
     await new Promise<void>((resolve) => stream.write("", () => resolve()));

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 export type Usage = {
   /** Resident memory. */
   readonly rssMiB: number;
-  /** The part of it without mapped files, which the kernel can drop. */
+  /** Resident memory without mapped files, whose pages the kernel can evict. */
   readonly anonymousMiB: number;
   /** Processor time so far. */
   readonly cpuSeconds: number;
@@ -23,7 +23,7 @@ export function readProcessUsage(member: { pid(): number | null }): Usage | null
     const rssKib = Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]);
     const anonymousKib = Number(/^RssAnon:\s+(\d+) kB$/m.exec(status)?.[1]);
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // Counts from the end of the program's name, which may hold spaces: utime and stime.
+    // Read utime and stime. Fields are counted from the end of the program's name, which may contain spaces.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     const ticks = Number(fields[11]) + Number(fields[12]);
     return {

@@ -33,12 +33,12 @@ const actionNames = [
 export function viemAt(rpc: Endpoint): Actions {
   const actions = actionNames.map((name) => [
     name,
-    (parameters: never) => run(rpc, name, parameters),
+    (parameters: never) => runAction(rpc, name, parameters),
   ]);
   return Object.fromEntries(actions) as Actions;
 }
 
-async function run(rpc: Endpoint, name: keyof Actions, parameters: never): Promise<unknown> {
+async function runAction(rpc: Endpoint, name: keyof Actions, parameters: never): Promise<unknown> {
   const viem = await import("viem");
   let method: string | null = null;
   const request = (args: { readonly method: string; readonly params?: readonly unknown[] }) => {
@@ -47,34 +47,39 @@ async function run(rpc: Endpoint, name: keyof Actions, parameters: never): Promi
     if (!/^eth_send(Raw)?Transaction$/.test(method)) return rpc.call(method, params);
     return import("./sendOnce.ts").then(({ sendOnce }) => sendOnce(rpc, params[0] as never));
   };
-  // viem tries these two on the chance that an endpoint has them. Without them, all endpoints are asked the same.
+  // viem tries these two methods in case an endpoint supports them. Excluding them means that every endpoint gets the
+  // same requests.
   const methods = { exclude: ["eth_fillTransaction", "wallet_sendTransaction"] };
   const transport = viem.custom({ request }, { methods, retryCount: 0 });
-  // With `ccipRead`, a contract or an endpoint could have this machine fetch any URL.
+  // With `ccipRead`, a contract or an endpoint could make this machine fetch any URL.
   const client = viem.createClient({ transport, ccipRead: false });
   const actions: Actions = { ...viem.publicActions(client), ...viem.walletActions(client) };
   const action: (parameters: never) => Promise<unknown> = actions[name];
   return await action(parameters).catch((error: Error) => {
     const causes = listCauses(error);
-    const own = causes.find((cause) => cause instanceof RpcRefusal || cause instanceof ChainError);
-    if (own !== undefined) throw own;
+    const endpointError = causes.find(
+      (cause) => cause instanceof RpcRefusal || cause instanceof ChainError,
+    );
+    if (endpointError !== undefined) throw endpointError;
     if (method !== null && name !== "sendTransaction") {
       throw unreachable(`${rpc.name}: the answer to ${method} cannot be read`, { cause: error });
     }
     // The arguments or the signer are at fault. viem's long message would repeat the whole transaction.
-    const first = causes.at(-1) ?? error;
-    throw first instanceof viem.BaseError ? new Error(first.shortMessage, { cause: error }) : first;
+    const rootCause = causes.at(-1) ?? error;
+    throw rootCause instanceof viem.BaseError
+      ? new Error(rootCause.shortMessage, { cause: error })
+      : rootCause;
   });
 }
 
-/** The error, its cause, and so on. */
+/** Lists the error and its chain of causes. */
 function listCauses(error: unknown): readonly Error[] {
   return error instanceof Error ? [error, ...listCauses(error.cause)] : [];
 }
 
 /**
- * Whether `readContract` failed because the contract lacks the function, or the address lacks a contract. An endpoint
- * that is over its limit or out of order says nothing about that.
+ * Whether `readContract` failed because the contract lacks the function, or there is no contract at the address. An
+ * error from a rate-limited or broken endpoint proves neither, so it gives false.
  */
 export function lacksFunction(error: unknown): boolean {
   return listCauses(error).some(
@@ -84,7 +89,10 @@ export function lacksFunction(error: unknown): boolean {
   );
 }
 
-/** For `catch`, after `readContract`. @throws any other error */
+/**
+ * A `catch` handler for `readContract` that returns null if the function or the contract does not exist.
+ * @throws any other error
+ */
 export function nullIfLacking(error: unknown): null {
   if (lacksFunction(error)) return null;
   throw error;
@@ -93,10 +101,10 @@ export function nullIfLacking(error: unknown): null {
 const pollMs = { first: 50, most: 2_000 } as const;
 
 /**
- * Waits for a transaction's receipt. Unlike viem's `waitForTransactionReceipt`, it goes on after an error: endpoints
- * refuse receipts while they index or are over their limit, and the transaction is mined all the same.
+ * Waits for a transaction's receipt. Unlike viem's `waitForTransactionReceipt`, it continues after an error: endpoints
+ * refuse receipt requests while they are indexing or rate-limited, and the transaction is mined regardless.
  *
- * @returns null if there is none in time
+ * @returns null if there is no receipt within the timeout
  */
 export async function waitForReceipt(
   rpc: Endpoint,

@@ -2,8 +2,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 
 const pollIntervalMs = 25;
-/** Minimum pause, as a share of the time so far: polling slows down the other process. */
-const lateShareMax = 0.01;
+/**
+ * The pause between polls is at least this fraction of the time waited so far, because polling slows down the other
+ * process.
+ */
+const backoffFraction = 0.01;
 
 /**
  * Polls until the condition is true.
@@ -18,7 +21,7 @@ export async function pollUntil(
   while (!(await condition())) {
     const elapsedMs = performance.now() - startedMs;
     if (elapsedMs > timeoutMs) return false;
-    await delay(Math.max(pollIntervalMs, elapsedMs * lateShareMax));
+    await delay(Math.max(pollIntervalMs, elapsedMs * backoffFraction));
   }
   return true;
 }

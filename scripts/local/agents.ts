@@ -1,4 +1,4 @@
-/** The guest-agent simulator. Each node has a socket, and all belong to one app. */
+/** The guest-agent simulator. Each node has its own socket, and all nodes belong to one app. */
 import { connect, type NetConnectOpts } from "node:net";
 import { compileCacheEnvironment } from "../lib/compileCache.ts";
 import type { Service } from "../lib/supervisor.ts";
@@ -7,15 +7,15 @@ import { host } from "../target/ports.ts";
 import type { Programs } from "./programs.ts";
 
 type Agents = {
-  /** The starter's name for the process that serves them. */
+  /** The service name of the process that serves these agents. */
   readonly service: string;
   readonly socketDir: string;
   readonly nodes: readonly string[];
-  /** Port that serves the collateral for all of their quotes; null: another process does that. */
+  /** The port of the PCCS that serves the collateral for these agents' quotes, or null if another process serves it. */
   readonly pccsPort: number | null;
 };
 
-/** An instance follows from its node's name, so it stays the same whichever process serves it. */
+/** An instance's identity is derived from its node's name, so it stays the same whichever process serves it. */
 export function agentsService(programs: Programs, layout: Layout, agents: Agents): Service {
   const { service, socketDir, nodes, pccsPort } = agents;
   const args = [programs.simulatorMain, "--socket-dir", socketDir];
@@ -38,9 +38,9 @@ export async function areAgentsListening(agents: Omit<Agents, "service">): Promi
   return listening.every((listens) => listens);
 }
 
-function acceptsConnections(where: NetConnectOpts): Promise<boolean> {
+function acceptsConnections(address: NetConnectOpts): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect(where);
+    const socket = connect(address);
     socket.once("connect", () => {
       socket.destroy();
       resolve(true);

@@ -11,10 +11,13 @@ export type ChainOptions = {
   readonly blockTimeSeconds: number | null;
 };
 
-/** A killed anvil continues from a state that is at most this old. */
+/** A killed anvil restarts from a state that is at most this old. */
 const stateIntervalSeconds = 1;
 const responseTimeoutMs = 1_000;
-/** More than any node asks for. Without a limit, anvil writes old states to the home folder. */
+/**
+ * The number of historical states that anvil keeps, which is more than any node queries. Without a limit, anvil writes
+ * old states to the home folder.
+ */
 const keptStates = 256;
 
 export function chainService(programs: Programs, layout: Layout, options: ChainOptions): Service {

@@ -6,14 +6,17 @@ import type { ChangeOptions, LeaveOptions } from "./members/changes.ts";
 
 export type Faults = {
   /**
-   * @returns what was done, for people
+   * @returns a description of what was done
    * @throws ChangeError
    */
   execute(request: FaultRequest): Promise<string>;
   notes(): readonly NodeFaultLabel[];
 };
 
-/** Positions count from 0: node1 is at 0. No position is ever given to another node. */
+/**
+ * A running local cluster. Positions count from 0, so node1 is at position 0. A position is never reused for another
+ * node.
+ */
 export type Cluster = {
   readonly layout: Layout;
   /** By position: all nodes that this data directory has ever had, even those that have left. */
@@ -22,7 +25,10 @@ export type Cluster = {
   readonly deployment: NonNullable<ClusterRecord["deployment"]>;
   /** Positions of the nodes that have not left. */
   positions(): readonly number[];
-  /** SIGKILL and SIGTERM resolve once the process is gone, other signals at once. */
+  /**
+   * Sends a signal to a node. For SIGKILL and SIGTERM it resolves once the process has exited, for other signals
+   * immediately.
+   */
   kill(position: number, signal: NodeJS.Signals): Promise<void>;
   /** Starts a node that has ended, on the same data directory. Does not wait until it serves. */
   restart(position: number): Promise<void>;
@@ -38,22 +44,25 @@ export type Cluster = {
    */
   join(options?: ChangeOptions): Promise<number>;
   /**
-   * Resolves once the others go on without the node and its process has ended.
+   * Removes a node. Resolves once the remaining members have continued without it, and its process has exited.
    *
    * @throws ChangeError
    */
   leave(position: number, options?: LeaveOptions): Promise<void>;
-  /** SIGKILL resolves once the guest agents of the first start are gone, other signals at once. */
+  /**
+   * Sends a signal to the process of the initial nodes' guest agents. For SIGKILL it resolves once the process has
+   * exited, for other signals immediately.
+   */
   signalAgents(signal: NodeJS.Signals): Promise<void>;
-  /** Starts the same instances again after SIGKILL. Resolves once they listen. */
+  /** Restarts the guest agents after SIGKILL, with the same identities. Resolves once they listen. */
   startAgents(): Promise<void>;
   /** Ends the chain's process. Its state is kept. */
   stopChain(): Promise<void>;
-  /** Starts the chain again from that state. Resolves once it answers. */
+  /** Restarts the chain from its saved state. Resolves once it responds. */
   startChain(): Promise<void>;
   processes(): readonly RecordedProcess[];
   readonly faults: Faults;
-  /** Ends everything within 5 s. May be called again. */
+  /** Stops all processes within 5 s. It is safe to call this again. */
   stop(): Promise<void>;
 };
 

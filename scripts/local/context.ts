@@ -1,4 +1,4 @@
-/** The context of all steps of one start, made once everything checkable has been checked. */
+/** The context that all steps of a cluster's start share. It is created after all preconditions have been checked. */
 import { rm } from "node:fs/promises";
 import { makeFolder } from "../../node/src/folder.ts";
 import { StorageError } from "../../node/src/storage/faults.ts";
@@ -28,13 +28,13 @@ export type ClusterOptions = ClusterSettings & {
   readonly fresh?: boolean;
   /** Protocol settings for the nodes' environment, which replace their defaults. */
   readonly nodeEnvironment?: Readonly<Record<string, string>>;
-  /** Changes how a node's process is started: proxies in its path, a preload. */
+  /** Changes how a node's process is started, for example to add proxies or a preload. */
   readonly adaptNode?: AdaptNode;
   /** Enables fault injection. `adaptNode` must then route the nodes through its proxies. */
   readonly levers?: FaultInjection | undefined;
   /** Path of an anvil to use instead of the one from npm. */
   readonly anvil?: string | undefined;
-  /** Gets lines for people: progress, and processes that ended by themselves. */
+  /** Receives progress messages, and messages about processes that exited on their own. */
   readonly report?: (line: string) => void;
 };
 
@@ -53,7 +53,7 @@ export type Context = {
   record(): ClusterRecord;
   /** Merges the change into the record and writes it. Writes happen in order. */
   update(change: Partial<ClusterRecord>): Promise<void>;
-  /** Frees the data directory for the next start. */
+  /** Releases the lock on the data directory. */
   release(): void;
 };
 
@@ -67,20 +67,20 @@ export async function prepare(options: ClusterOptions): Promise<Context> {
   const layout = createLayout(options.dataDir);
   const programs = await findPrograms(options.anvil);
   requireStopped(readExistingRecord(layout, options), layout);
-  const [made] = await makeFolder(layout.dataDir);
+  const [createdFolder] = await makeFolder(layout.dataDir);
   const release = lockDataDir(layout);
   try {
     return { ...(await createContext(options, layout)), programs, release };
   } catch (error) {
-    if (made !== undefined) await rm(made, { recursive: true });
+    if (createdFolder !== undefined) await rm(createdFolder, { recursive: true });
     release();
     throw error;
   }
 }
 
 /**
- * The record tells which processes run. But two starts at the same moment would both find none, and
- * take each other's check of the ports for another program.
+ * The record shows which processes are running, but a lock is still needed. Without it, two simultaneous starts would
+ * both find no processes, and each would mistake the other's port check for another program using the ports.
  */
 function lockDataDir(layout: Layout): () => void {
   try {
@@ -106,7 +106,7 @@ async function createContext(
   await requireFree(portsInUse(ports), "stop what listens there, or choose another --base-port");
   if (fresh) removeData(layout);
 
-  // A start that was killed has left its sockets.
+  // Remove the sockets that a killed starter left behind.
   if (existing !== null) removeTemporarySockets(existing.socketDir);
   await createDirectories(layout);
   const repaired = repairChainState(layout.chainState);
@@ -132,23 +132,26 @@ async function createContext(
 
 async function createRecordWriter(
   layout: Layout,
-  first: ClusterRecord,
+  initialRecord: ClusterRecord,
 ): Promise<Pick<Context, "record" | "update">> {
-  let current = first;
+  let current = initialRecord;
   await writeRecord(layout.record, current);
   let writing = Promise.resolve();
   return {
     record: () => current,
     update(change) {
       current = { ...current, ...change };
-      // After a failed write, the next one still happens. It contains everything that this one did.
+      // A failed write does not block the next write, which contains all earlier changes.
       writing = writing.catch(() => undefined).then(() => writeRecord(layout.record, current));
       return writing;
     },
   };
 }
 
-/** `--fresh` discards the record, even a damaged one, but not processes that it says still run. */
+/**
+ * With `--fresh`, a damaged record is ignored. An intact record is still returned, so that running processes are
+ * detected.
+ */
 function readExistingRecord(
   { record }: Layout,
   { fresh = false }: ClusterOptions,

@@ -1,4 +1,4 @@
-/** A running cluster, as a starter, a test or a benchmark controls it. */
+/** The handle through which a starter, a test or a benchmark controls a running cluster. */
 
 import { localRpcUrl, nodeName, nodeUrl } from "../target/addresses.ts";
 import { nodeNumbers } from "../target/record.ts";
@@ -29,8 +29,8 @@ export function createClusterHandle(
   const cluster: Omit<Cluster, "faults"> = {
     layout,
     get nodes() {
-      return Array.from({ length: record().lastNumber }, (_, at) =>
-        toClusterNode(context, toNumber(at)),
+      return Array.from({ length: record().lastNumber }, (_, position) =>
+        toClusterNode(context, toNumber(position)),
       );
     },
     rpcUrl: localRpcUrl(record().basePort),

@@ -1,8 +1,7 @@
 /**
- * Starts a whole cluster on this machine: chain, guest-agent simulator, set-up, nodes.
+ * Starts a whole cluster on this machine: the chain, the guest-agent simulator, the contracts and the nodes.
  *
- * `npm start`, the cluster tests and the benchmark all use this launcher. Every part is real but
- * the TDX hardware.
+ * `npm start`, the cluster tests and the benchmark all use this launcher. Only the TDX hardware is simulated.
  */
 
 import { describeError, StartError } from "../lib/failure.ts";
@@ -18,9 +17,12 @@ import { agentsName, blockDelayMs, startAgents, startNode, waitUntilServing } fr
 import { type NodeAtStart, provision } from "./provision.ts";
 
 const serveTimeoutMs = 60_000;
-/** Each node verifies all others, which takes time if many share a machine. */
+/** Each node verifies every other node, which takes time if many nodes share a machine. */
 const serveTimeoutMsPerNode = 6_000;
-/** Time for nodes to hand over and flush. With the rest, everything is gone within 5 s. */
+/**
+ * The time for nodes to hand over leadership and flush their disks. Together with `infrastructureGraceMs`, all
+ * processes exit within 5 s.
+ */
 const nodeGraceMs = 3_500;
 const infrastructureGraceMs = 1_000;
 
@@ -41,11 +43,11 @@ export async function startCluster(
     for (const close of cleanups.toReversed()) await close();
     await stopAll(context);
   });
-  const abandoned = new Promise<never>((_, reject) => {
+  const cancelled = new Promise<never>((_, reject) => {
     signal.addEventListener("abort", () => reject(new StartError("the start was cancelled")));
   });
   try {
-    return await Promise.race([startAll(context, cleanups, stop), abandoned]);
+    return await Promise.race([startAll(context, cleanups, stop), cancelled]);
   } catch (error) {
     await stop();
     throw error instanceof StartError
@@ -54,7 +56,7 @@ export async function startCluster(
   }
 }
 
-/** Called before the processes are ended. */
+/** Called before the processes are stopped. */
 type Cleanup = () => void | Promise<void>;
 
 async function startAll(
@@ -63,26 +65,28 @@ async function startAll(
   stop: () => Promise<void>,
 ): Promise<Cluster> {
   const { report, record } = context;
-  const all = nodeNumbers(record());
-  report(`console    ${nodeUrl(record(), all[0] ?? 1)}, as soon as its node runs`);
+  const allNumbers = nodeNumbers(record());
+  report(`console    ${nodeUrl(record(), allNumbers[0] ?? 1)}, as soon as its node runs`);
   const [{ setUp }, { createChanges }] = await Promise.all([
-    // These take as long to load as the others take to start.
+    // Loading these modules takes as long as starting the chain and the agents, so do both in parallel.
     import("./chain/setup.ts"),
     import("./members/changes.ts"),
     startChain(context),
-    startAgents(context, agentsName, all),
+    startAgents(context, agentsName, allNumbers),
   ]);
   report(`chain      anvil answers at ${localRpcUrl(record().basePort)}`);
-  report(`simulator  ${count(all.length, "guest agent")} below ${record().socketDir}`);
+  report(`simulator  ${formatCount(allNumbers.length, "guest agent")} below ${record().socketDir}`);
 
   const { deployment, nodes } = await provision(context, setUp);
-  const awaited = nodes.filter(mustServe);
+  const requiredNodes = nodes.filter(mustServe);
   await Promise.all(nodes.map(({ number }) => startNode(context, number)));
-  report(`nodes      ${count(nodes.length, "process", "processes")} started, not serving yet`);
+  report(
+    `nodes      ${formatCount(nodes.length, "process", "processes")} started, not serving yet`,
+  );
   warnAboutRevoked(context, nodes);
 
   const timeoutMs = serveTimeoutMs + serveTimeoutMsPerNode * nodes.length + blockDelayMs(context);
-  await waitUntilServing(context, nodeNumbers({ nodes: awaited }), timeoutMs);
+  await waitUntilServing(context, nodeNumbers({ nodes: requiredNodes }), timeoutMs);
   context.supervisor.reportExits();
 
   const changes = createChanges(context);
@@ -94,7 +98,10 @@ async function startAll(
   return cluster;
 }
 
-/** A leaving node must run, because the others may still need it. But it may be gone any moment. */
+/**
+ * A leaving node must be started, because the other members may still need it. But it may exit at any moment, so the
+ * start does not wait for it.
+ */
 function mustServe({ leaving, before }: NodeAtStart): boolean {
   return !leaving && before !== "revoked";
 }
@@ -111,7 +118,7 @@ async function stopAll(context: Context): Promise<void> {
   const { supervisor, record, update, release } = context;
   supervisor.close();
   const names = supervisor.processes().map(({ name }) => name);
-  // Nodes end first: a leader that stops hands over on the chain.
+  // Stop the nodes first, because a stopping leader needs the chain to hand over leadership.
   await supervisor.stop(
     names.filter((name) => /^node\d+$/.test(name)),
     nodeGraceMs,
@@ -123,13 +130,13 @@ async function stopAll(context: Context): Promise<void> {
 }
 
 function once(action: () => Promise<void>): () => Promise<void> {
-  let done: Promise<void> | null = null;
+  let result: Promise<void> | null = null;
   return () => {
-    done ??= action();
-    return done;
+    result ??= action();
+    return result;
   };
 }
 
-function count(amount: number, one: string, many = `${one}s`): string {
-  return `${amount} ${amount === 1 ? one : many}`;
+function formatCount(amount: number, singular: string, plural = `${singular}s`): string {
+  return `${amount} ${amount === 1 ? singular : plural}`;
 }

@@ -18,19 +18,19 @@ export type NodeOptions = UrlSettings & {
   readonly environment: Readonly<Record<string, string>>;
 };
 
-/** EX_TEMPFAIL: this boot was replaced. A new process is a new boot, and may take part. */
+/** EX_TEMPFAIL: another boot of the member replaced this one. A restarted process is a new boot, and may rejoin. */
 export const replacedExitCode = 75;
 
 /**
- * The young space grows only under load. With 32 MiB most objects of a call have died before it is collected, and a put
- * costs a sixth less than with 8.
+ * V8's young generation grows only under load. With 32 MiB, most of a call's objects are dead before a collection, and
+ * a put costs a sixth less than with 8 MiB.
  *
- * V8 marks live objects in many small tasks, and Node runs all of them in one turn of the event loop: 190 ms of CPU
- * with a million keys, and 28 without these tasks.
+ * V8 marks live objects in many small tasks, and Node.js runs all of them in one turn of the event loop. With a million
+ * keys that takes 190 ms of CPU, against 28 ms without these tasks.
  */
 const nodeFlags = ["--max-semi-space-size=32", "--no-incremental-marking-task"];
 
-/** As in the node's image: large buffers go back to the system when they are freed. */
+/** As in the node's image, large buffers are returned to the operating system when they are freed. */
 const mallocEnvironment = { GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=262144" };
 
 const healthTimeoutMs = 2_000;
@@ -72,7 +72,7 @@ export function nodeService(programs: Programs, layout: Layout, options: NodeOpt
   };
 }
 
-/** The nodes trust only the simulator, and no hardware. */
+/** The nodes trust only the simulator's attestation root, and no real hardware. */
 function trustEnvironment(basePort: number, socketDir: string): Readonly<Record<string, string>> {
   return {
     ATTESTATION_ROOT: attestationRoot(socketDir),
@@ -80,7 +80,7 @@ function trustEnvironment(basePort: number, socketDir: string): Readonly<Record<
   };
 }
 
-/** Whether the node is a member in good standing that hears its leader. */
+/** Whether the node reports itself healthy: it is a member, and is in contact with its leader. */
 export async function serves(url: string): Promise<boolean> {
   try {
     return (await get(`${url}/health`, healthTimeoutMs)).status === 200;
@@ -96,7 +96,7 @@ export async function whyNotServing(url: string): Promise<string> {
 
 export type HealthCheck = {
   readonly responded: boolean;
-  /** Why the node does not serve, in its own words if it responded; `null`: it serves. */
+  /** Why the node does not serve, as the node reported it if it responded. `null` if it serves. */
   readonly trouble: string | null;
 };
 

@@ -1,4 +1,4 @@
-/** The nodes of a running cluster as processes. They are started one by one, and awaited together. */
+/** Starts the processes of a cluster's nodes and guest agents, and waits until they serve. */
 
 import { setTimeout as delay } from "node:timers/promises";
 import { StartError } from "../lib/failure.ts";
@@ -9,9 +9,9 @@ import { agentsService, areAgentsListening } from "./agents.ts";
 import type { Context } from "./context.ts";
 import { nodeService, serves, whyNotServing } from "./node.ts";
 
-/** The process that serves the guest agents of the first nodes. */
+/** The name of the process that serves the guest agents of the initial nodes. */
 export const agentsName = "simulator";
-/** On a machine of its own, this takes seconds. The end of a process is noticed at once. */
+/** On a dedicated machine, a start takes only seconds. If a process exits, the wait fails immediately. */
 export const startTimeoutMs = 60_000;
 /** Set-up transactions, registrations and votes may each wait for a block or two. */
 const blocksMax = 8;
@@ -42,7 +42,7 @@ export async function startAgents(
   const { programs, layout, supervisor } = context;
   const { socketDir, basePort } = context.record();
   const nodes = numbers.map(nodeName);
-  // All devices are of one model, so the first process serves the collateral for later ones too.
+  // All simulated devices are the same model, so the first process also serves the collateral for later agents.
   const pccsPort = service === agentsName ? getPccsPort(basePort) : null;
   const agents = { service, socketDir, nodes, pccsPort };
   await supervisor.start(agentsService(programs, layout, agents));
@@ -73,8 +73,8 @@ export async function waitUntilServing(
 ): Promise<void> {
   const { supervisor, layout } = context;
   const record = context.record();
-  const served = new AbortController();
-  void reportWaiting(context, numbers, served.signal);
+  const allServing = new AbortController();
+  void reportWaiting(context, numbers, allServing.signal);
   await Promise.all(
     numbers.map(async (number) => {
       const [name, url] = [nodeName(number), nodeUrl(record, number)];
@@ -83,23 +83,23 @@ export async function waitUntilServing(
           supervisor.requireRunning(name);
           return serves(url);
         }, timeoutMs);
-      let read = "";
+      let progress = "";
       while (!(await isServing())) {
-        const before = read;
-        read = await fetchSnapshotProgress(context, numbers);
-        if (read !== before) continue;
+        const previousProgress = progress;
+        progress = await fetchSnapshotProgress(context, numbers);
+        if (progress !== previousProgress) continue;
         const why = await whyNotServing(url);
         throw new StartError(
           `${name} does not serve after ${timeoutMs / 1_000} s: ${why}; see ${layout.log(name)}`,
         );
       }
     }),
-  ).finally(() => served.abort());
+  ).finally(() => allServing.abort());
 }
 
 /**
- * Each node's progress in reading a large snapshot. A node that has finished waits for the others, so no node times out
- * while any of them makes progress.
+ * Describes each node's progress in reading a large snapshot. A node that has finished waits for the other nodes, so no
+ * node times out while any node makes progress.
  */
 async function fetchSnapshotProgress(
   context: Context,
@@ -113,17 +113,17 @@ async function fetchSnapshotProgress(
 async function reportWaiting(
   context: Context,
   numbers: readonly number[],
-  served: AbortSignal,
+  allServing: AbortSignal,
 ): Promise<void> {
   let lastLine = "";
   for (;;) {
-    await delay(reportIntervalMs, undefined, { signal: served }).catch(() => undefined);
-    if (served.aborted) return;
+    await delay(reportIntervalMs, undefined, { signal: allServing }).catch(() => undefined);
+    if (allServing.aborted) return;
     const lines = await Promise.all(numbers.map((number) => describeWaiting(context, number)));
     const waiting = lines.filter((line) => line !== null);
     const text = waiting.join("\n");
-    // Each line is reported by itself, because the time is put before it.
-    if (text !== lastLine && !served.aborted) for (const line of waiting) context.report(line);
+    // Report each line separately, so that each gets a timestamp.
+    if (text !== lastLine && !allServing.aborted) for (const line of waiting) context.report(line);
     lastLine = text;
   }
 }
@@ -135,7 +135,8 @@ async function describeWaiting(context: Context, number: number): Promise<string
 }
 
 /**
- * Rewords a reason for a starting node: not serving yet is normal, and only what it waits for is of interest.
+ * Rewords the health check's reason for a starting node. It is normal that the node does not serve yet, so only what it
+ * is waiting for is shown.
  *
  * @param reason the result of `whyNotServing`
  */
@@ -147,7 +148,7 @@ export function describeStarting(reason: string): string {
     : reason;
 }
 
-/** The time that a wait may take longer if blocks come at fixed intervals. */
+/** The extra time to add to a timeout if blocks are mined at fixed intervals. */
 export function blockDelayMs({
   record,
   nodeEnvironment,

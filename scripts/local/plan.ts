@@ -7,12 +7,12 @@ import { firstNumbers } from "../target/ports.ts";
 import type { ClusterRecord, RecordedNode } from "../target/record.ts";
 import { stopCommand } from "../target/runningCluster.ts";
 
-/** The user's options; `undefined` takes the value of the data directory, or else the default. */
+/** The user's options. An `undefined` option takes the value recorded in the data directory, or else the default. */
 export type ClusterSettings = {
   readonly nodeCount?: number | undefined;
   readonly basePort?: number | undefined;
   readonly tls?: boolean | undefined;
-  /** `null`: a block per transaction, at once. */
+  /** `null` mines a block immediately for each transaction. */
   readonly blockTimeSeconds?: number | null | undefined;
   /** The nodes' `DOCKER_SOCKET`, which later starts do not remember. */
   readonly dockerSocket?: string | undefined;
@@ -25,7 +25,7 @@ export const defaults = {
   blockTimeSeconds: null,
 } as const;
 
-/** The record to start from. Nothing may run on the data directory. */
+/** Builds the record that the cluster starts with. No cluster may be running on the data directory. */
 export function planCluster(
   options: ClusterSettings,
   existing: ClusterRecord | null,
@@ -35,7 +35,7 @@ export function planCluster(
   const tls = options.tls ?? existing?.tls ?? defaults.tls;
   const deployed = existing?.deployment ?? null;
   const resumed = deployed === null ? null : existing;
-  if (resumed !== null) requireSame(resumed, options, layout);
+  if (resumed !== null) requireSameNodeCount(resumed, options, layout);
   const nodeCount = options.nodeCount ?? existing?.nodes.length ?? defaults.nodeCount;
   const nodes = resumed?.nodes ?? newNodes(nodeCount);
   const { blockTimeSeconds = existing?.blockTimeSeconds ?? defaults.blockTimeSeconds } = options;
@@ -76,8 +76,11 @@ export function requireStopped(existing: ClusterRecord | null, layout: Layout): 
   );
 }
 
-/** Members are on the chain: a start does not change them. They report new addresses themselves. */
-function requireSame(
+/**
+ * Checks that the requested node count matches the existing cluster, because membership is stored on the chain and a
+ * start does not change it. Ports may differ, since members report new addresses themselves.
+ */
+function requireSameNodeCount(
   existing: ClusterRecord,
   { nodeCount }: ClusterSettings,
   layout: Layout,

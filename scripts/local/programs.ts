@@ -6,9 +6,9 @@ import { StartError } from "../lib/failure.ts";
 import { findOrFetchFoundryProgram } from "../lib/foundry.ts";
 
 export type Programs = {
-  /** anvil's own binary: the npm package's wrapper would leave it behind when killed. */
+  /** The path of anvil's binary itself. Killing the npm package's wrapper would leave the binary running. */
   readonly anvil: string;
-  /** The Node.js that runs this, so that all processes use the same. */
+  /** The Node.js binary that runs this process, so that all processes use the same version. */
   readonly node: string;
   readonly simulatorMain: string;
   readonly nodeMain: string;

@@ -1,4 +1,4 @@
-/** The set-up of a start: the contract, and its record of each node. */
+/** The set-up step of a start: deploys or finds the contract, and reads each node's state in it. */
 
 import { describeError, StartError } from "../lib/failure.ts";
 import { localRpcUrl, nodeName } from "../target/addresses.ts";
@@ -24,17 +24,17 @@ export type NodeAtStart = RecordedNode & {
  * @throws StartError
  */
 export async function provision(context: Context, setUp: SetUp): Promise<Provision> {
-  const { chainId, contract, appId, deployed, nodes: found } = await runSetUp(context, setUp);
+  const { chainId, contract, appId, deployed, nodes: setUpNodes } = await runSetUp(context, setUp);
   const deployment = { chainId, contract, appId };
   const nodes = context.record().nodes.map((node, position): NodeAtStart => {
-    // The order of the agents is that of the record.
-    const { wallet = null, before } = found[position] ?? {};
+    // The set-up returns the nodes in the same order as the record.
+    const { wallet = null, before } = setUpNodes[position] ?? {};
     return { ...node, wallet, before: before?.standing ?? "none" };
   });
   const recorded = nodes.map(({ number, wallet, leaving }) => ({ number, wallet, leaving }));
   await context.update({ deployment, nodes: recorded });
-  const done = deployed ? "deployed, members funded and minted" : "found, with its members";
-  context.report(`contract   ${contract} ${done}`);
+  const outcome = deployed ? "deployed, members funded and minted" : "found, with its members";
+  context.report(`contract   ${contract} ${outcome}`);
   return { deployment, nodes };
 }
 

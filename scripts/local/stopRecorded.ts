@@ -5,43 +5,43 @@ import { pollUntil } from "../lib/wait.ts";
 import { type Layout, removeTemporarySockets } from "../target/layout.ts";
 import { readRecord, writeRecord } from "../target/record.ts";
 
-/** A starter ends its processes within 5 s. Processes without a starter get the same time. */
+/** A starter stops its processes within 5 s. Processes whose starter was killed get the same time. */
 const graceMs = 5_000;
 const killedWithinMs = 2_000;
 
 /**
- * Asks the starter to stop everything. If it was killed, asks the processes that it left behind.
- * Only processes recorded there, with the same start time, are signalled.
+ * Signals the starter to stop everything. If the starter was killed, signals the processes that it left behind. A
+ * process is signalled only if it is in the record and still has the recorded start time.
  *
- * @returns the processes that were ended
+ * @returns the processes that were stopped
  * @throws StartError if the record is damaged
  */
 export async function stopRecorded(layout: Layout): Promise<readonly RecordedProcess[]> {
   const record = readRecord(layout.record);
   if (record === null) return [];
   const starter = [record.supervisor].filter((each) => each !== null).filter(isRunning);
-  const all = [...record.processes.filter(isRunning), ...starter];
-  if (all.length === 0) return [];
+  const allProcesses = [...record.processes.filter(isRunning), ...starter];
+  if (allProcesses.length === 0) return [];
 
-  await terminate(starter.length > 0 ? starter : all, all);
-  // A starter that is gone by now has made its last change to the record, or never will.
-  const last = readRecord(layout.record) ?? record;
-  if (last.supervisor !== null) {
-    removeTemporarySockets(last.socketDir);
-    await writeRecord(layout.record, { ...last, supervisor: null, processes: [] });
+  await terminate(starter.length > 0 ? starter : allProcesses, allProcesses);
+  // The starter has exited by now, so it cannot change the record any more.
+  const finalRecord = readRecord(layout.record) ?? record;
+  if (finalRecord.supervisor !== null) {
+    removeTemporarySockets(finalRecord.socketDir);
+    await writeRecord(layout.record, { ...finalRecord, supervisor: null, processes: [] });
   }
-  return all;
+  return allProcesses;
 }
 
 async function terminate(
   signalled: readonly ProcessIdentity[],
-  all: readonly ProcessIdentity[],
+  allProcesses: readonly ProcessIdentity[],
 ): Promise<void> {
   for (const process of signalled) {
     signalVerified(process, "SIGTERM");
     signalVerified(process, "SIGCONT");
   }
-  if (await pollUntil(() => !all.some(isRunning), graceMs)) return;
-  for (const process of all) signalVerified(process, "SIGKILL");
-  await pollUntil(() => !all.some(isRunning), killedWithinMs);
+  if (await pollUntil(() => !allProcesses.some(isRunning), graceMs)) return;
+  for (const process of allProcesses) signalVerified(process, "SIGKILL");
+  await pollUntil(() => !allProcesses.some(isRunning), killedWithinMs);
 }

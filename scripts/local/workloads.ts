@@ -1,4 +1,7 @@
-/** The containers that a local cluster's members run. They outlive a node, as they should when it is replaced. */
+/**
+ * The containers that a local cluster's members run. They outlive their node's process by design, so that they keep
+ * running when the node is replaced.
+ */
 import { join } from "node:path";
 import {
   listContainers,
@@ -12,20 +15,24 @@ import type { Layout } from "../target/layout.ts";
 import { readRecord } from "../target/record.ts";
 
 /**
- * Ends the containers of this cluster's nodes. The nodes have to be stopped, or they would start them again.
+ * Removes the containers of this cluster's nodes. The nodes must be stopped first, or they would restart the
+ * containers.
  *
- * @param only the number of one node; by default all nodes
- * @returns the replicas that ran in them, as `NAME/ID`
- * @throws Error if the engine does not answer
+ * @param onlyNumber the number of a single node; by default all nodes
+ * @returns the replicas that ran in the containers, as `NAME/ID`
+ * @throws Error if the engine does not respond
  */
-export async function endWorkloads(layout: Layout, only?: number): Promise<readonly string[]> {
+export async function endWorkloads(
+  layout: Layout,
+  onlyNumber?: number,
+): Promise<readonly string[]> {
   const record = readRecord(layout.record);
   const socket = record?.dockerSocket;
   if (record === null || socket === undefined) return [];
   // Includes nodes that have left.
-  const all = Array.from({ length: record.lastNumber }, (_, at) => at + 1);
-  const numbers = only === undefined ? all : [only];
-  const ended = numbers.map(async (number) => {
+  const allNumbers = Array.from({ length: record.lastNumber }, (_, index) => index + 1);
+  const numbers = onlyNumber === undefined ? allNumbers : [onlyNumber];
+  const removals = numbers.map(async (number) => {
     const folder = join(layout.nodeDir(nodeName(number)), "services", "deployments");
     const { workloadHost } = await findWorkloadHost(socket, {
       endpoint: nodeUrl(record, number),
@@ -33,14 +40,14 @@ export async function endWorkloads(layout: Layout, only?: number): Promise<reado
     });
     await removeGuards(workloadHost.engine, workloadHost.label);
     const containers = await listContainers(workloadHost);
-    // They get no time to save anything, because they write to memory alone.
+    // No grace period is needed, because the containers write only to memory.
     await Promise.all(
       [...containers.values()].map(({ id }) => removeContainer(workloadHost, id, 0)),
     );
     return [...containers.keys()];
   });
   try {
-    return (await Promise.all(ended)).flat();
+    return (await Promise.all(removals)).flat();
   } catch (error) {
     throw new Error(`containers of its deployments may still run: ${describeError(error)}`, {
       cause: error,

@@ -2,7 +2,7 @@
 import { getChainPort, getNodePorts, host } from "./ports.ts";
 import type { ClusterRecord } from "./record.ts";
 
-/** The settings from which nodes' URLs follow. */
+/** The settings from which the nodes' URLs are derived. */
 export type UrlSettings = Pick<ClusterRecord, "basePort" | "tls">;
 export function nodeName(number: number): string {
   return `node${number}`;

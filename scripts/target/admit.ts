@@ -6,15 +6,15 @@ import { postPinned } from "./request.ts";
 import { anyKey } from "./tls.ts";
 
 export type AdmissionRequest = {
-  /** The guest agent; undefined: dstack's own. */
+  /** The guest agent's endpoint. If undefined, dstack's default socket is used. */
   readonly agent: string | undefined;
-  /** Any other cluster is refused. */
+  /** The expected membership contract. A cluster with any other contract is refused. */
   readonly contract?: string | undefined;
-  /** `members/app`; absent: the user is APP_ID/COMPOSE_HASH. */
+  /** The user to sign in as, `members/app`. If absent, the user is APP_ID/COMPOSE_HASH. */
   readonly user?: string;
 };
 
-/** Certificate and key are PEM. */
+/** The certificate and the key are in PEM format. */
 export type Admitted = {
   readonly user: string;
   readonly certificate: string;

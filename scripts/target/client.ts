@@ -1,4 +1,6 @@
-/** Calls a cluster through any of its members: its services, its files, and the name of its contract. */
+/**
+ * Calls a cluster through any of its members, to use its services, transfer files, or read the address of its contract.
+ */
 import { DoNotRetryError } from "../../node/client/errors.ts";
 import { type Cluster, createClient } from "../../node/client/index.ts";
 import { isRetryable, readProblem } from "../../node/client/problem.ts";
@@ -13,7 +15,10 @@ export type TransferOptions = { readonly body?: Uint8Array; readonly signal?: Ab
 
 const statusMsMax = 5_000;
 
-/** The client library on the commands' transport. It repeats a write only under the same idempotency key. */
+/**
+ * Creates a client of the client library that uses the commands' transport. It retries a write only with the same
+ * idempotency key.
+ */
 export function openClient(members: readonly string[], token: string | undefined): Cluster {
   return createClient({
     members,
@@ -22,14 +27,18 @@ export function openClient(members: readonly string[], token: string | undefined
   });
 }
 
-/** No later try would accept a member's own certificate, so that member is not called again. */
+/** A retry would reject a member's self-signed certificate too, so that member is not called again. */
 function explainSelfSigned(error: unknown): never {
   if (!isSelfSigned(error)) throw error;
   const advice = "self-signed certificate; expected the --url that `dstack-cluster connect` prints";
   throw new DoNotRetryError(advice);
 }
 
-/** @param contract any other one is refused; null: uses the contract of the member that responds */
+/**
+ * Reads the cluster's chain id and contract from a member.
+ *
+ * @param contract the expected contract, or null to accept the contract of the member that responds
+ */
 export async function domainAt(
   members: readonly string[],
   contract: string | null,
@@ -57,11 +66,12 @@ export async function domainAt(
     });
 }
 
-/** How long a file waits for members that are unreachable or have no leader. */
+/** How long a file transfer waits for members that are unreachable or have no leader. */
 const waitMsMax = 60_000;
 
 /**
- * Any request here can be repeated: it reads, or uploads a file that its content names.
+ * Sends a request with failover. Every such request is safe to retry, because it either reads or uploads a
+ * content-addressed file.
  *
  * @throws Error with the first refusal, or with the reason why no member responded
  */

@@ -1,29 +1,29 @@
-/** A cluster that runs on this machine, as commands see it. `find.ts` decides which one a command is about. */
+/** A cluster that runs on this machine, as commands see it. `find.ts` decides which cluster a command applies to. */
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Layout } from "./layout.ts";
 
 export type LocalCluster = ProcessCluster | ComposeCluster;
 
-type Common = {
+type LocalClusterBase = {
   /** The nodes' URLs. */
   readonly members: readonly string[];
-  /** @param timeoutMs for each response */
+  /** @param timeoutMs the timeout for each response */
   readonly openChain: (timeoutMs: number) => Endpoint;
   /** The membership contract, in lower case. Rejects with a ChangeError if it is not deployed yet. */
   readonly readContract: () => Promise<string>;
 };
 
 /** The cluster of `npm start`. */
-export type ProcessCluster = Common & {
+export type ProcessCluster = LocalClusterBase & {
   readonly kind: "processes";
   readonly layout: Layout;
 };
 
 /** The cluster of `docker compose up`. */
-export type ComposeCluster = Common & {
+export type ComposeCluster = LocalClusterBase & {
   readonly kind: "compose";
   readonly project: string;
-  /** PEM: the root certificate that its nodes trust instead of Intel's. */
+  /** Reads the root certificate, in PEM format, that the cluster's nodes trust instead of Intel's. */
   readonly readRoot: () => Promise<Buffer>;
 };
 

@@ -8,7 +8,7 @@ import { readContractAddress } from "./docker/contract.ts";
 import { DockerError, docker } from "./docker/docker.ts";
 import { findContainers, listProjects, paths } from "./docker/parts.ts";
 
-/** Without Docker there are none. COMPOSE_PROJECT_NAME leaves at most one. */
+/** Returns an empty list if Docker is unavailable. If COMPOSE_PROJECT_NAME is set, at most that project is returned. */
 export function listComposeProjects(): Promise<readonly string[]> {
   return listProjects(projectRoot.replace(/\/$/, "")).catch(ifDockerFails([]));
 }

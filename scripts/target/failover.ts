@@ -1,13 +1,14 @@
 /**
- * Sends a request to one member after another until one serves it. It is for what the client library does not send:
- * files, etcd's API, and requests that are passed on.
+ * Sends a request to one member after another until a member serves it. It handles the requests that the client library
+ * does not send: file transfers, etcd's API, and forwarded requests.
  *
- * Safety assumes: a request that throws MemberError can be repeated. It reads, has an idempotency key, or was not sent.
+ * Safety assumes that a request that throws MemberError can be retried, because it only reads, has an idempotency key,
+ * or was not sent.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { type HealthWatch, watchHealth } from "./health.ts";
 
-/** This member did not serve the request. Another one may. */
+/** This member did not serve the request, but another member might. */
 export class MemberError extends Error {
   override readonly name = "MemberError";
   /** Whether it is worth waiting for this member, as during an election. */
@@ -24,17 +25,21 @@ export class UnknownOutcomeError extends Error {
   override readonly name = "UnknownOutcomeError";
 }
 
-/** No member served the request. The message has the reason of each. */
+/** No member served the request. The message lists each member's reason. */
 export class NoMemberError extends Error {
   override readonly name = "NoMemberError";
 }
 
 export type Failover = {
-  /** For a stream that outlasts its request. If the member becomes unhealthy, later requests go to another one. */
+  /**
+   * Monitors a member's health, for a stream that outlasts its request. If the member becomes unhealthy, later requests
+   * go to another member.
+   */
   watch(member: string): HealthWatch;
   /**
-   * @param request its signal aborts if the member becomes unhealthy, or the caller's signal aborts
-   * @throws NoMemberError; any error of `request` except MemberError; the reason of the caller's signal
+   * @param request sends the request to one member. Its signal aborts if that member becomes unhealthy, or if the
+   * caller's signal aborts.
+   * @throws NoMemberError; any error of `request` except MemberError; the abort reason of the caller's signal
    */
   send<Result>(
     request: (member: string, signal: AbortSignal) => Promise<Result>,
@@ -43,39 +48,45 @@ export type Failover = {
 };
 
 export type SendOptions = {
-  /** How long to start over while a failure is temporary. By default each member is tried once. */
+  /** How long to keep retrying the members while a failure is temporary. By default each member is tried once. */
   readonly waitMs?: number;
   readonly signal?: AbortSignal | undefined;
 };
 
 const retryDelayMs = 1_000;
 
-/** @param members the best one first. A member that fails goes to the end, for later requests too. */
+/**
+ * @param members the members in order of preference. A member that fails moves to the end of the list, for later
+ * requests too.
+ */
 export function createFailover(members: readonly string[]): Failover {
   let order = members;
 
-  function putLast(member: string): void {
+  function moveToEnd(member: string): void {
     order = [...order.filter((other) => other !== member), member];
   }
 
   function watch(member: string): HealthWatch {
     const health = watchHealth(member, members);
-    health.signal.addEventListener("abort", () => putLast(member));
+    health.signal.addEventListener("abort", () => moveToEnd(member));
     return health;
   }
 
   async function sendTo<Result>(
     member: string,
     request: (member: string, signal: AbortSignal) => Promise<Result>,
-    outer: AbortSignal | undefined,
+    callerSignal: AbortSignal | undefined,
   ): Promise<Result | MemberError> {
-    outer?.throwIfAborted();
+    callerSignal?.throwIfAborted();
     const { signal, stop } = watch(member);
     try {
-      return await request(member, outer === undefined ? signal : AbortSignal.any([signal, outer]));
+      return await request(
+        member,
+        callerSignal === undefined ? signal : AbortSignal.any([signal, callerSignal]),
+      );
     } catch (error) {
-      outer?.throwIfAborted();
-      if (error instanceof MemberError || error instanceof UnknownOutcomeError) putLast(member);
+      callerSignal?.throwIfAborted();
+      if (error instanceof MemberError || error instanceof UnknownOutcomeError) moveToEnd(member);
       if (error instanceof MemberError) return error;
       throw error;
     } finally {

@@ -1,9 +1,8 @@
 /**
- * Finds the cluster that a command is about. All commands use the same order:
+ * Finds the cluster that a command applies to. All commands search in the same order:
  *
- * 1. what an option of `options.ts` names: members, a chain, or a Compose project;
- * 2. the cluster that `start` runs on the data directory;
- * 3. the Compose project of this folder, unless the user chose a data directory.
+ * 1. the members, chain or Compose project that an option of `options.ts` names; 2. the cluster that `start` runs on
+ * the data directory; 3. the Compose project of this folder, unless the user chose a data directory.
  */
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../lib/arguments.ts";
@@ -25,39 +24,40 @@ import { openProcessCluster } from "./processes.ts";
 import { type ClusterRecord, readRecord } from "./record.ts";
 
 export type ClusterChoice = LocalOptions & {
-  /** Whether a Compose project may be meant. Default: whether the data directory is the default one. */
+  /** Whether a Compose project may be selected. By default this is true only with the default data directory. */
   readonly allowsCompose?: boolean;
 };
 
-/** A command may look for its cluster several times, but names it once. */
-const announced = new Set<string>();
+/** A command may look up its cluster several times, but prints the project's name only once. */
+const announcedProjects = new Set<string>();
 
 /**
- * Rejects with a ChangeError that says how to start a cluster if none runs, and with a UsageError if several Compose
- * projects do.
+ * If no cluster is running, rejects with a ChangeError that explains how to start one. If several Compose projects are
+ * running, rejects with a UsageError.
  */
 export async function findLocalCluster(
   choice: ClusterChoice & MemberOptions,
 ): Promise<LocalCluster> {
-  // If several clusters run, a named member tells which one is meant.
+  // If several clusters are running, a member URL in the options selects the cluster.
   const [member] = namedMembers(choice) ?? [];
-  const named = member === undefined ? null : await findComposeCluster(choice, member);
-  const compose = named ?? (await findComposeCluster(choice));
+  const clusterWithMember = member === undefined ? null : await findComposeCluster(choice, member);
+  const compose = clusterWithMember ?? (await findComposeCluster(choice));
   if (compose !== null) return compose;
   try {
     return openProcessCluster(choice.dataDir);
   } catch (error) {
     if (!(error instanceof ChangeError && allowsCompose(choice))) throw error;
-    const other = "No Compose project of this folder runs either; `docker compose up` starts one";
-    throw new ChangeError(`${error.message}. ${other}`, { cause: error });
+    const composeHint =
+      "No Compose project of this folder runs either; `docker compose up` starts one";
+    throw new ChangeError(`${error.message}. ${composeHint}`, { cause: error });
   }
 }
 
 /**
- * For commands that treat the two kinds of cluster differently.
+ * For commands that treat a Compose cluster differently from a cluster of `start`.
  *
- * @param target a node's URL or a contract's address, which the cluster must have
- * @returns `null` if no Compose project is meant
+ * @param target a node's URL or a contract's address, which must belong to the cluster
+ * @returns `null` if no Compose project is selected
  */
 export async function findComposeCluster(
   choice: ClusterChoice,
@@ -68,25 +68,29 @@ export async function findComposeCluster(
   const matching: ComposeCluster[] = [];
   for (const project of projects) {
     const opening = (await import("./compose.ts")).openComposeCluster(project);
-    // A project that is still being created must not get in the way of a cluster elsewhere.
+    // An error from a project that is still being created must not prevent finding another cluster.
     const cluster = await (target === undefined ? opening : opening.catch(() => null));
     if (cluster === null) continue;
     if (target === undefined || (await belongsTo(cluster, target))) matching.push(cluster);
   }
-  const [cluster, another] = matching;
+  const [cluster, secondMatch] = matching;
   if (cluster === undefined) return null;
-  if (another !== undefined) {
+  if (secondMatch !== undefined) {
     const names = matching.map(({ project }) => project).join(", ");
     throw new UsageError(
       `several Compose projects of this folder run: ${names}; choose one with --compose or COMPOSE_PROJECT_NAME`,
     );
   }
-  if (!announced.has(cluster.project)) printError(`Using Compose project ${cluster.project}`);
-  announced.add(cluster.project);
+  if (!announcedProjects.has(cluster.project))
+    printError(`Using Compose project ${cluster.project}`);
+  announcedProjects.add(cluster.project);
   return cluster;
 }
 
-/** Any URL may lead to the project's members, for example through `connect`, so only a contract is compared. */
+/**
+ * Opens the named project. `target` is checked only if it is a contract, because any URL may lead to the project's
+ * members, for example through `connect`.
+ */
 export async function openNamedProject(project: string, target?: string): Promise<ComposeCluster> {
   const cluster = await (await import("./compose.ts")).openComposeCluster(project);
   if (target?.startsWith("0x") !== true || (await belongsTo(cluster, target))) return cluster;
@@ -94,9 +98,10 @@ export async function openNamedProject(project: string, target?: string): Promis
 }
 
 /**
- * The record of the cluster in the data directory, whether it runs or not.
+ * The record of the cluster in the data directory, whether it is running or not.
  *
- * @param target a node's URL or a contract's address, which the cluster must have: another may be on another chain
+ * @param target a node's URL or a contract's address, which must belong to the cluster, because another cluster may be
+ * on another chain
  */
 export function findRecord({ dataDir }: LocalOptions, target?: string): ClusterRecord | null {
   const record = readRecord(createLayout(dataDir).record);
@@ -108,7 +113,10 @@ export function findRecord({ dataDir }: LocalOptions, target?: string): ClusterR
   return isLoopback && ports.includes(Number(url?.port)) ? record : null;
 }
 
-/** The names of the Compose projects that may be meant. Empty if the cluster of `start` is. */
+/**
+ * The names of the Compose projects that the command may apply to. The list is empty if it applies to the cluster of
+ * `start`.
+ */
 export async function findComposeProjects(
   choice: ClusterChoice,
   target?: string,
@@ -118,21 +126,23 @@ export async function findComposeProjects(
   return (await import("./compose.ts")).listComposeProjects();
 }
 
-/** The members that `--cluster` or `--url` names, or else the local cluster's. A healthy one comes first. */
+/** The members that `--cluster` or `--url` names, or else the local cluster's members. A healthy member comes first. */
 export async function findMembers(
   options: ClusterChoice & MemberOptions,
 ): Promise<readonly string[]> {
   return orderByHealth(namedMembers(options) ?? (await findLocalCluster(options)).members);
 }
 
-/** For commands that talk to a single member: the first healthy one, or the first if none is healthy. */
+/**
+ * For commands that talk to a single member. Returns the first healthy member, or the first member if none is healthy.
+ */
 export async function findMember(options: ClusterChoice & MemberOptions): Promise<string> {
   const [member] = await findMembers(options);
   if (member === undefined) throw new ChangeError("the local cluster has no nodes");
   return member;
 }
 
-/** The chain that `--rpc` names, or else the local cluster's. */
+/** The chain that `--rpc` names, or else the local cluster's chain. */
 export async function findChain(
   options: ClusterChoice & MemberOptions & { readonly rpc?: string },
   timeoutMs: number,
@@ -142,10 +152,11 @@ export async function findChain(
 }
 
 /**
- * The membership contract and its chain. What the options leave open is the local cluster's. A node never chooses the
- * contract, because somebody in between could name another one.
+ * Finds the membership contract and its chain. Whatever the options do not specify is taken from the local cluster. The
+ * contract's address is never taken from a node, because a man in the middle could name another contract.
  *
- * @throws ChangeError if the local cluster is needed and does not run; UsageError if named members are not its own
+ * @throws ChangeError if the local cluster is needed and is not running; UsageError if the given members do not belong
+ * to it
  */
 export async function findContract(
   options: ClusterOptions,
@@ -155,7 +166,9 @@ export async function findContract(
   if (rpc !== null && options.contract !== undefined) return { rpc, contract: options.contract };
   const members = namedMembers(options);
   const local = await findLocalCluster(options).catch((cause: unknown) => {
-    throw members !== undefined && cause instanceof ChangeError ? notLocal(members, cause) : cause;
+    throw members !== undefined && cause instanceof ChangeError
+      ? notLocalError(members, cause)
+      : cause;
   });
   const contract = options.contract ?? (await local.readContract());
   if (members !== undefined) await requireMembersOf(contract, members);
@@ -166,11 +179,11 @@ async function requireMembersOf(contract: string, members: readonly string[]): P
   // Loaded only when it is needed.
   const { domainAt } = await import("./client.ts");
   await domainAt(members, contract).catch((cause: unknown) => {
-    throw notLocal(members, cause);
+    throw notLocalError(members, cause);
   });
 }
 
-function notLocal(members: readonly string[], cause: unknown): UsageError {
+function notLocalError(members: readonly string[], cause: unknown): UsageError {
   const problem = `${members.join(", ")} is not known as a member of a local cluster`;
   return new UsageError(`${problem} (${describeError(cause)}): expected --rpc and --contract`, {
     cause,

@@ -1,7 +1,8 @@
 /**
- * Checks whether members serve. One that is paused, cut off or still starting accepts connections all the same.
+ * Checks whether members are serving. A member that is paused, partitioned or still starting accepts connections too,
+ * so connecting is not enough.
  *
- * A result only decides which member is tried first, so it needs no trusted certificate.
+ * The result only decides which member is tried first, so the check does not need a trusted certificate.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
@@ -12,10 +13,10 @@ import { get, type TextResponse } from "./request.ts";
 
 /** Time for a member to respond to `GET /health`. */
 export const healthMsMax = 3_000;
-/** Once a member is known to be healthy, those before it in the list get this long to respond too. */
+/** Once one member is known to be healthy, the members before it in the list get this much more time to respond. */
 const graceMs = 500;
-/** Pause between the checks of a member that a request waits for. */
-const checkEveryMs = 2_000;
+/** The interval between health checks of a member while a request to it is pending. */
+const checkIntervalMs = 2_000;
 
 const problemSchema = z.object({ detail: z.string() });
 
@@ -32,14 +33,18 @@ export function readHealth({ status, text }: Pick<TextResponse, "status" | "text
   return problem.ok ? printable(problem.value.detail.slice(0, 200)) : `status ${status}`;
 }
 
-/** Moves the first healthy member to the front, and those before it to the end. Keeps the order if none is healthy. */
+/**
+ * Moves the first healthy member to the front, and the members before it to the end. Keeps the order if no member is
+ * healthy.
+ */
 export async function orderByHealth(members: readonly string[]): Promise<readonly string[]> {
   if (members.length < 2) return members;
   const checks = members.map(async (member) => (await checkHealth(member)) === null);
-  if (!(await isAny(checks))) return members;
-  const late = pause(graceMs, false, { ref: false });
-  for (const [at, check] of checks.entries()) {
-    if (await Promise.race([check, late])) return [...members.slice(at), ...members.slice(0, at)];
+  if (!(await isAnyTrue(checks))) return members;
+  const graceExpired = pause(graceMs, false, { ref: false });
+  for (const [index, check] of checks.entries()) {
+    if (await Promise.race([check, graceExpired]))
+      return [...members.slice(index), ...members.slice(0, index)];
   }
   return members;
 }
@@ -50,19 +55,25 @@ export type HealthWatch = {
   stop(): void;
 };
 
-/** For a request or a stream without a time limit of its own. A short one ends before the first check. */
+/**
+ * Monitors a member during a request or stream that has no timeout of its own. A short request finishes before the
+ * first check.
+ */
 export function watchHealth(member: string, members: readonly string[]): HealthWatch {
-  const others = members.filter((other) => other !== member);
+  const otherMembers = members.filter((other) => other !== member);
   const unhealthy = new AbortController();
-  let isStopped = others.length === 0;
-  let timer = isStopped ? undefined : setTimeout(check, checkEveryMs).unref();
+  let isStopped = otherMembers.length === 0;
+  let timer = isStopped ? undefined : setTimeout(check, checkIntervalMs).unref();
 
   async function check(): Promise<void> {
-    // The others come first: after an election, this member may have recovered together with them.
-    const hasOther = await isAny(others.map(async (other) => (await checkHealth(other)) === null));
-    const reason = hasOther && !isStopped ? await checkHealth(member) : null;
+    // Check the other members first, because after an election this member may have recovered at the same time as they
+    // did.
+    const isAnotherHealthy = await isAnyTrue(
+      otherMembers.map(async (other) => (await checkHealth(other)) === null),
+    );
+    const reason = isAnotherHealthy && !isStopped ? await checkHealth(member) : null;
     if (isStopped) return;
-    if (reason === null) timer = setTimeout(check, checkEveryMs).unref();
+    if (reason === null) timer = setTimeout(check, checkIntervalMs).unref();
     else unhealthy.abort(new Error(`it is unhealthy: ${reason}`));
   }
 
@@ -75,8 +86,8 @@ export function watchHealth(member: string, members: readonly string[]): HealthW
   };
 }
 
-/** Resolves as soon as one is true. */
-function isAny(checks: readonly Promise<boolean>[]): Promise<boolean> {
+/** Resolves to true as soon as any check is true, and to false once all checks are false. */
+function isAnyTrue(checks: readonly Promise<boolean>[]): Promise<boolean> {
   return new Promise((resolve) => {
     for (const check of checks) void check.then((isTrue) => isTrue && resolve(true));
     void Promise.all(checks).then((results) => resolve(results.includes(true)));

@@ -13,7 +13,7 @@ export type Layout = {
   readonly record: string;
   readonly logDir: string;
   readonly chainState: string;
-  /** Old copies of nodes' disks, by the nodes' names. */
+  /** Saved copies of the nodes' disks, one per node name. */
   readonly savedDir: string;
   /** Files that manually injected faults need while they last. */
   readonly faultsDir: string;
@@ -46,20 +46,21 @@ export async function createDirectories(layout: Layout): Promise<void> {
 }
 
 /**
- * Makes the folder of all sockets: in the data directory, unless that path is too long. It is
- * closed to other users, who could otherwise reach a socket before its own permissions are set.
+ * Creates the folder for all sockets. It is inside the data directory, unless that path is too long for a socket. Other
+ * users have no access to the folder, because they could otherwise reach a socket before the socket's permissions are
+ * set.
  */
 export async function makeSocketDir(layout: Layout): Promise<string> {
-  const near = join(layout.dataDir, "sockets");
-  const longest = guestSocket(near, `node${nodeNumberMax}`);
-  if (Buffer.byteLength(longest) > socketPathBytesMax) {
+  const preferredDir = join(layout.dataDir, "sockets");
+  const longestSocketPath = guestSocket(preferredDir, `node${nodeNumberMax}`);
+  if (Buffer.byteLength(longestSocketPath) > socketPathBytesMax) {
     return mkdtemp(join(realpathSync(tmpdir()), temporarySocketPrefix));
   }
-  await makePrivateFolder(near);
-  return near;
+  await makePrivateFolder(preferredDir);
+  return preferredDir;
 }
 
-/** Removes a folder of sockets outside the data directory, and no other folder. */
+/** Removes the socket folder only if it is a temporary one, outside the data directory. */
 export function removeTemporarySockets(socketDir: string): void {
   const [folder, name] = [dirname(socketDir), basename(socketDir)];
   if (folder !== realpathSync(tmpdir()) || !name.startsWith(temporarySocketPrefix)) return;
@@ -76,7 +77,10 @@ export function attestationRoot(socketDir: string): string {
   return join(socketDir, "attestation-root.pem");
 }
 
-/** Where the starter takes requests for changes. The path is shorter than any guest's. */
+/**
+ * The socket on which the `start` process accepts change requests. Its path is shorter than that of any guest agent's
+ * socket.
+ */
 export function controlSocket(socketDir: string): string {
   return join(socketDir, "control.sock");
 }
@@ -87,13 +91,13 @@ export function controlSocket(socketDir: string): string {
  * @throws StartError if it contains something that no cluster put there
  */
 export function removeData(layout: Layout): void {
-  const ours = /^(cluster\.json|chain|sockets|logs|saved|faults|node[1-9][0-9]?)$/;
-  // The lock's file stays: without it, another start could take a new lock while this one is held.
+  const clusterEntryPattern = /^(cluster\.json|chain|sockets|logs|saved|faults|node[1-9][0-9]?)$/;
+  // The lock file is kept. If it were deleted, another start could take a new lock while this one is held.
   const names = listEntries(layout.dataDir).filter((name) => !/^lock(\.holder)?$/.test(name));
-  const foreign = names.filter((name) => !ours.test(name));
-  if (foreign.length > 0) {
+  const unknownEntries = names.filter((name) => !clusterEntryPattern.test(name));
+  if (unknownEntries.length > 0) {
     throw new StartError(
-      `--fresh would empty ${layout.dataDir}, but ${foreign.slice(0, 3).join(", ")} in it ` +
+      `--fresh would empty ${layout.dataDir}, but ${unknownEntries.slice(0, 3).join(", ")} in it ` +
         "is not a cluster's; remove it yourself or choose another --data-dir",
     );
   }

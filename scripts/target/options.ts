@@ -1,4 +1,4 @@
-/** The options that find a cluster. Every command that talks to a running cluster takes them from here. */
+/** The options that select a cluster. Every command that talks to a running cluster takes them from here. */
 import { type Command, Option } from "commander";
 import { address, dataDirOption, httpUrl, urls } from "../lib/arguments.ts";
 import { UsageError } from "../lib/command.ts";
@@ -22,7 +22,7 @@ export type ChainOptions = {
 
 export type ClusterOptions = LocalOptions & MemberOptions & ChainOptions;
 
-/** In the order of the help. */
+/** The options, in the order in which the help lists them. */
 const definitions = {
   url: () =>
     new Option("--url <url>", "a member's URL (default: the local cluster's)").argParser(httpUrl),
@@ -44,12 +44,12 @@ const definitions = {
     ).conflicts("dataDir"),
 } as const;
 
-/** `null` leaves out an option that would have no effect on a command. An Option replaces the usual one. */
-type Exceptions = { readonly [Name in keyof typeof definitions]?: Option | null };
+/** `null` omits an option that would have no effect on a command. An Option replaces the default definition. */
+type OptionOverrides = { readonly [Name in keyof typeof definitions]?: Option | null };
 
-export function withClusterOptions(command: Command, exceptions: Exceptions = {}): Command {
+export function withClusterOptions(command: Command, overrides: OptionOverrides = {}): Command {
   for (const [name, define] of Object.entries(definitions)) {
-    const { [name as keyof Exceptions]: option = define() } = exceptions;
+    const { [name as keyof OptionOverrides]: option = define() } = overrides;
     if (option !== null) command.addOption(option);
   }
   return command;
@@ -60,11 +60,11 @@ export function withLocalOptions(command: Command): Command {
   return withClusterOptions(command, { url: null, cluster: null, rpc: null, contract: null });
 }
 
-/** Without a parser, for commands that accept the option several times, or read it from the environment. */
+/** The `--rpc` option without a parser, for commands that accept it several times or read it from the environment. */
 export function rpcOption(
-  about = "an RPC endpoint of the cluster's chain (default: the local cluster's)",
+  description = "an RPC endpoint of the cluster's chain (default: the local cluster's)",
 ): Option {
-  return new Option("--rpc <url>", about);
+  return new Option("--rpc <url>", description);
 }
 
 /** @returns `undefined` if neither option is given */

@@ -1,4 +1,4 @@
-/** The ports of a local cluster, and whether they are free. All are on the loopback. */
+/** The ports of a local cluster, and whether they are free. All of them are on the loopback interface. */
 
 import { createServer, type Server } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
@@ -23,11 +23,11 @@ export const nodeCountMax = 21;
 const peerOffset = 100;
 /** A node number is never reused, and each number has its own ports. */
 export const nodeNumberMax = peerOffset - 1;
-/** Long enough for a cluster to begin listening there. */
-const reservedMs = 60_000;
-/** Leads from 8081 to 8545, where chain tools expect a development chain. */
+/** How long a block of ports stays reserved: long enough for a cluster to start listening on them. */
+const defaultReservationMs = 60_000;
+/** With the default base port 8081, this gives 8545, where Ethereum tools expect a development chain. */
 const chainOffset = 464;
-/** Right after the chain: 8546. */
+/** The port after the chain's port: 8546 by default. */
 const pccsOffset = chainOffset + 1;
 export const basePortMax = 65_535 - pccsOffset;
 
@@ -59,31 +59,37 @@ export function firstNumbers(count: number): readonly number[] {
 }
 
 /**
- * @param remedy what a user can do about it
+ * @param remedy advice for the user if a port is in use
  * @throws StartError naming every port that something else listens on
  */
 export async function requireFree(ports: readonly Port[], remedy: string): Promise<void> {
   const taken = await findTaken(ports);
   if (taken.length === 0) return;
   const list = taken.map(({ port, use }) => `${port} (${use})`).join(", ");
-  const are = taken.length === 1 ? "port is" : "ports are";
-  throw new StartError(`${are} in use: ${list}; ${remedy}`);
+  const subject = taken.length === 1 ? "port is" : "ports are";
+  throw new StartError(`${subject} in use: ${list}; ${remedy}`);
 }
 
 /**
- * Finds a base port whose block is free, and reserves it for a minute. If others have reserved all blocks, it waits for
- * one of them.
+ * Finds a base port whose block of ports is free, and reserves the block for a minute. If other processes have reserved
+ * all blocks, it waits until a block is released.
  *
- * @param forMs longer, where images are built first. A reservation also ends with the process.
- * @throws StartError when no block becomes free
+ * @param reservationMs how long to reserve the block; pass more if images are built first. A reservation also ends when
+ * the process exits.
+ * @throws StartError if no block becomes free
  */
-export async function findBasePort(nodeCount: number, forMs = reservedMs): Promise<number> {
-  const endMs = performance.now() + 2 * reservedMs;
+export async function findBasePort(
+  nodeCount: number,
+  reservationMs = defaultReservationMs,
+): Promise<number> {
+  const endMs = performance.now() + 2 * defaultReservationMs;
   for (;;) {
-    const found = await findFreeBlock(nodeCount, forMs);
-    if (found !== null) return found;
+    const basePort = await findFreeBlock(nodeCount, reservationMs);
+    if (basePort !== null) return basePort;
     if (performance.now() > endMs) {
-      throw new StartError(`no free block of ports between ${first} and ${first + count * size}`);
+      throw new StartError(
+        `no free block of ports between ${firstBlockPort} and ${firstBlockPort + count * blockSize}`,
+      );
     }
     await pause(500);
   }
@@ -92,22 +98,23 @@ export async function findBasePort(nodeCount: number, forMs = reservedMs): Promi
 /** Long enough to build images, and for a cluster in containers to be stopped and started again. */
 export const buildReservationMs = 900_000;
 
-/** Kernels hand out higher ports. */
-const [first, count, size] = [16_000, 16, 1_000];
+/** The blocks lie below the range from which kernels assign ephemeral ports. */
+const [firstBlockPort, count, blockSize] = [16_000, 16, 1_000];
 
-async function findFreeBlock(nodeCount: number, forMs: number): Promise<number | null> {
-  const begin = Math.floor(Math.random() * count);
-  for (let nth = 0; nth < count; nth += 1) {
-    const basePort = first + ((begin + nth) % count) * size;
-    // No node uses this port. It keeps others who look for a block at the same time from taking this one.
-    const reserved = await listenOn(basePort + size - 1);
-    if (reserved === null) continue;
+async function findFreeBlock(nodeCount: number, reservationMs: number): Promise<number | null> {
+  const startBlock = Math.floor(Math.random() * count);
+  for (let attempt = 0; attempt < count; attempt += 1) {
+    const basePort = firstBlockPort + ((startBlock + attempt) % count) * blockSize;
+    // No node uses this port. Listening on it reserves the block against other processes that are searching at the same
+    // time.
+    const reservation = await listenOn(basePort + blockSize - 1);
+    if (reservation === null) continue;
     if ((await findTaken(portsInUse(getPorts(basePort, firstNumbers(nodeCount))))).length === 0) {
-      reserved.unref();
-      setTimeout(() => reserved.close(), forMs).unref();
+      reservation.unref();
+      setTimeout(() => reservation.close(), reservationMs).unref();
       return basePort;
     }
-    reserved.close();
+    reservation.close();
   }
   return null;
 }
@@ -115,11 +122,11 @@ async function findFreeBlock(nodeCount: number, forMs: number): Promise<number |
 export type Port = { readonly port: number; readonly use: string };
 
 export function portsInUse({ chain, pccs, nodes }: Ports): readonly Port[] {
-  const foundation = [
+  const sharedPorts = [
     { port: chain, use: "chain" },
     { port: pccs, use: "PCCS" },
   ];
-  return [...nodes.flatMap(listNodePorts), ...foundation];
+  return [...nodes.flatMap(listNodePorts), ...sharedPorts];
 }
 
 export function listNodePorts({ number, http, peer }: NodePorts): readonly Port[] {
@@ -141,7 +148,7 @@ async function isFree(port: number): Promise<boolean> {
   return true;
 }
 
-/** null: another program listens there. */
+/** @returns null if another program listens on the port */
 function listenOn(port: number): Promise<Server | null> {
   return new Promise((resolve, reject) => {
     const server = createServer();

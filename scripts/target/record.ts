@@ -13,34 +13,34 @@ const processSchema = z.object({
 });
 
 const nodeSchema = z.object({
-  /** The node's name is `node` and this. No other node of the data directory ever gets it. */
+  /** The number in the node's name, such as 2 for `node2`. It is never reused within a data directory. */
   number: z.number().int().min(1).max(nodeNumberMax),
-  /** `null` until the set-up has asked its guest agent. */
+  /** `null` until the set-up has fetched the wallet from the node's guest agent. */
   wallet: z.string().nullable(),
-  /** The node was asked to leave. It runs until the others have gone on without it. */
+  /** The node was asked to leave. It keeps running until the other nodes serve without it. */
   leaving: z.boolean(),
 });
 
 const formatVersion = 2;
 const recordSchema = z.object({
   format: z.literal(formatVersion),
-  /** Ascending by number, without those that have left. */
+  /** Sorted by number. Nodes that have left are not listed. */
   nodes: z.array(nodeSchema).min(1).readonly(),
   /** The highest node number that was ever assigned. */
   lastNumber: z.number().int().min(1).max(nodeNumberMax),
-  /** All ports follow from this one. */
+  /** All other ports are derived from this port. */
   basePort: z.number().int().positive(),
   /** Whether nodes serve clients with TLS, with keys of their own. */
   tls: z.boolean().default(false),
-  /** `null`: a block per transaction. */
+  /** `null` means that a block is mined for each transaction. */
   blockTimeSeconds: z.number().int().positive().nullable(),
-  /** Absolute path of the container engine's socket; absent: the nodes run no deployments. */
+  /** The absolute path of the container engine's socket. If it is absent, the nodes run no deployments. */
   dockerSocket: z.string().optional(),
-  /** The folder with the guest agents' sockets and the starter's own. */
+  /** The folder with the guest agents' sockets and the supervisor's control socket. */
   socketDir: z.string(),
   /** `null` until the set-up has deployed the contract. */
   deployment: z.object({ chainId: z.number(), contract: z.string(), appId: z.string() }).nullable(),
-  /** The process that started the others and watches over them; `null` once all are stopped. */
+  /** The process that started the other processes and supervises them; `null` once all are stopped. */
   supervisor: processSchema.nullable(),
   processes: z.array(processSchema).readonly(),
 });
@@ -51,30 +51,30 @@ export type RecordedNode = Readonly<z.infer<typeof nodeSchema>>;
 
 /**
  * @returns `null` if the directory holds no cluster yet
- * @throws StartError if the file is not one of ours, or of another version
+ * @throws StartError if the file is not a valid cluster record, or has another format version
  */
 export function readRecord(path: string): ClusterRecord | null {
   const text = readOrNull(path);
   if (text === null) return null;
-  const any = readJson(text, anyFormatSchema);
-  if (any.ok && any.value.format !== formatVersion) {
+  const anyFormat = readJson(text, anyFormatSchema);
+  if (anyFormat.ok && anyFormat.value.format !== formatVersion) {
     throw new StartError(
-      `${path} is of format ${any.value.format}, of another version of this project; expected ` +
+      `${path} is of format ${anyFormat.value.format}, of another version of this project; expected ` +
         `${formatVersion}; --fresh starts over without its data`,
     );
   }
-  const read = readJson(text, recordSchema);
-  if (read.ok) return read.value;
+  const parsed = readJson(text, recordSchema);
+  if (parsed.ok) return parsed.value;
   throw new StartError(
-    `${path} is damaged (${read.problem}); --fresh starts over without its data`,
+    `${path} is damaged (${parsed.problem}); --fresh starts over without its data`,
   );
 }
 
-/** Replaces the file in one step: nobody reads half of it, even after a crash. */
+/** Replaces the file atomically, so that no reader sees a partial file, even after a crash. */
 export async function writeRecord(path: string, record: ClusterRecord): Promise<void> {
-  const next = `${path}.next`;
-  await writeFile(next, `${JSON.stringify(record, null, 2)}\n`);
-  await rename(next, path);
+  const temporaryPath = `${path}.next`;
+  await writeFile(temporaryPath, `${JSON.stringify(record, null, 2)}\n`);
+  await rename(temporaryPath, path);
 }
 
 export function nodeNumbers({ nodes }: Pick<ClusterRecord, "nodes">): readonly number[] {

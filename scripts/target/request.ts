@@ -19,7 +19,7 @@ export type TlsPeer = {
   /** SHA-256 of the node's public key (DER, SubjectPublicKeyInfo), hex. */
   readonly key: string;
   readonly certificate: X509Certificate;
-  /** Whether an authority that Node.js knows vouches for the certificate, and for this host. */
+  /** Whether the certificate is signed by a certificate authority that Node.js trusts, and is valid for this host. */
   readonly isVouchedFor: boolean;
 };
 
@@ -29,11 +29,12 @@ export class ResponseTimeoutError extends Error {
 }
 
 const responseBytesMax = 8 * 1_048_576;
-const pinnedMsMax = 30_000;
+const pinnedTimeoutMs = 30_000;
 const unpinned = { pin: anyKey };
 
 /**
- * By default it accepts every certificate, and the caller decides how far to trust the response's `peer`.
+ * Sends a GET request. By default it accepts every certificate, and the caller decides how far to trust the response's
+ * `peer`.
  *
  * @throws ResponseTimeoutError; OtherKeyError; Error if the node is unreachable, or the response is too long
  */
@@ -55,16 +56,16 @@ export function post(url: URL | string, body: object, timeoutMs: number): Promis
 }
 
 /**
- * Posts data that no host in between may see. The node has to prove its key first.
+ * Posts data that no intermediary may see. The node's TLS key is checked before anything is sent.
  *
  * @returns the JSON document in the response
- * @throws Error that names the node, if it is unreachable, has another key, or refuses
+ * @throws Error that names the node, if the node is unreachable, has a different key, or refuses the request
  */
 export async function postPinned(url: URL, body: object, tls: TlsOptions): Promise<unknown> {
   const { status, text } = await sendAndRead(
     url,
     jsonRequest("POST", body),
-    pinnedMsMax,
+    pinnedTimeoutMs,
     tls,
   ).catch((cause: unknown) => {
     throw new Error(`${url.origin}: ${describeError(cause)}${pinAdvice(cause)}`, { cause });
@@ -104,7 +105,7 @@ function readPeer({ socket }: IncomingMessage): TlsPeer | null {
 
 function readErrorDetail(text: string): string {
   try {
-    // etcd's routes have `error`.
+    // etcd's routes put the message in `error` instead of `detail`.
     const { detail, error } = JSON.parse(text) as { detail?: unknown; error?: unknown };
     return String(detail ?? error);
   } catch {

@@ -23,10 +23,10 @@ export function requireRunningRecord(layout: Layout): ClusterRecord {
     );
   }
   if (record.supervisor === null || !isRunning(record.supervisor)) {
-    const left = record.processes.filter(isRunning).length;
-    if (left > 0) {
+    const orphanCount = record.processes.filter(isRunning).length;
+    if (orphanCount > 0) {
       throw new ChangeError(
-        `the starter of ${layout.dataDir} is gone, and ${left} of its processes run still; ` +
+        `the starter of ${layout.dataDir} is gone, and ${orphanCount} of its processes run still; ` +
           `${stopCommand(layout)} ends them`,
       );
     }
@@ -41,7 +41,10 @@ export function formatCommand(command: string, layout: Layout): string {
   return `\`npx dstack-cluster ${command}${formatDataDirOption(layout)}\``;
 }
 
-/** The option that commands need for this directory, with a space before; none for the default. */
+/**
+ * The `--data-dir` option that commands need for this directory, with a leading space. It is empty for the default
+ * directory.
+ */
 export function formatDataDirOption({ dataDir }: Layout): string {
   const isDefault = dataDir === `${process.cwd()}/.cluster`;
   return isDefault ? "" : ` --data-dir ${shellWord(dataDir)}`;

@@ -6,18 +6,18 @@ import { connect, type SecureContext, type TLSSocket } from "node:tls";
 /** A pin that accepts every key. It is for public data, and for callers that check the key afterwards. */
 export const anyKey = "any";
 
-/** The node has another key than the pinned one. It may be another node, or the same after a restart. */
+/** The node's key differs from the pinned key. It may be a different node, or the same node after a restart. */
 export class OtherKeyError extends Error {
   override readonly name = "OtherKeyError";
 }
 
 export type TlsOptions = {
   /**
-   * `sha256//` and the hash of the node's public key, as `verify` prints it and curl takes it; `anyKey`; or null if a
-   * certificate authority has to vouch for the node.
+   * One of: `sha256//` and the hash of the node's public key, as `verify` prints it and curl accepts it; `anyKey`; or
+   * null, which requires a certificate signed by a certificate authority.
    */
   readonly pin: string | null;
-  /** The client's certificate, and the authorities to trust in place of those of Node.js. */
+  /** The client's certificate, and the certificate authorities to trust instead of Node.js's defaults. */
   readonly secureContext?: SecureContext | undefined;
 };
 
@@ -28,20 +28,21 @@ export type ConnectTlsOptions = TlsOptions & {
 };
 
 /**
- * Resolves once the node has proved its key, so nothing can be sent before that.
+ * Resolves only after the node's key has been checked, so nothing can be sent before that.
  *
- * @throws OtherKeyError; the socket's error if the node is unreachable, or no authority vouches for it
+ * @throws OtherKeyError; the socket's error if the node is unreachable, or no trusted authority has signed its
+ * certificate
  */
 export async function connectTls(
   url: URL,
   { pin, signal, protocol = "http/1.1", secureContext }: ConnectTlsOptions,
 ): Promise<TLSSocket> {
   const host = url.hostname.replace(/^\[|\]$/g, "");
-  const isName = /[a-z]/i.test(host) && !host.includes(":");
+  const isHostName = /[a-z]/i.test(host) && !host.includes(":");
   const socket = connect({
     host,
     port: Number(url.port || 443),
-    ...(isName && { servername: host }),
+    ...(isHostName && { servername: host }),
     ALPNProtocols: [protocol],
     rejectUnauthorized: pin === null,
     secureContext,
@@ -52,14 +53,14 @@ export async function connectTls(
   });
   if (pin === null || pin === anyKey) return socket;
   const certificate = readPeerCertificate(socket);
-  const found =
+  const actualPin =
     certificate === undefined ? "missing" : `sha256//${hashKey(certificate).toString("base64")}`;
-  if (found === pin) return socket;
+  if (actualPin === pin) return socket;
   socket.destroy();
-  throw new OtherKeyError(`its TLS key is ${found}, expected ${pin}: verify it again`);
+  throw new OtherKeyError(`its TLS key is ${actualPin}, expected ${pin}: verify it again`);
 }
 
-/** Node.js hands a server's certificate out only once for each socket. */
+/** A cache, because Node.js returns a server's certificate only once per socket. */
 const peerCertificates = new WeakMap<TLSSocket, X509Certificate>();
 
 export function readPeerCertificate(socket: TLSSocket): X509Certificate | undefined {
@@ -73,7 +74,7 @@ export function hashKey({ publicKey }: X509Certificate): Buffer {
   return hash("sha256", publicKey.export({ type: "spki", format: "der" }), "buffer");
 }
 
-/** Whether a connection failed because the node has its own certificate, and no pin was given. */
+/** Whether a connection failed because the node has a self-signed certificate, and no pin was given. */
 export function isSelfSigned(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "DEPTH_ZERO_SELF_SIGNED_CERT";
 }

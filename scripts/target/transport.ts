@@ -1,6 +1,6 @@
 /**
- * The HTTP transport of all commands. It sends each request once to one node, and follows no redirect.
- * `failover.ts` chooses the node, and repeats the requests that are safe to repeat.
+ * The HTTP transport of all commands. It sends each request once to one node, and does not follow redirects.
+ * `failover.ts` chooses the node, and retries the requests that are safe to retry.
  */
 import { type IncomingMessage, request as requestPlain } from "node:http";
 import { Agent, type RequestOptions, request as requestSecure } from "node:https";
@@ -9,7 +9,10 @@ import { waitForResponse } from "../../node/src/runtime/calls/httpResponse.ts";
 import { connectTls, type TlsOptions } from "./tls.ts";
 
 export type TransportOptions = TlsOptions & {
-  /** Whether later requests reuse a TLS connection. Otherwise the node proves its key for each request. */
+  /**
+   * Whether later requests reuse a TLS connection. Otherwise each request has a new handshake, which checks the node's
+   * key again.
+   */
   readonly keepAlive?: boolean;
 };
 
@@ -22,20 +25,23 @@ export type HttpRequest = {
 };
 
 export type Transport = {
-  /** Resolves with the response's headers. @throws OtherKeyError; the socket's error; the signal's reason */
+  /**
+   * Resolves once the response's headers have arrived.
+   * @throws OtherKeyError; the socket's error; the signal's abort reason
+   */
   send(url: URL, request: HttpRequest): Promise<IncomingMessage>;
-  /** `send` with the interface of the platform's `fetch`, which the client library takes. */
+  /** Wraps `send` in the standard `fetch` interface, which the client library expects. */
   readonly fetch: typeof fetch;
-  /** Closes the TLS connections. Idle ones do not keep the process running. */
+  /** Closes the TLS connections. Idle connections do not keep the process running. */
   close(): void;
 };
 
-/** The agent passes a request's options on when it needs a new connection. */
+/** The HTTP agent passes a request's options to `createConnection` when it needs a new connection. */
 type SecureRequestOptions = RequestOptions & {
   readonly openSocket?: () => Promise<Duplex>;
 };
 
-/** Shorter than the time for which a server of Node.js keeps an idle connection. */
+/** Shorter than the keep-alive timeout of a Node.js server. */
 const idleMsMax = 4_000;
 const statusesWithoutBody = [204, 205, 304];
 
@@ -43,7 +49,7 @@ export function createTransport({ keepAlive = false, ...tls }: TransportOptions)
   // Each transport has its own pool, so a connection is never reused for another pin.
   const agent = new Agent({ keepAlive, timeout: idleMsMax });
   agent.createConnection = ({ openSocket }: SecureRequestOptions, done) => {
-    // The agent reads no socket after an error.
+    // The agent ignores the socket argument if it gets an error.
     const fail = done as (error: Error) => void;
     void openSocket?.().then((socket) => done?.(null, socket), fail);
     return undefined;
@@ -53,13 +59,13 @@ export function createTransport({ keepAlive = false, ...tls }: TransportOptions)
     const { method = "GET", headers, body, signal } = request;
     signal?.throwIfAborted();
     const options = { method, headers, signal };
-    const secure: SecureRequestOptions = {
+    const secureOptions: SecureRequestOptions = {
       ...options,
       agent,
       openSocket: async () => (await connectTls(url, { ...tls, signal })).setNoDelay(),
     };
     const outgoing =
-      url.protocol === "https:" ? requestSecure(url, secure) : requestPlain(url, options);
+      url.protocol === "https:" ? requestSecure(url, secureOptions) : requestPlain(url, options);
     return waitForResponse(outgoing.end(body)).catch((error: unknown) => {
       throw signal?.aborted === true ? signal.reason : error;
     });
@@ -73,7 +79,7 @@ export function createTransport({ keepAlive = false, ...tls }: TransportOptions)
         method: request.method,
         headers: Object.fromEntries(request.headers),
         body: request.body === null ? undefined : new Uint8Array(await request.arrayBuffer()),
-        // A Request's own signal stops following the caller's once the Request is collected.
+        // Prefer the caller's signal: a Request's own signal stops following it once the Request is garbage-collected.
         signal: init?.signal ?? request.signal,
       });
       return toResponse(incoming);

@@ -1,12 +1,15 @@
-/** Differences between guest agents of the 0.5 series: one simulator can emulate any of them. */
+/** The differences between guest agents of the 0.5 series. The simulator can emulate each of these versions. */
 
 export type AgentVersion = {
   readonly text: string;
-  /** Has Sign, Verify, Attest and ed25519; its quotes' event logs lack the run-time digests. */
+  /**
+   * Whether the agent supports Sign, Verify, Attest and ed25519. Such an agent also omits the run-time digests from a
+   * quote's event log.
+   */
   readonly signs: boolean;
-  /** The Version method, and the cloud fields of Info. */
+  /** Whether the agent has the Version method, and the cloud fields of Info. */
   readonly reportsVersion: boolean;
-  /** The `storage-fs` event. */
+  /** Whether the agent measures the `storage-fs` event. */
   readonly measuresStorage: boolean;
 };
 

@@ -16,9 +16,9 @@ import { createPki, type Pki } from "./pki/pki.ts";
 import { quoteSigner, type SignQuote } from "./quote/signer.ts";
 
 export type AppSettings = {
-  /** All secrets follow from this text: equal seeds give equal keys. */
+  /** All secrets are derived from this text, so the same seed gives the same keys. */
   readonly seed: string;
-  /** 20 bytes; `null` takes them from the compose hash, as dstack does by default. */
+  /** 20 bytes. If `null`, the id is the start of the compose hash, as in dstack by default. */
   readonly appId: Uint8Array | null;
   /** The compose file as deployed, byte for byte: its hash is the compose hash. */
   readonly appCompose: Uint8Array;
@@ -27,7 +27,7 @@ export type AppSettings = {
   readonly image: OsImage;
   /** The name of the host machine. Its certificate and device id derive from this name and the seed. */
   readonly device: string;
-  /** 16 bytes: the versions of the TDX module and what loads it, as quotes state them. */
+  /** 16 bytes: the versions of the TDX module and of its loader, as they appear in quotes. */
   readonly tdxSvn: Uint8Array;
   readonly faults: readonly QuoteFault[];
   /** `full` keeps the digests that real agents leave out of a quote's event log. */
@@ -46,14 +46,14 @@ export type App = {
   readonly keys: AppKeys;
   readonly keyProviderInfo: string;
   readonly authority: AppAuthority;
-  /** The certificate hierarchy that signs the quotes. It follows from the seed. */
+  /** The certificate hierarchy that signs the quotes. It is derived from the seed. */
   readonly pki: Pki;
   readonly signQuote: SignQuote;
 };
 
 const appIdBytes = 20;
 
-/** @throws Error where the compose file is not a JSON object in UTF-8 */
+/** @throws Error if the compose file is not a JSON object in UTF-8 */
 export async function createApp(settings: AppSettings): Promise<App> {
   const compose = parseCompose(settings.appCompose);
   const kms = developmentKms(settings.seed);
@@ -82,12 +82,12 @@ export async function createApp(settings: AppSettings): Promise<App> {
   };
 }
 
-/** The hierarchy of another seed: the same device name, under an untrusted root. */
+/** The certificate hierarchy of another seed. It has the same device name, but an untrusted root. */
 function createForeignPki(pki: Pki): Promise<Pki> {
   return createPki(`not ${pki.seed}`, pki.device.name);
 }
 
-/** Used where no compose file is given. */
+/** The compose file that is used if none is given. */
 export const defaultAppCompose = utf8ToBytes(
   JSON.stringify({
     manifest_version: 2,

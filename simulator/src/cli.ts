@@ -91,8 +91,8 @@ Exit codes: 1 if a socket is in use, 2 for a wrong option.
 const logLevels = ["trace", "debug", "info", "warn", "error", "fatal", "silent"];
 
 /**
- * Parses the arguments after the script's own name. `--help` throws a CommanderError with exit code
- * 0, and invalid arguments throw one with another code. Its text has then been printed already.
+ * Parses the arguments after the script's name. `--help` throws a CommanderError with exit code 0, and invalid
+ * arguments throw a CommanderError with another code. In both cases the text has already been printed.
  *
  * @throws CommanderError
  */
@@ -290,8 +290,9 @@ function checkOptions(command: Command, options: Options, names: readonly string
 }
 
 function checkPaths(command: Command, socketDir: string, names: readonly string[]): void {
-  const repeated = names.find((name, position) => names.indexOf(name) !== position);
-  if (repeated !== undefined) command.error(`error: --instance ${repeated} is given twice`);
+  const duplicateName = names.find((name, position) => names.indexOf(name) !== position);
+  if (duplicateName !== undefined)
+    command.error(`error: --instance ${duplicateName} is given twice`);
   for (const name of names) {
     const { guest } = socketPaths(socketDir, name);
     if (Buffer.byteLength(guest) > socketPathBytesMax) {

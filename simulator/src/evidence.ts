@@ -1,6 +1,6 @@
 /**
- * The evidence that an instance gives: a signed quote, and the log that explains its registers.
- * Hosts that lie or are broken are simulated here.
+ * The attestation evidence of an instance: a signed quote, and the event log from which its registers can be
+ * recomputed. Malicious and broken hosts are simulated here.
  */
 import type { QuoteFault } from "./faults.ts";
 import { type Evidence, type Instance, tdReport } from "./instance.ts";
@@ -13,7 +13,10 @@ import {
   signatureOffset,
 } from "./quote/layout.ts";
 
-/** Evidence over the registers as they are now. @param reportData 64 bytes */
+/**
+ * Creates evidence for the current values of the registers.
+ * @param reportData 64 bytes
+ */
 export function createEvidence(instance: Instance, reportData: Uint8Array): Evidence {
   const { faults } = instance.app.settings;
   const [replayed] = faults.includes("replayed-quote") ? instance.firstEvidence : [];
@@ -34,8 +37,8 @@ function signedQuote(
   reportData: Uint8Array,
   faults: readonly QuoteFault[],
 ): Uint8Array {
-  const quoted = faults.includes("wrong-report-data") ? complement(reportData) : reportData;
-  const report = tdReport(instance, quoted);
+  const quotedData = faults.includes("wrong-report-data") ? complement(reportData) : reportData;
+  const report = tdReport(instance, quotedData);
   const region = encodeSignedRegion(
     faults.includes("debug") ? debuggable(report) : report,
     quotingEnclaveId,
@@ -45,7 +48,7 @@ function signedQuote(
   return quote;
 }
 
-/** Changes an event that no other check looks at: only a replay of the log notices. */
+/** Changes an event that no other check reads, so that only a replay of the log detects the change. */
 function falsifyEvent(event: MeasuredEvent): MeasuredEvent {
   return event.name === "mr-kms" ? { ...event, payload: complement(event.payload) } : event;
 }

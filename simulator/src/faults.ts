@@ -1,11 +1,12 @@
 /**
- * Faults to switch on, in order to test that a verifier notices them. A quote fault holds for the
- * whole process; a collateral fault can come and go while the PCCS serves.
+ * Faults that can be enabled to test that a verifier detects them. A quote fault lasts as long as the process. A
+ * collateral fault can be enabled and disabled while the PCCS is running.
  *
- * `@phala/dcap-qvl` notices `debug`, `foreign-root`, `bad-signature`, `tcb-revoked` and expired documents. It notices
- * `pck-revoked` only with the platform authority's list, but its `getCollateral` always asks for the processors' list.
- * Its caller has to compare the report data, replay the log with its digests, and look at the status and at the dates
- * of revocation lists. A quote over unwanted data needs no fault: the agent signs whatever it is given.
+ * `@phala/dcap-qvl` detects `debug`, `foreign-root`, `bad-signature`, `tcb-revoked` and expired documents. It detects
+ * `pck-revoked` only with the platform CA's revocation list, but its `getCollateral` always fetches the processor CA's
+ * list. The library's caller has to compare the report data, replay the event log with its digests, and check the TCB
+ * status and the dates of the revocation lists. No fault is needed to get a quote over unwanted data, because the agent
+ * signs whatever it is given.
  */
 
 const quoteFaults = {
@@ -37,19 +38,19 @@ export function isCollateralFault(name: string): name is CollateralFault {
   return Object.hasOwn(collateralFaults, name);
 }
 
-/** The names and meanings of all faults, one a line. */
+/** The names and meanings of all faults, one per line. */
 export function faultHelp(): string {
   return [
-    ...section("Faults of quotes:", quoteFaults),
+    ...formatSection("Faults of quotes:", quoteFaults),
     "",
-    ...section("Faults of the collateral that the PCCS serves:", collateralFaults),
+    ...formatSection("Faults of the collateral that the PCCS serves:", collateralFaults),
   ].join("\n");
 }
 
 export const quoteFaultNames: readonly string[] = Object.keys(quoteFaults);
 export const collateralFaultNames: readonly string[] = Object.keys(collateralFaults);
 
-function section(title: string, faults: Readonly<Record<string, string>>): readonly string[] {
+function formatSection(title: string, faults: Readonly<Record<string, string>>): readonly string[] {
   const rows = Object.entries(faults).map(([name, help]) => `  ${name.padEnd(20)}${help}`);
   return [title, ...rows];
 }

@@ -3,12 +3,12 @@ import { connect, createServer, type Socket } from "node:net";
 import type { Server } from "./listen.ts";
 
 export type GatewaySettings = {
-  /** The ports of one CVM: `port` leads to `target`, both on this machine. */
+  /** The ports of one CVM. Connections to `port` are forwarded to `target`. Both ports are on this machine. */
   readonly routes: readonly { readonly port: number; readonly target: number }[];
   /** Every connection ends after this time, however busy it is. */
   readonly totalMs: number;
   readonly idleMs: number;
-  /** Over all routes. */
+  /** The connection limit for all routes together. */
   readonly connectionsMax: number;
 };
 
@@ -16,42 +16,42 @@ export const gatewayHost = "127.0.0.1";
 /** The defaults of `gateway.toml` since dstack 0.5.8. */
 export const gatewayLimits = { totalMs: 5 * 3_600_000, idleMs: 600_000, connectionsMax: 2_000 };
 
-/** @returns a server for each route, which does not listen yet */
+/** @returns one server per route; the servers are not listening yet */
 export function gatewayServers(
   settings: GatewaySettings,
 ): readonly { readonly server: Server; readonly port: number }[] {
-  const callers = new Set<Socket>();
+  const clients = new Set<Socket>();
 
-  function forward(caller: Socket, target: number): void {
-    if (callers.size >= settings.connectionsMax) {
-      caller.destroy();
+  function forward(client: Socket, target: number): void {
+    if (clients.size >= settings.connectionsMax) {
+      client.destroy();
       return;
     }
-    callers.add(caller);
+    clients.add(client);
     const upstream = connect({
       host: gatewayHost,
       port: target,
       noDelay: true,
       allowHalfOpen: true,
     });
-    const total = setTimeout(hangUp, settings.totalMs);
-    function hangUp(): void {
-      clearTimeout(total);
-      callers.delete(caller);
-      caller.destroy();
+    const lifetimeTimer = setTimeout(disconnect, settings.totalMs);
+    function disconnect(): void {
+      clearTimeout(lifetimeTimer);
+      clients.delete(client);
+      client.destroy();
       upstream.destroy();
     }
-    caller.setTimeout(settings.idleMs, hangUp).on("error", hangUp).on("close", hangUp);
-    caller.pipe(upstream.on("error", hangUp)).pipe(caller);
+    client.setTimeout(settings.idleMs, disconnect).on("error", disconnect).on("close", disconnect);
+    client.pipe(upstream.on("error", disconnect)).pipe(client);
   }
 
   function closeAllConnections(): void {
-    for (const caller of callers) caller.destroy();
+    for (const client of clients) client.destroy();
   }
 
   return settings.routes.map(({ port, target }) => {
     const options = { noDelay: true, allowHalfOpen: true };
-    const server = createServer(options, (caller) => forward(caller, target));
+    const server = createServer(options, (client) => forward(client, target));
     return { server: Object.assign(server, { closeAllConnections }), port };
   });
 }

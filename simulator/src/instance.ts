@@ -1,4 +1,4 @@
-/** One confidential virtual machine of the app: an id of its own, and what it has measured. */
+/** One confidential virtual machine of the app, with its own id and its measured events. */
 import { sha256 } from "@noble/hashes/sha2";
 import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import type { App } from "./app.ts";
@@ -11,13 +11,18 @@ import type { TdReport } from "./quote/layout.ts";
 export type Instance = {
   readonly app: App;
   readonly name: string;
-  /** 20 bytes, or none where the compose file asks for no instance id. */
+  /** 20 bytes, or empty if the compose file disables instance ids. */
   readonly instanceId: Uint8Array;
-  /** Grows only by EmitEvent. A quote reads it in the same turn in which the quote is made. */
+  /**
+   * Only EmitEvent appends to this list. A quote reads the list in the same event loop turn in which the quote is made.
+   */
   readonly events: MeasuredEvent[];
-  /** The instance's first evidence, once there is any. A host that replays repeats it. */
+  /** The first evidence that the instance produced; empty until then. The `replayed-quote` fault returns it again. */
   readonly firstEvidence: Evidence[];
-  /** A client certificate that Info shows. Made at start, since clients allow Info 500 ms. */
+  /**
+   * A client certificate that Info returns. It is created at start-up, because clients give Info only 500 ms to
+   * respond.
+   */
   readonly demoCertificate: Certificate;
 };
 
@@ -31,7 +36,7 @@ const instanceSeedBytes = 20;
 /** Stands in for the hash of Intel's module. The value is easy to recognise. */
 const seamFiller = 0x5e;
 
-/** @param name the instance's seed, and so its id, follows from this name and the app's seed */
+/** @param name the instance's seed and id are derived from this name and the app's seed */
 export async function createInstance(app: App, name: string): Promise<Instance> {
   const instanceId = app.isAnonymous ? new Uint8Array() : deriveInstanceId(app, name);
   const { appId, composeHash, keyProviderInfo, settings } = app;
@@ -47,7 +52,7 @@ export async function createInstance(app: App, name: string): Promise<Instance> 
   };
 }
 
-/** The registers as they are now, with the caller's 64 bytes. */
+/** A report with the current values of the registers, and the caller's 64 bytes of report data. */
 export function tdReport(instance: Instance, reportData: Uint8Array): TdReport {
   const { events, app } = instance;
   return {
@@ -76,12 +81,12 @@ function deriveInstanceId(app: App, name: string): Uint8Array {
   return computeInstanceId(seed.subarray(0, instanceSeedBytes), app.appId);
 }
 
-/** The id of the instance that keeps `seed` on its disk; both are 20 bytes. */
+/** The id of the instance that keeps `seed` on its disk. The seed and the app id are 20 bytes each. */
 export function computeInstanceId(seed: Uint8Array, appId: Uint8Array): Uint8Array {
   return sha256(concatBytes(seed, appId)).slice(0, 20);
 }
 
-/** The MRCONFIGID of version 1: it binds the compose hash before anything runs. */
+/** MRCONFIGID, version 1. It binds the compose hash to the CVM before anything runs. */
 function measuredConfiguration(composeHash: Uint8Array): Uint8Array {
   const configuration = new Uint8Array(registerBytes);
   configuration[0] = 1;

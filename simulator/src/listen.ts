@@ -11,9 +11,9 @@ export type Address =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number };
 
 /**
- * Listens at `address`. If the file of a dead socket is there, it is replaced.
+ * Listens at `address`. A stale socket file at that path is replaced.
  *
- * @throws Error if something answers there already, or another file is in the way
+ * @throws Error if another process is listening there, or the path is a file that is not a socket
  */
 export async function listen(server: Server, address: Address): Promise<void> {
   if (address.kind === "tcp") {
@@ -35,10 +35,10 @@ export async function close(server: Server): Promise<void> {
   });
 }
 
-async function bind(server: Server, place: string, start: () => void): Promise<void> {
+async function bind(server: Server, addressText: string, start: () => void): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error) => {
-      reject(new Error(`cannot listen at ${place}: ${error.message}`, { cause: error }));
+      reject(new Error(`cannot listen at ${addressText}: ${error.message}`, { cause: error }));
     });
     server.once("listening", resolve);
     start();

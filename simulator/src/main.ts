@@ -1,15 +1,15 @@
 /**
- * A dstack guest agent for machines without TDX: the sockets, key derivation and quotes of the real
- * one, under a development root that anyone can compute.
+ * A dstack guest agent for machines without TDX. It has the same sockets, key derivation and quotes as the real agent,
+ * but under a development root that anyone can compute.
  *
- * Exit codes: 0 after SIGTERM or SIGINT, 1 when it cannot listen, 2 when it is configured wrongly.
+ * Exit codes: 0 after SIGTERM or SIGINT, 1 if it cannot listen, 2 if it is misconfigured.
  */
 import { CommanderError } from "commander";
 import { pino } from "pino";
 import { type CommandLine, parseCommandLine } from "./cli.ts";
 import { identify, startSimulator } from "./simulator.ts";
 
-const misconfigured = 2;
+const misconfiguredExitCode = 2;
 
 const { NODE_ENV } = process.env;
 process.exitCode = await main(process.argv.slice(2), NODE_ENV);
@@ -18,7 +18,7 @@ async function main(args: readonly string[], nodeEnv: string | undefined): Promi
   if (nodeEnv === "production") {
     const reason = "its keys follow from a public seed and its quotes prove nothing";
     process.stderr.write(`The simulator refuses to run with NODE_ENV=production: ${reason}.\n`);
-    return misconfigured;
+    return misconfiguredExitCode;
   }
   const commandLine = readCommandLine(args);
   if (typeof commandLine === "number") return commandLine;
@@ -30,7 +30,7 @@ function readCommandLine(args: readonly string[]): CommandLine | number {
     return parseCommandLine(args);
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    return error.exitCode === 0 ? 0 : misconfigured;
+    return error.exitCode === 0 ? 0 : misconfiguredExitCode;
   }
 }
 

@@ -40,8 +40,8 @@ function wholeNumber(text: string, min: number, max: number): number {
   throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
 }
 
-export function collectInstanceName(name: string, earlier: readonly string[]): readonly string[] {
-  if (/^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$/.test(name)) return [...earlier, name];
+export function collectInstanceName(name: string, previous: readonly string[]): readonly string[] {
+  if (/^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$/.test(name)) return [...previous, name];
   throw new InvalidArgumentError("Expected letters, digits, dots, dashes; 63 at most.");
 }
 
@@ -57,10 +57,10 @@ export function parseMode(text: string): number {
 }
 
 export function parseAppId(text: string): Uint8Array {
-  return hex(text, appIdBytes);
+  return parseHex(text, appIdBytes);
 }
 
-/** The first bytes are enough: others are 0 on all real machines. */
+/** The leading bytes are enough, because the remaining bytes are 0 on all real machines. */
 export function parseTdxSvn(text: string): Uint8Array {
   const digits = text.replace(/^0x/, "");
   if (/^(?:[0-9a-fA-F]{2}){3,16}$/.test(digits)) {
@@ -70,14 +70,14 @@ export function parseTdxSvn(text: string): Uint8Array {
 }
 
 export function parseMrtd(text: string): Uint8Array {
-  return hex(text, registerBytes);
+  return parseHex(text, registerBytes);
 }
 
 export function parseOsImageHash(text: string): Uint8Array {
-  return hex(text, hashBytes);
+  return parseHex(text, hashBytes);
 }
 
-function hex(text: string, byteCount: number): Uint8Array {
+function parseHex(text: string, byteCount: number): Uint8Array {
   const digits = text.replace(/^0x/, "");
   if (/^[0-9a-fA-F]*$/.test(digits) && digits.length === 2 * byteCount) return hexToBytes(digits);
   throw new InvalidArgumentError(`Expected ${2 * byteCount} hex digits, with or without 0x.`);
@@ -89,19 +89,19 @@ export function agentVersion(text: string): AgentVersion {
   return version;
 }
 
-/** The text is checked here, so that a bad file is refused like any other bad option. */
+/** Parses one `PORT:TARGET` route, and adds it to the routes parsed so far. */
 export function collectGatewayRoute(
   text: string,
-  earlier: GatewaySettings["routes"],
+  previous: GatewaySettings["routes"],
 ): GatewaySettings["routes"] {
   const [, from, to] = /^(\d+):(\d+)$/.exec(text) ?? [];
   if (from === undefined || to === undefined || Number(from) === Number(to)) {
     throw new InvalidArgumentError("Expected two different ports, such as 9081:8081.");
   }
-  return [...earlier, { port: port(from), target: port(to) }];
+  return [...previous, { port: port(from), target: port(to) }];
 }
 
-/** The largest one still fits a timer. */
+/** The largest accepted value is still a valid timer delay. */
 export function parseLimit(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
   throw new InvalidArgumentError("Expected a whole number from 1 to 999999999.");
@@ -138,9 +138,9 @@ export type Faults = {
 
 export const noFaults: Faults = { quote: [], collateral: [] };
 
-export function collectFault(name: string, earlier: Faults): Faults {
-  if (isQuoteFault(name)) return { ...earlier, quote: [...earlier.quote, name] };
-  if (isCollateralFault(name)) return { ...earlier, collateral: [...earlier.collateral, name] };
+export function collectFault(name: string, previous: Faults): Faults {
+  if (isQuoteFault(name)) return { ...previous, quote: [...previous.quote, name] };
+  if (isCollateralFault(name)) return { ...previous, collateral: [...previous.collateral, name] };
   const names = [...quoteFaultNames, ...collateralFaultNames];
   throw new InvalidArgumentError(`Expected one of ${names.join(", ")}.`);
 }

@@ -9,18 +9,19 @@ export function rootFilePath(socketDir: string): string {
 }
 
 /**
- * Writes `pem` unless it is there already. A reader finds all of it or none, also while several
- * simulators start in one folder.
+ * Writes `pem` unless the file already contains it. The write is atomic, even if several simulators start in the same
+ * folder.
  */
 export async function writeRootFile(socketDir: string, pem: string): Promise<void> {
   const path = rootFilePath(socketDir);
-  const present = await readFile(path, "utf8").catch(nullIfMissing);
-  if (present === pem) return;
+  const existingPem = await readFile(path, "utf8").catch(nullIfMissing);
+  if (existingPem === pem) return;
   await makeFolder(socketDir);
-  // The name has no process id: containers that share the folder may all have the same one.
-  const partial = `${path}.${randomUUID()}`;
-  await writeFile(partial, pem);
-  await rename(partial, path);
+  // The name is random instead of containing the process id, because containers that share the folder may all have the
+  // same process id.
+  const temporaryPath = `${path}.${randomUUID()}`;
+  await writeFile(temporaryPath, pem);
+  await rename(temporaryPath, path);
 }
 
 function nullIfMissing(error: NodeJS.ErrnoException): null {

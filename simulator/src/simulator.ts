@@ -20,13 +20,16 @@ import { rootFilePath, writeRootFile } from "./rootFile.ts";
 
 export type SimulatorSettings = AppSettings & {
   readonly instanceNames: readonly string[];
-  /** Absolute. Each instance has a folder there, which is named after it. */
+  /** An absolute path. Each instance has a subfolder with the instance's name. */
   readonly socketDir: string;
   /** The sockets' permission bits; `null` leaves them to the umask. */
   readonly socketMode: number | null;
   /** The host, and the port of the first instance; `null` serves on sockets only. */
   readonly tcp: { readonly host: string; readonly port: number } | null;
-  /** Where to serve collateral, and whether its faults may be changed there; `null`: nowhere. */
+  /**
+   * The address at which the PCCS serves collateral, and whether its faults may be changed over HTTP. `null` disables
+   * the PCCS.
+   */
   readonly pccs: {
     readonly host: string;
     readonly port: number;
@@ -38,9 +41,9 @@ export type SimulatorSettings = AppSettings & {
   readonly gateway?: GatewaySettings;
 };
 
-/** The facts about the instances that others must know beforehand. Hex has no `0x`, as dstack writes it. */
+/** The facts about the instances that other programs need in advance. Hex values have no `0x` prefix, as in dstack. */
 export type Identity = {
-  /** The account whose signatures a contract must accept, in EIP-55 spelling with `0x`. */
+  /** The account whose signatures a contract must accept, as an EIP-55 checksummed address with `0x`. */
   readonly kmsRoot: string;
   readonly appId: string;
   readonly composeHash: string;
@@ -76,21 +79,21 @@ type Listener = { readonly server: Server; readonly address: Address };
 export async function identify(
   settings: SimulatorSettings,
 ): Promise<Identity & { readonly attestationRootPem: string }> {
-  const { app, instances } = await prepare(settings);
+  const { app, instances } = await createAppWithInstances(settings);
   const attestationRootPem = app.pki.root.pem;
   return { ...buildIdentity(settings, app, instances), attestationRootPem };
 }
 
 /**
- * Resolves once every instance answers everywhere.
+ * Resolves once every instance is listening on all of its sockets and ports.
  *
- * @throws Error if one cannot listen; then none is left listening
+ * @throws Error if a server cannot listen; all servers are then closed
  */
 export async function startSimulator(
   settings: SimulatorSettings,
   logger: Logger,
 ): Promise<Simulator> {
-  const { app, instances } = await prepare(settings);
+  const { app, instances } = await createAppWithInstances(settings);
   await writeRootFile(settings.socketDir, app.pki.root.pem);
   const listeners = [
     ...instances.flatMap((instance, i) => instanceListeners(settings, instance, i, logger)),
@@ -109,9 +112,9 @@ export async function startSimulator(
   return { identity: buildIdentity(settings, app, instances), stop };
 }
 
-type Prepared = { readonly app: App; readonly instances: readonly Instance[] };
+type AppWithInstances = { readonly app: App; readonly instances: readonly Instance[] };
 
-async function prepare(settings: SimulatorSettings): Promise<Prepared> {
+async function createAppWithInstances(settings: SimulatorSettings): Promise<AppWithInstances> {
   const app = await createApp(settings);
   const instances = await Promise.all(
     settings.instanceNames.map((name) => createInstance(app, name)),

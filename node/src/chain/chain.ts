@@ -1,9 +1,9 @@
 /**
  * The membership contract's interface for the runtime, through one or more RPC endpoints.
  *
- * Safety assumes: only fewer than a quorum of the members have `rpcQuorum` endpoints that lie together about what a log
- * may begin with. In all other respects the protocol's promises ensure safety, whatever is read here. Liveness assumes:
- * `rpcQuorum` endpoints respond honestly, and one passes transactions on.
+ * Safety assumes: fewer than a quorum of the members use `rpcQuorum` endpoints that all give the same false response
+ * about which beginning a log may descend from. In all other respects the protocol's promises ensure safety, whatever
+ * is read here. Liveness assumes: `rpcQuorum` endpoints respond honestly, and one endpoint forwards transactions.
  */
 
 import type { Digest, MemberId } from "../consensus/state/ids.ts";
@@ -53,7 +53,9 @@ export type ChainOptions = {
   readonly digest: Digest;
   readonly log: Log;
   readonly count: Count;
-  /** Called after every failed attempt to reach the chain at the start, with what the node waits for. */
+  /**
+   * Called at start-up after every failed attempt to reach the chain, with the reason why the node is still waiting.
+   */
   readonly onWaiting?: (reason: string) => void;
   readonly signal?: AbortSignal;
   readonly callTimeoutMs?: number;
@@ -79,7 +81,10 @@ export type ClusterChain = Chain & {
   /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
   disagreeing(): readonly string[];
   readonly funds: Pick<Funds, "balance" | "leaderChanges" | "problem" | "recent">;
-  /** For wallets that all members share. @param rpcUrls endpoints of another chain */
+  /**
+   * Opens a wallet that all members share.
+   * @param rpcUrls endpoints of another chain
+   */
   readonly share: (wallet: Wallet, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
 };
 
@@ -92,9 +97,11 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   const { rpcUrls, rpcQuorum, confirmations, wallet, keyProof, digest, log, count } = options;
   const { callTimeoutMs = 2_000, minedTimeoutMs = 30_000 } = options;
   const contract = options.contract.toLowerCase();
-  const open = (url: string, at: number) =>
-    withLagRetries(withMetrics(createRpcEndpoint(url, at, callTimeoutMs), count, options.log));
-  const plainEndpoints = rpcUrls.map(open);
+  const openEndpoint = (url: string, position: number) =>
+    withLagRetries(
+      withMetrics(createRpcEndpoint(url, position, callTimeoutMs), count, options.log),
+    );
+  const plainEndpoints = rpcUrls.map(openEndpoint);
   // For quorum reads. Where one response is enough, the next endpoint is called instead of waiting for a busy one.
   const endpoints = plainEndpoints.map(withRateLimitRetries);
   const readers = new Map(
@@ -128,7 +135,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
         const reader = readerOf(endpoint);
         return readStanding(wallet.address, reader, (await reader.snapshot()).state);
       },
-      toKey: (found) => Object.values(found).map(String).join(" "),
+      toKey: (status) => Object.values(status).map(String).join(" "),
     });
   }
 
@@ -168,7 +175,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
         minedTimeoutMs,
         costMax: options.transactionCostMax,
       },
-      open,
+      openEndpoint,
     ),
     readAdmission: createAdmissionReader({ ...identification, newestNumber: views.newestNumber }),
     policyChanged: createPolicyChangeCheck(endpoints, contract),
@@ -188,7 +195,7 @@ function withMetrics({ name, call }: Endpoint, count: Count, log: Log): Endpoint
     name,
     async call(method, ...args) {
       count("rpc_requests_total", { method });
-      const sinceMs = performance.now();
+      const startedMs = performance.now();
       let outcome = "answered";
       try {
         return await call(method, ...args);
@@ -196,7 +203,7 @@ function withMetrics({ name, call }: Endpoint, count: Count, log: Log): Endpoint
         outcome = classifyError(error);
         throw error;
       } finally {
-        const ms = Math.round(performance.now() - sinceMs);
+        const ms = Math.round(performance.now() - startedMs);
         log.debug({ endpoint: name, method, outcome, ms }, "the chain was asked");
       }
     },
@@ -208,16 +215,16 @@ async function readStanding(
   reader: ContractReader,
   { view, members, pending, block }: ContractState,
 ): Promise<RegistrationStatus> {
-  const known = [...members, ...pending].find(({ id }) => id === wallet);
-  if (known !== undefined) {
-    const { tokenId, bootKey, endpoint, peerEndpoint } = known;
+  const member = [...members, ...pending].find(({ id }) => id === wallet);
+  if (member !== undefined) {
+    const { tokenId, bootKey, endpoint, peerEndpoint } = member;
     return {
       kind: "registered",
       tokenId,
       bootKey,
       endpoint,
       peerEndpoint,
-      waiting: view.mandate === 0 || pending.includes(known),
+      waiting: view.mandate === 0 || pending.includes(member),
     };
   }
   const node = await reader.readNode(wallet, block);

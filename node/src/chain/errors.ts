@@ -25,27 +25,27 @@ export function reverted(call: string, error: string): ChainError {
  * Describes a revert in readable form: `StaleMandate(3, 4)`.
  *
  * @param data the data returned by the call, 0x-hex; unknown errors are shown unchanged
- * @param others errors to recognise in addition to the membership contract's
+ * @param extraErrors errors to recognise in addition to those of the membership contract
  */
-export function revertText(data: string, others: readonly AbiError.AbiError[] = []): string {
-  return truncateMessage(decodeRevert(data, others));
+export function revertText(data: string, extraErrors: readonly AbiError.AbiError[] = []): string {
+  return truncateMessage(decodeRevert(data, extraErrors));
 }
 
 const charactersMax = 300;
 
-/** An endpoint's message may have megabytes, and ends up in logs and answers. */
+/** Shortens an endpoint's error message, which may be megabytes long and ends up in logs and responses. */
 export function truncateMessage(text: string): string {
   return text.length <= charactersMax ? text : `${text.slice(0, charactersMax)}…`;
 }
 
-function decodeRevert(data: string, others: readonly AbiError.AbiError[]): string {
+function decodeRevert(data: string, extraErrors: readonly AbiError.AbiError[]): string {
   const selector = data.slice(0, 10);
   const hasSelector = (error: AbiError.AbiError) => AbiError.getSelector(error) === selector;
-  const error = errorsBySelector().get(selector) ?? others.find(hasSelector);
+  const error = errorsBySelector().get(selector) ?? extraErrors.find(hasSelector);
   if (error === undefined) return data === "0x" ? "no reason given" : data;
   try {
     const decoded: unknown = error.inputs.length === 0 ? [] : AbiError.decode(error, hex(data));
-    // A single value is not in a list; several are.
+    // The decoder returns a single value as it is, and several values as a list.
     const values = error.inputs.length === 1 ? [decoded] : (decoded as readonly unknown[]);
     return `${error.name}(${values.map(String).join(", ")})`;
   } catch {
@@ -58,14 +58,14 @@ const builtIn = [
   AbiError.from("error Panic(uint256 code)"),
 ];
 
-let table: ReadonlyMap<string, AbiError.AbiError> | null = null;
+let errorTable: ReadonlyMap<string, AbiError.AbiError> | null = null;
 
 function errorsBySelector(): ReadonlyMap<string, AbiError.AbiError> {
   const declared = membershipAbi.filter((item) => item.type === "error");
-  table ??= new Map(
+  errorTable ??= new Map(
     [...builtIn, ...declared].map((error) => [AbiError.getSelector(error), error] as const),
   );
-  return table;
+  return errorTable;
 }
 
 function hex(text: string): `0x${string}` {

@@ -1,6 +1,7 @@
 /**
- * Variables and options that users of other systems know. Each stands for one of ours, or gets a warning that names
- * ours. On dstack none reaches a node: its compose file passes on only our own names.
+ * Names of variables and options that users know from other systems. Each is either an alias for one of our variables,
+ * or causes a warning that says what to use instead. On dstack these names never reach a node, because its compose file
+ * passes on only our own variables.
  */
 import type { Environment } from "./values.ts";
 
@@ -15,7 +16,10 @@ const aliases: Readonly<Record<string, string>> = {
 };
 
 const perSourcePrefix = "each source of events has its own";
-/** These are not aliases: they mean something else here, or would make the node pay for calls to a foreign contract. */
+/**
+ * Variables that only cause a warning. They are not aliases, because they mean something else here, or would make the
+ * node pay for calls to an unrelated contract.
+ */
 const advice: Readonly<Record<string, string>> = {
   START_BLOCK: `${perSourcePrefix} \`startBlock\`, see docs/services.md`,
   CONTRACT_ABI_PATH: `${perSourcePrefix} \`abi\`, see docs/services.md`,
@@ -39,8 +43,9 @@ export const foreignNames: readonly string[] = [...Object.keys(aliases), ...Obje
 export type Translated = { readonly set: Environment; readonly warnings: readonly string[] };
 
 /**
- * Our own name wins. An alias with an invalid value is not an error, as it may belong to another program: Kubernetes
- * sets API_PORT to a URL if there is a service named `api`. Values are never repeated.
+ * Copies the value of each alias to our own variable, unless that variable is already set. An alias with an invalid
+ * value is not an error, as it may belong to another program: Kubernetes sets API_PORT to a URL if there is a service
+ * named `api`. Warnings never include values.
  */
 export function resolveAliases(
   environment: Environment,
@@ -59,8 +64,8 @@ export function resolveAliases(
       warnings.push(`${alias}: read as ${canonical}`);
     }
   }
-  for (const [name, instead] of Object.entries(advice)) {
-    if (environment[name] !== undefined) warnings.push(`${name}: ignored; ${instead}`);
+  for (const [name, hint] of Object.entries(advice)) {
+    if (environment[name] !== undefined) warnings.push(`${name}: ignored; ${hint}`);
   }
   return { set, warnings };
 }
@@ -71,7 +76,7 @@ const options: Readonly<Record<string, string>> = {
   "--web-port": "HTTP_PORT",
 };
 
-/** The variables that a node's command line sets. They win over the environment. */
+/** Returns the variables that a node's command line sets. They take precedence over the environment. */
 export function parseArguments(args: readonly string[]): Translated {
   const set: Record<string, string> = {};
   const warnings: string[] = [];

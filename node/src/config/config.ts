@@ -1,8 +1,8 @@
 /**
  * A node's configuration: environment variables, read once.
  *
- * All problems are reported together. Each names its variable, what was wrong and what was expected. Values of URLs are
- * never repeated, as they may contain credentials. An empty variable counts as not set.
+ * All problems are reported together. Each problem names its variable, what was wrong and what was expected. Messages
+ * never include a URL, as it may contain credentials. An empty variable counts as not set.
  */
 
 import type { z } from "zod";
@@ -19,24 +19,29 @@ import { withPassword } from "./values.ts";
 
 export type Config = {
   readonly rpcUrls: readonly string[];
-  /** How many endpoints must agree on a change of term or roster. */
+  /** How many RPC endpoints must agree on a change of term or roster. */
   readonly rpcQuorum: number;
   /** `0x` and 40 lower-case hex digits. */
   readonly contractAddress: string;
   /** A socket's path or an http URL; undefined for dstack's default socket. */
   readonly dstackEndpoint: string | undefined;
-  /** A file; undefined if every instance of the app may derive this node's wallet. */
+  /**
+   * Path of the file with the wallet's secret; undefined if every instance of the app may derive this node's wallet.
+   */
   readonly walletSecret: string | undefined;
   /** The address for clients: an http origin, possibly with placeholders for the node's ids. */
   readonly endpoint: string;
   readonly tls: ClientTls;
-  /** PEM: the authority whose certificates name a client's user; null if there is none. */
+  /** The CA certificate (PEM) for client certificates, which identify a client's user; null if there is none. */
   readonly clientAuthority: string | null;
   /** The address for members: `host:port`, possibly with placeholders. */
   readonly peerEndpoint: string;
   /** Origins whose web pages may make changes, in addition to this node's own. */
   readonly corsOrigins: readonly string[];
-  /** Maximum requests per second from one caller; null if only the response time limits them. */
+  /**
+   * Maximum requests per second from one caller; null for no fixed limit, so that only the response time limits a
+   * caller.
+   */
   readonly rateLimit: number | null;
   /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies: readonly string[];
@@ -44,36 +49,36 @@ export type Config = {
   readonly hasSnakeCase: boolean;
   readonly httpHost: string;
   readonly httpPort: number;
-  /** Connections come through dstack's gateway, which forwards only a limited number. */
+  /** Whether connections come through dstack's gateway, which forwards only a limited number of connections. */
   readonly isBehindGateway: boolean;
   readonly peerHost: string;
   readonly peerPort: number;
-  /** Ports of programs beside this node, which programs beside the other members may reach. */
+  /** Ports of programs that run next to this node, and that programs next to the other members may connect to. */
   readonly sharedPorts: readonly SharedPort[];
   /** The first three octets of the addresses on which shared ports listen. The fourth is a member's slot. */
   readonly sharedPortsNetwork: string;
-  /** A file that tells those programs this member's slot and names; null for none. */
+  /** Path of a file from which the programs with shared ports can read this member's slot and names; null for none. */
   readonly sharedPortsFile: string | null;
-  /** Ports that deployments may have in front of their replicas, both ends included; null for none. */
+  /** The range of ports (inclusive) on which a deployment may accept connections for its replicas; null for none. */
   readonly frontPorts: { readonly first: number; readonly last: number } | null;
   readonly dataDir: string;
-  /** A file; undefined for Intel's root. */
+  /** Path of the root certificate for attestation; undefined to use Intel's root. */
   readonly attestationRoot: string | undefined;
   /** The URL of the PCCS, which serves collateral. */
   readonly pccsUrl: string;
-  /** PEM: accepted from the PCCS besides those that a public authority vouches for. */
+  /** A TLS certificate (PEM) that is accepted from the PCCS, in addition to certificates signed by a public CA. */
   readonly pccsCertificate: string | null;
   readonly tcbStatusesAllowed: readonly TcbStatus[];
   /**
-   * A file with the measurements of accepted OS images; undefined to accept any for which
-   * dstack's KMS has released keys.
+   * Path of a file with the measurements of accepted OS images; undefined to accept any image for which dstack's KMS
+   * has released keys.
    */
   readonly osMeasurements: string | undefined;
   /** How often every member's attestation is verified again. */
   readonly reattestEveryMs: number;
   /** How long after its expiry collateral is used while the PCCS is unreachable. */
   readonly collateralGraceMs: number;
-  /** null to use the wallet's own token. */
+  /** The membership token to register with; null to use the wallet's own token. */
   readonly tokenId: bigint | null;
   readonly heartbeatMs: number;
   readonly suspectAfterMs: number;
@@ -85,20 +90,21 @@ export type Config = {
   readonly transactionGweiMax: number;
   readonly checkpointEvery: number;
   readonly checkpointMs: number;
-  /** How often the newest certificate is put on the chain; null for never. */
+  /** How often the newest checkpoint certificate is written to the chain; null for never. */
   readonly anchorEveryMs: number | null;
   /** A member that is silent for this long is removed; null for never. */
   readonly removeAfterMs: number | null;
   readonly snapshotEvery: number;
-  /** Maximum memory for the store; null for the most that is safe. */
+  /** Maximum memory for the store; null to use the largest safe value. */
   readonly storeMemoryQuotaBytes: number | null;
   /** Maximum size of the live values in files; null for a share of the disk. */
   readonly storeDiskQuotaBytes: number | null;
   /**
-   * The hash of the store's root password. If it is empty, permissions are on and no password is accepted; null if they are off.
+   * The hash of the store's root password. If it is empty, access control is enabled and no password is accepted. null
+   * disables access control.
    */
   readonly rootPassword: string | null;
-  /** Files of modules with additional services. */
+  /** Paths of modules that define additional services. */
   readonly services: readonly string[];
   /** Names of built-in services that this node does not load. */
   readonly servicesOff: readonly string[];
@@ -108,21 +114,21 @@ export type Config = {
   readonly ipfsApiUrl: string | null;
   /** The socket of a container engine on which this member runs deployments; null if it runs none. */
   readonly dockerSocket: string | null;
-  /** Whether the state shows how much capacity that engine has, or only members can read it. */
-  readonly capacity: "open" | "sealed";
-  /** The memory that this member lends to deployments; null for most of the machine's. */
-  readonly capacityMemoryMb: number | null;
   /**
-   * A contract that receives workers' reputations, and endpoints of its chain if that is another one; null for none.
+   * Whether that container engine's capacity is visible in the state ("open"), or only members can read it ("sealed").
    */
+  readonly capacity: "open" | "sealed";
+  /** The memory that this member makes available to deployments; null to use most of the machine's memory. */
+  readonly capacityMemoryMb: number | null;
+  /** A contract that receives workers' reputations, with RPC endpoints if it is on another chain; null for none. */
   readonly reputationBook: {
     readonly address: string;
     readonly rpcUrls: readonly string[] | undefined;
   } | null;
   readonly coldStart: "all" | "majority";
-  /** Ids of disk damage whose loss an operator has accepted. Later damage has another id. */
+  /** Ids of disk damage for which an operator has accepted the loss of data. Later damage gets a different id. */
   readonly acceptedDamageIds: readonly string[];
-  /** Maximum age of the chain's view for writes; null for no limit. */
+  /** Writes are refused while this node's view of the chain is older than this; null for no limit. */
   readonly maxChainLagMs: number | null;
   /** How often the contract is read while no change is expected. */
   readonly chainPollMs: number;
@@ -136,14 +142,14 @@ export type Config = {
 /** The TLS settings for clients. */
 export type ClientTls =
   | { readonly kind: "off" }
-  /** A key that the enclave creates, and that the quote contains. */
+  /** The enclave generates the TLS key, and the quote attests to it. */
   | { readonly kind: "attested" }
   /** PEM files. The certificate's file may also contain intermediate certificates after it. */
   | { readonly kind: "files"; readonly certificate: string; readonly key: string };
 
 export type ReadConfigResult =
   | { readonly ok: true; readonly config: Config; readonly warnings: readonly string[] }
-  /** Includes the named files all the same, so that problems with them can be reported as well. */
+  /** Includes the configured file paths even on failure, so that problems with those files can be reported as well. */
   | { readonly ok: false; readonly problems: readonly string[]; readonly files: FilePaths };
 
 export type FilePaths = Pick<Config, "attestationRoot" | "osMeasurements" | "walletSecret" | "tls">;
@@ -167,33 +173,37 @@ export function readConfig(
   );
   const options = parseArguments(args);
   const translated = resolveAliases({ ...nonEmpty, ...options.set }, isValidValue);
-  const set = withGatewayDomain(translated.set);
-  const read = schema.safeParse(set);
+  const environmentVariables = withGatewayDomain(translated.set);
+  const parsed = schema.safeParse(environmentVariables);
   const unknown = findUnknownVariables(
-    Object.keys(set).filter((name) => !foreignNames.includes(name)),
+    Object.keys(environmentVariables).filter((name) => !foreignNames.includes(name)),
     variableNames,
   );
   const problems = [
-    ...(read.error?.issues ?? []).map(({ path, message }) => `${path.join(".")}: ${message}`),
-    ...findPlaceholderProblems(set),
-    ...findConflicts(schema, set),
+    ...(parsed.error?.issues ?? []).map(({ path, message }) => `${path.join(".")}: ${message}`),
+    ...findPlaceholderProblems(environmentVariables),
+    ...findConflicts(schema, environmentVariables),
     ...unknown.problems,
   ];
   const warnings = [...options.warnings, ...translated.warnings, ...unknown.warnings];
-  if (!read.success || problems.length > 0) {
-    // One of the unknown variables may be the one that is missing.
-    return { ok: false, problems: [...problems, ...warnings], files: readFilePaths(set) };
+  if (!parsed.success || problems.length > 0) {
+    // Include the warnings: an unknown variable may be a misspelling of one that is missing.
+    return {
+      ok: false,
+      problems: [...problems, ...warnings],
+      files: readFilePaths(environmentVariables),
+    };
   }
-  return { ok: true, config: toConfig(read.data), warnings };
+  return { ok: true, config: toConfig(parsed.data), warnings };
 }
 
 function isValidValue(name: string, value: string): boolean {
   return schema.shape[name as keyof Variables].safeParse(value).success;
 }
 
-/** For these variables, any text is accepted as a path. */
-function readFilePaths(set: Environment): FilePaths {
-  const { ATTESTATION_ROOT, OS_MEASUREMENTS, WALLET_SECRET, TLS_CERT, TLS_KEY } = set;
+/** Reads the file paths without validation, since these variables accept any text. */
+function readFilePaths(environment: Environment): FilePaths {
+  const { ATTESTATION_ROOT, OS_MEASUREMENTS, WALLET_SECRET, TLS_CERT, TLS_KEY } = environment;
   return {
     attestationRoot: ATTESTATION_ROOT,
     osMeasurements: OS_MEASUREMENTS,
@@ -204,13 +214,13 @@ function readFilePaths(set: Environment): FilePaths {
 
 function toConfig(variables: Variables): Config {
   const { RPC_KEYS: keys = [], REPUTATION_BOOK: book, REPUTATION_RPC_URLS: bookUrls } = variables;
-  const otherKeys = keys.slice(countKeysNeeded(variables.RPC_URLS));
+  const reputationKeys = keys.slice(countKeysNeeded(variables.RPC_URLS));
   return {
     rpcUrls: withKeys(variables.RPC_URLS, keys),
     reputationBook:
       book === undefined
         ? null
-        : { address: book, rpcUrls: bookUrls && withKeys(bookUrls, otherKeys) },
+        : { address: book, rpcUrls: bookUrls && withKeys(bookUrls, reputationKeys) },
     rpcQuorum: variables.RPC_QUORUM ?? majority(variables.RPC_URLS.length),
     contractAddress: variables.CONTRACT_ADDRESS,
     dstackEndpoint: variables.DSTACK_SIMULATOR_ENDPOINT,

@@ -4,15 +4,15 @@ import { countKeysNeeded, isRemotePlaintext } from "./rpcUrls.ts";
 import type { Schema } from "./schema.ts";
 import type { Environment } from "./values.ts";
 
-/** Checks only those that could be read. */
+/** Checks only the variables that could be parsed. */
 export function findConflicts(schema: Schema, environment: Environment): string[] {
   const problems: string[] = [];
   const timing = schema
     .pick({ HEARTBEAT_MS: true, SUSPECT_AFTER_MS: true })
     .safeParse(environment).data;
   if (timing !== undefined && timing.SUSPECT_AFTER_MS < 3 * timing.HEARTBEAT_MS) {
-    const least = `at least three times HEARTBEAT_MS, ${3 * timing.HEARTBEAT_MS}`;
-    problems.push(`SUSPECT_AFTER_MS: expected ${least}, got ${timing.SUSPECT_AFTER_MS}`);
+    const minimumText = `at least three times HEARTBEAT_MS, ${3 * timing.HEARTBEAT_MS}`;
+    problems.push(`SUSPECT_AFTER_MS: expected ${minimumText}, got ${timing.SUSPECT_AFTER_MS}`);
   }
   return [
     ...problems,
@@ -22,7 +22,10 @@ export function findConflicts(schema: Schema, environment: Environment): string[
   ];
 }
 
-/** A front on the port of a program that is down would get that program's connections. */
+/**
+ * `FRONT_PORTS` must not include another program's port. While that program is down, a deployment could listen there
+ * and receive its connections.
+ */
 function findPortConflicts(schema: Schema, environment: Environment): string[] {
   const names = {
     FRONT_PORTS: true,
@@ -34,32 +37,32 @@ function findPortConflicts(schema: Schema, environment: Environment): string[] {
   if (ports?.FRONT_PORTS === undefined) return [];
   const { first, last } = ports.FRONT_PORTS;
   const shared = ports.SHARED_PORTS.flatMap(({ port, targetPort }) => [port, targetPort]);
-  const taken = [ports.HTTP_PORT, ports.PEER_PORT, ...shared].find(
+  const conflictingPort = [ports.HTTP_PORT, ports.PEER_PORT, ...shared].find(
     (port) => port >= first && port <= last,
   );
-  if (taken === undefined) return [];
+  if (conflictingPort === undefined) return [];
   return [
-    `FRONT_PORTS: expected none of HTTP_PORT, PEER_PORT and SHARED_PORTS among them, got ${taken}`,
+    `FRONT_PORTS: expected none of HTTP_PORT, PEER_PORT and SHARED_PORTS among them, got ${conflictingPort}`,
   ];
 }
 
 function findRpcConflicts(schema: Schema, environment: Environment): string[] {
   const names = { RPC_URLS: true, RPC_KEYS: true, RPC_QUORUM: true, RPC_PLAINTEXT: true } as const;
-  const others = { REPUTATION_BOOK: true, REPUTATION_RPC_URLS: true } as const;
-  const rpc = schema.pick({ ...names, ...others }).safeParse(environment).data;
+  const reputationNames = { REPUTATION_BOOK: true, REPUTATION_RPC_URLS: true } as const;
+  const rpc = schema.pick({ ...names, ...reputationNames }).safeParse(environment).data;
   if (rpc === undefined) return [];
   const { RPC_URLS: urls, RPC_KEYS: keys = [], RPC_QUORUM: quorum = 1 } = rpc;
   const problems: string[] = [];
   if (quorum > urls.length) {
-    const most = `at most the number of RPC_URLS, ${urls.length}`;
-    problems.push(`RPC_QUORUM: expected ${most}, got ${quorum}`);
+    const maximumText = `at most the number of RPC_URLS, ${urls.length}`;
+    problems.push(`RPC_QUORUM: expected ${maximumText}, got ${quorum}`);
   }
   const { REPUTATION_BOOK: book, REPUTATION_RPC_URLS: bookUrls = [] } = rpc;
-  const needed = countKeysNeeded([...urls, ...bookUrls]);
-  if (keys.length !== needed) {
-    const where = bookUrls.length === 0 ? "RPC_URLS" : "RPC_URLS and REPUTATION_RPC_URLS";
+  const keysNeeded = countKeysNeeded([...urls, ...bookUrls]);
+  if (keys.length !== keysNeeded) {
+    const variablesText = bookUrls.length === 0 ? "RPC_URLS" : "RPC_URLS and REPUTATION_RPC_URLS";
     problems.push(
-      `RPC_KEYS: expected one for each {key} in ${where}, ${needed}, got ${keys.length}`,
+      `RPC_KEYS: expected one for each {key} in ${variablesText}, ${keysNeeded}, got ${keys.length}`,
     );
   }
   if (book === undefined && bookUrls.length > 0) {
@@ -68,10 +71,12 @@ function findRpcConflicts(schema: Schema, environment: Environment): string[] {
     );
   }
   for (const [name, list] of Object.entries({ RPC_URLS: urls, REPUTATION_RPC_URLS: bookUrls })) {
-    const plain = rpc.RPC_PLAINTEXT === "allowed" ? -1 : list.findIndex(isRemotePlaintext);
-    if (plain < 0) continue;
+    const plaintextIndex = rpc.RPC_PLAINTEXT === "allowed" ? -1 : list.findIndex(isRemotePlaintext);
+    if (plaintextIndex < 0) continue;
     const remedy = "expected https, or RPC_PLAINTEXT=allowed";
-    problems.push(`${name}: entry ${plain + 1} is plain http to another machine; ${remedy}`);
+    problems.push(
+      `${name}: entry ${plaintextIndex + 1} is plain http to another machine; ${remedy}`,
+    );
   }
   return problems;
 }

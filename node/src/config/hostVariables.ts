@@ -1,9 +1,10 @@
 /**
  * The variables that a node's host may choose on dstack.
  *
- * Nobody signs the encrypted environment of a CVM: its key is public, and the host passes it on. So it may contain only
- * secrets, and values that differ between members. Everything else is in the text that the compose hash covers. The
- * threat model describes what a hostile host can do with each of these.
+ * The encrypted environment of a CVM is not signed: the encryption key is public, and the host delivers the
+ * environment. So it may contain only secrets, and values that differ between members. Everything else is in the
+ * compose file, which the compose hash covers. The threat model describes what a hostile host can do with each of these
+ * variables.
  */
 export const hostSettableVariables: readonly string[] = [
   "ENDPOINT",
@@ -16,10 +17,11 @@ export const hostSettableVariables: readonly string[] = [
 ];
 
 /**
- * The variables that a host may set although it should not.
+ * Returns the variables that a host is allowed to set although it should not be.
  *
- * @param allowedEnvs the variables that the measured text lets it set. Names that the node does not read count as well:
- * the text may pass them on under another name, and the program that starts the containers reads some itself.
+ * @param allowedEnvs the variables that the measured compose file lets the host set. Variables that the node does not
+ * read count as well: the compose file may pass them on under another name, and the program that starts the containers
+ * reads some variables itself.
  */
 export function findForbiddenHostVariables(allowedEnvs: readonly string[]): readonly string[] {
   return allowedEnvs.filter((name) => !hostSettableVariables.includes(name));

@@ -1,8 +1,9 @@
 /**
- * The store's quotas for memory and disk, which follow the limits of the container and the machine.
+ * The store's quotas for memory and disk, which are derived from the limits of the container and the machine.
  *
- * Memory holds keys, hashes, small values and the services' tables. The memory quota counts one copy of them. There is a
- * second copy while a snapshot from another member is read, and the garbage collector needs room beside both.
+ * Memory holds keys, hashes, small values and the services' tables. The memory quota counts one copy of this data. A
+ * second copy exists while a snapshot from another member is read, and the garbage collector needs headroom on top of
+ * both copies.
  */
 
 import { ClusterError } from "../errors.ts";
@@ -12,7 +13,10 @@ import { formatMebibytes, mebibyte } from "./sizes.ts";
 
 /** What the process may use, as the system reports it. */
 export type Resources = {
-  /** The limit of the process's cgroup. Without one it is 0, or a number far above the machine's memory. */
+  /**
+   * The memory limit of the process's cgroup. If there is no limit, this is 0 or a number far above the machine's
+   * memory.
+   */
   readonly containerBytes: number;
   readonly machineBytes: number;
   readonly heapLimitBytes: number;
@@ -24,9 +28,11 @@ export type Quotas = {
   readonly memoryBytes: number;
   /** Limits the live values in files. Infinite if the disk's capacity is unknown. */
   readonly diskBytes: number;
-  /** For the entries that are kept for members that lag. A few times as much may gather during a snapshot. */
+  /**
+   * Limits the log entries that are retained for lagging members. A few times as much may accumulate during a snapshot.
+   */
   readonly logBytes: number;
-  /** The limit that the memory quota follows: the container's or the machine's. */
+  /** The memory limit from which the memory quota is derived: the container's limit, or the machine's memory. */
   readonly memoryLimitBytes: number;
   readonly warnings: readonly string[];
 };
@@ -37,13 +43,21 @@ export class QuotaError extends ClusterError<{ readonly code: "quota.unsafe" }> 
 const reservedBytes = 512 * mebibyte;
 /** Peak memory for each byte that the quota counts. */
 const peakFactor = 3.4;
-/** A node with too little memory still takes some writes. */
+/** The smallest memory quota, so that a node with too little memory still accepts some writes. */
 const quotaBytesMin = 32 * mebibyte;
 /** Below this limit even the smallest quota is not safe. */
 export const memoryLimitBytesMin = 1_024 * mebibyte;
-/** The heap may take half of the memory, and buffers that were freed stay with the process. So small nodes keep less log. */
-const logBytes = { least: 8 * mebibyte, most: 64 * mebibyte, from: 768 * mebibyte, share: 1 / 16 };
-/** Files may take twice the live data, and a member that lags fetches a second set. */
+/**
+ * The log quota is `share` of the memory above `from`, clamped between `least` and `most`. Small nodes retain less log,
+ * because the heap may take half of the memory, and freed buffers are not returned to the operating system.
+ */
+const logQuotaRule = {
+  least: 8 * mebibyte,
+  most: 64 * mebibyte,
+  from: 768 * mebibyte,
+  share: 1 / 16,
+};
+/** Files may take twice the size of the live data, and a lagging member fetches a second set of files. */
 const shareOfDisk = 1 / 4;
 
 /** @throws QuotaError if the configured memory quota is not safe */
@@ -107,7 +121,7 @@ function safeMemoryQuota(memoryLimitBytes: number, heapLimitBytes: number): numb
 }
 
 function chooseLogBytes(memoryLimitBytes: number): number {
-  const { least, most, from, share } = logBytes;
+  const { least, most, from, share } = logQuotaRule;
   return Math.min(most, Math.max(least, Math.floor((memoryLimitBytes - from) * share)));
 }
 

@@ -38,7 +38,7 @@ export type LogLevel = (typeof logLevels)[number];
 
 export const thirtyDaysMs = 2_592_000_000;
 
-/** The default in gwei, billionths of the chain's coin: a tenth of one coin. */
+/** The default limit on a transaction's cost, in gwei (billionths of the chain's coin): a tenth of one coin. */
 export const transactionGweiMax = 100_000_000;
 
 export const schema = z.object({
@@ -145,9 +145,11 @@ export const schema = z.object({
 export type Schema = typeof schema;
 
 export function readTcbPolicy(value: string): TcbStatus[] | undefined {
-  const found = value.split(",").map((one) => tcbStatuses.find((known) => known === one.trim()));
-  const statuses = found.filter((status) => status !== undefined);
-  return statuses.length === found.length ? statuses : undefined;
+  const matches = value
+    .split(",")
+    .map((entry) => tcbStatuses.find((known) => known === entry.trim()));
+  const statuses = matches.filter((status) => status !== undefined);
+  return statuses.length === matches.length ? statuses : undefined;
 }
 
 export function readDamageIds(value: string): string[] | undefined {
@@ -155,7 +157,7 @@ export function readDamageIds(value: string): string[] | undefined {
   return ids.every((id) => /^[0-9a-f]{16}$/.test(id)) ? ids : undefined;
 }
 
-/** Also as Python spells them. */
+/** Also accepts Python's level names, `warning` and `critical`. */
 export function readLogLevel(value: string): LogLevel | undefined {
   const level = value
     .toLowerCase()
@@ -164,7 +166,7 @@ export function readLogLevel(value: string): LogLevel | undefined {
   return logLevels.find((known) => known === level);
 }
 
-/** "none" means that no password fits. */
+/** "none" means that no password is accepted. */
 export function readRootPassword(value: string): string | undefined {
   if (value === "none") return "";
   return /^scrypt:[0-9a-f]{32}:[0-9a-f]{64}$/.test(value) ? value : undefined;

@@ -6,7 +6,7 @@ export type SharedPort = {
   readonly port: number;
   /** Where the program listens on 127.0.0.1. */
   readonly targetPort: number;
-  /** The member's slot is added to `targetPort`, for members on one machine. */
+  /** Whether the member's slot is added to `targetPort`, so that several members can run on one machine. */
   readonly addsSlot: boolean;
 };
 
@@ -14,15 +14,16 @@ export const sharedPortsMax = 16;
 const slotMax = 255;
 
 /** A name ends in a letter, because the slot follows it in a host name. */
-const sharedPort = /^([a-z](?:[a-z0-9-]{0,38}[a-z])?):([0-9]{1,5})(?:=([0-9]{1,5})(\+slot)?)?$/;
+const sharedPortPattern =
+  /^([a-z](?:[a-z0-9-]{0,38}[a-z])?):([0-9]{1,5})(?:=([0-9]{1,5})(\+slot)?)?$/;
 
 export function readSharedPorts(value: string): readonly SharedPort[] | undefined {
   const entries = value.split(",");
   const ports = entries.flatMap((entry) => {
-    const [, name, port, target = port, plus] = sharedPort.exec(entry.trim()) ?? [];
-    const addsSlot = plus !== undefined;
-    const reached = [Number(port), Number(target), Number(target) + (addsSlot ? slotMax : 0)];
-    if (name === undefined || !reached.every(isPort)) return [];
+    const [, name, port, target = port, slotSuffix] = sharedPortPattern.exec(entry.trim()) ?? [];
+    const addsSlot = slotSuffix !== undefined;
+    const usedPorts = [Number(port), Number(target), Number(target) + (addsSlot ? slotMax : 0)];
+    if (name === undefined || !usedPorts.every(isPort)) return [];
     return { name, port: Number(port), targetPort: Number(target), addsSlot };
   });
   const arePortsUnique = new Set(ports.map(({ port }) => port)).size === entries.length;

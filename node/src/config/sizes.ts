@@ -13,9 +13,9 @@ export function readSize(text: string): number | undefined {
     text.trim().toLowerCase(),
   );
   if (match === null) return undefined;
-  const [, plain, number, prefix = "", suffix] = match;
+  const [, plainBytes, number, prefix = "", suffix] = match;
   const unit = (suffix === "b" ? 1_000 : 1_024) ** ("kmgt".indexOf(prefix) + 1);
-  const bytes = plain === undefined ? Math.floor(Number(number) * unit) : Number(plain);
+  const bytes = plainBytes === undefined ? Math.floor(Number(number) * unit) : Number(plainBytes);
   return Number.isSafeInteger(bytes) ? bytes : undefined;
 }
 

@@ -4,7 +4,7 @@
 const ownPrefixes =
   /^(?:ANCHOR|ATTESTATION|COLLATERAL|CHECKPOINT|HEARTBEAT|PCCS|QUOTE|REATTEST|REMOVE|SNAPSHOT|SUSPECT|TCB|VOTE)_/;
 /**
- * Short names are not corrected: two typing errors leave only one of three letters, and most short
+ * No correction is suggested for short names: two typos would leave only one of three letters intact, and most short
  * names belong to other programs.
  */
 const typingErrorsMax = (name: string): number => (name.length <= 4 ? 0 : 2);
@@ -12,7 +12,9 @@ const typingErrorsMax = (name: string): number => (name.length <= 4 ? 0 : 2);
 export type UnknownVariables = {
   /** Variables that can only be meant for this program. */
   readonly problems: readonly string[];
-  /** Variables that resemble one of this program's, but may belong to another in the same environment. */
+  /**
+   * Variables that resemble one of this program's variables, but may belong to another program in the same environment.
+   */
   readonly warnings: readonly string[];
 };
 
@@ -25,8 +27,8 @@ export function findUnknownVariables(
   const warnings: string[] = [];
   for (const name of names) {
     if (known.includes(name)) continue;
-    // All known names are much shorter, and computing the distance takes time
-    // in proportion to both lengths.
+    // Truncate the name: all known names are much shorter, and computing the distance takes time in proportion to both
+    // lengths.
     const upper = name.slice(0, 64).toUpperCase();
     const nearest = known
       .map((candidate) => ({ candidate, distance: editDistance(upper, candidate) }))
@@ -46,13 +48,13 @@ export function findUnknownVariables(
 function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, column) => column);
   for (let line = 1; line <= from.length; line += 1) {
-    const next = [line];
+    const nextRow = [line];
     for (let column = 1; column <= to.length; column += 1) {
-      const replaced = (row[column - 1] ?? 0) + (from[line - 1] === to[column - 1] ? 0 : 1);
-      const shorter = Math.min(row[column] ?? 0, next[column - 1] ?? 0) + 1;
-      next.push(Math.min(replaced, shorter));
+      const replaceCost = (row[column - 1] ?? 0) + (from[line - 1] === to[column - 1] ? 0 : 1);
+      const insertOrDeleteCost = Math.min(row[column] ?? 0, nextRow[column - 1] ?? 0) + 1;
+      nextRow.push(Math.min(replaceCost, insertOrDeleteCost));
     }
-    row = next;
+    row = nextRow;
   }
   return row[to.length] ?? 0;
 }

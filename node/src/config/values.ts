@@ -15,7 +15,7 @@ export function url<Value>(expected: string, read: (value: string) => Value | un
   return variable(expected, read, () => "; what it is set to is not shown");
 }
 
-/** Like URLs, secrets are never repeated. */
+/** Like URLs, secrets never appear in error messages. */
 export const secret = url;
 
 export function wholeNumber(min: number, max: number) {
@@ -35,7 +35,7 @@ export function size(bytesMin: number) {
 }
 
 export function oneOf<const Value extends string>(values: readonly Value[]) {
-  return text(values.join(" or "), (value) => values.find((one) => one === value));
+  return text(values.join(" or "), (value) => values.find((allowed) => allowed === value));
 }
 
 function variable<Value>(
@@ -44,8 +44,8 @@ function variable<Value>(
   describeValue: (value: string) => string,
 ) {
   return z.string({ error: `not set; expected ${expected}` }).transform((value, context) => {
-    const found = read(value);
-    if (found !== undefined) return found;
+    const parsed = read(value);
+    if (parsed !== undefined) return parsed;
     context.addIssue({ code: "custom", message: `expected ${expected}${describeValue(value)}` });
     return z.NEVER;
   });
@@ -61,7 +61,10 @@ export function readUrl(value: string): string | undefined {
   return parsed !== null && /^https?:$/.test(parsed.protocol) ? value : undefined;
 }
 
-/** Checks every part, because the driver's error would show a value that it cannot read. */
+/**
+ * Validates every part of the URL here, because the database driver would show a value that it cannot parse in its
+ * error.
+ */
 export function readDatabase(input: string): string | undefined {
   // SQLAlchemy names its driver in the scheme, and asyncpg calls `sslmode` `ssl`.
   const value = input
@@ -78,8 +81,8 @@ export function readDatabase(input: string): string | undefined {
 }
 
 /**
- * Adds the password as a parameter. This overrides one in front of the host, and works without a
- * host, as the URL may name a socket.
+ * Adds the password as a query parameter. The parameter overrides a password in front of the host name, and also works
+ * if the URL names a socket and has no host.
  */
 export function withPassword(database: string | undefined, password: string | undefined) {
   if (database === undefined || password === undefined) return database ?? null;
@@ -88,13 +91,15 @@ export function withPassword(database: string | undefined, password: string | un
   return parsed.href;
 }
 
-/** The contract refuses all other endpoints for good: see its library `Endpoints`. */
-const registrable = /^https?:\/\/[a-z0-9.-]+(?::[0-9]+)?$/;
+/** The contract always refuses endpoints that do not match this pattern: see its library `Endpoints`. */
+const registrableEndpointPattern = /^https?:\/\/[a-z0-9.-]+(?::[0-9]+)?$/;
 const registrableBytesMax = 256;
 
 export function readOrigin(value: string): string | undefined {
   const origin = readHttpOrigin(value) ?? "";
-  return registrable.test(origin) && origin.length <= registrableBytesMax ? origin : undefined;
+  return registrableEndpointPattern.test(origin) && origin.length <= registrableBytesMax
+    ? origin
+    : undefined;
 }
 
 /** An origin that may have a user and a password. */
@@ -111,19 +116,19 @@ function readHttpOrigin(value: string): string | undefined {
   return readUrl(parsed.origin);
 }
 
-/** In the form that browsers use in the `Origin` header. The list may be JSON. */
+/** Reads origins in the form that browsers use in the `Origin` header. The list may be a JSON array. */
 export function readOrigins(value: string): readonly string[] | undefined {
   if (value === "[]") return [];
   const list = /^\[(.*)\]$/s.exec(value)?.[1]?.replaceAll('"', "") ?? value;
-  const origins = list.split(",").map((one) => one.trim());
-  return origins.every((one) => readUrl(one) && URL.parse(one)?.origin === one)
+  const origins = list.split(",").map((origin) => origin.trim());
+  return origins.every((origin) => readUrl(origin) && URL.parse(origin)?.origin === origin)
     ? origins
     : undefined;
 }
 
-/** IP addresses, each with or without the length of a prefix. */
+/** Reads IP addresses, each with an optional CIDR prefix length. */
 export function readNetworks(value: string): readonly string[] | undefined {
-  const networks = value.split(",").map((one) => one.trim());
+  const networks = value.split(",").map((network) => network.trim());
   const isNetwork = (text: string): boolean => {
     const [, address = "", bits = "0"] = /^([0-9a-fA-F:.]+)(?:\/([0-9]{1,3}))?$/.exec(text) ?? [];
     return isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
@@ -158,7 +163,7 @@ export function readAuthority(value: string): string | undefined {
 export function readCertificate(value: string): string | undefined {
   try {
     const pem = extractPem(Buffer.from(value, value.includes("-BEGIN ") ? "utf8" : "base64"));
-    // Several blocks are refused, since only the first would be used.
+    // Several PEM blocks are refused, since only the first block would be used.
     return pem === new X509Certificate(pem).toString() ? pem : undefined;
   } catch {
     return undefined;

@@ -7,18 +7,18 @@ import type { Boot, BootKey, Hash, MemberId, Term } from "./state/ids.ts";
 /** Identifies one waiting client call. The runtime chooses it, and effects return it. */
 export type Ticket = number;
 
-/** Time passed. `monotonicMs` never decreases within a boot; `wallMs` is informative. */
+/** Time passed. `monotonicMs` never decreases within a boot; `wallMs` is for information only. */
 export type Tick = { readonly kind: "tick"; readonly monotonicMs: number; readonly wallMs: number };
 export type ViewRead = { readonly kind: "view"; readonly view: ContractView };
 /**
  * This process itself registered its boot key with the contract, so it has not forgotten anything.
  */
 export type Registered = { readonly kind: "registered" };
-/** All boots that attestation refuses at this moment. This one may be among them. */
+/** All boots that currently fail attestation. This replica's boot may be among them. */
 export type Attested = { readonly kind: "attested"; readonly refused: readonly BootKey[] };
 /**
- * The members with which this boot is exchanging quotes at this moment. Its own member is among them until it has
- * started and verified its own quote.
+ * The members with which this boot is currently exchanging quotes. The list includes this boot's own member until the
+ * boot has started and verified its own quote.
  */
 export type Attesting = { readonly kind: "attesting"; readonly members: readonly MemberId[] };
 /** The result of probing the endpoints at which members serve clients. */
@@ -33,7 +33,7 @@ export type EndpointsProbed = {
 /** Messages can now reach this boot, until it is `disconnected`. */
 export type Connected = { readonly kind: "connected"; readonly boot: Boot };
 export type Disconnected = { readonly kind: "disconnected"; readonly boot: Boot };
-/** Whether a connected boot responds to messages from this one. It may be able to send while it receives nothing. */
+/** Whether a connected boot responds to this boot's messages. A peer may be able to send but not to receive. */
 export type ResponsivenessChanged = {
   readonly kind: "answers";
   readonly boot: Boot;
@@ -52,7 +52,7 @@ export type Propose = {
 };
 /** Linearizable reads that wait until the leader has confirmed its quorum. */
 export type Read = { readonly kind: "read"; readonly tickets: readonly Ticket[] };
-/** Everything that was to be persisted up to here is durable. */
+/** All writes requested up to this point are durable. */
 export type Persisted = {
   readonly kind: "persisted";
   readonly promisedTerm: Term;
@@ -86,7 +86,7 @@ export type CheckpointSigned = {
 export type VoteSigned = { readonly kind: "vote-signed"; readonly vote: NoConfidence };
 /** This member's own consent to a removal, signed as requested. */
 export type RemovalSigned = { readonly kind: "removal-signed"; readonly removal: Removal };
-/** The cluster has set, or no longer sets, how long a leader may be silent. */
+/** The cluster-wide limit on how long a leader may be silent was set or cleared. */
 export type TimeoutChanged = {
   readonly kind: "timeout-changed";
   readonly suspectAfterMs: number;

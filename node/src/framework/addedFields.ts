@@ -4,7 +4,10 @@
  */
 import type { z } from "zod";
 
-/** By route: one of the service's own calls, or the node's `GET /status`, `GET /health` or `GET /log`. */
+/**
+ * Keyed by route, which is either one of the service's own calls, or the node's `GET /status`, `GET /health` or `GET
+ * /log`.
+ */
 export type AddedFieldsByRoute = Readonly<Record<string, AddedFields>>;
 
 export type AddedFields = {
@@ -27,7 +30,7 @@ export type AddedFieldsContext = {
   query(route: string): Promise<unknown>;
 };
 
-/** The member that answers. null means not known yet. */
+/** The member that is responding. A field is null if its value is not known yet. */
 export type RespondingNode = {
   readonly instanceId: string | null;
   readonly wallet: string | null;

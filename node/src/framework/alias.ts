@@ -1,8 +1,9 @@
 /**
- * An alias is another route to a call, for clients that know the call by that route. It also says how their fields
- * translate to the call's own. Names in snake_case are accepted at a call's own route too.
+ * An alias is an alternative route to a call, for clients that know the call by that route. It also defines how those
+ * clients' fields translate to the call's own fields. Names in snake_case are accepted at a call's own route too.
  *
- * The leader translates commands itself, from what the client sent: so a signature over the request is valid only for that request.
+ * The leader translates each command itself, from the request as the client sent it. So a signature over the request is
+ * valid only for that exact request.
  */
 import type { z } from "zod";
 import { quoted } from "../errors.ts";
@@ -16,11 +17,11 @@ export type Fields = Readonly<Record<string, unknown>>;
 export type AliasTarget = {
   /** The call's own route, such as "GET /lots/:id". */
   readonly to: string;
-  /** Maps the clients' names of fields to the call's own. */
+  /** Maps the clients' field names to the call's own field names. */
   readonly names?: Readonly<Record<string, string>>;
   /** Values for fields that the client leaves out. */
   readonly defaults?: Fields;
-  /** Converts the values of fields that the clients count in another unit, by the clients' names. */
+  /** Unit conversions for fields that the clients send in a different unit, keyed by the clients' field names. */
   readonly values?: Readonly<
     Record<string, { readonly unit: string; convert(input: unknown): unknown }>
   >;
@@ -29,9 +30,13 @@ export type AliasTarget = {
   /** The target to use instead if the request has none of these fields. */
   readonly fallback?: readonly [fields: readonly string[], AliasTarget];
 };
-/** The body's field `by` selects the call. The call itself does not get that field. */
+/**
+ * An alias for several calls. `by` names the body field whose value selects the call. That field is not passed to the
+ * call.
+ */
 export type AliasChoice = {
   readonly by: string;
+  /** The target for each value of that field. */
   readonly each: Readonly<Record<string, AliasTarget>>;
   /** The target for a body without that field. */
   readonly otherwise?: AliasTarget;
@@ -54,15 +59,18 @@ export function resolveAlias(alias: Alias, input: unknown): AliasTarget {
 
 function selectTarget(target: AliasTarget, input: unknown): AliasTarget {
   if (target.fallback === undefined) return target;
-  const [fields, other] = target.fallback;
-  return isFields(input) && fields.some((name) => Object.hasOwn(input, name)) ? target : other;
+  const [fields, fallbackTarget] = target.fallback;
+  return isFields(input) && fields.some((name) => Object.hasOwn(input, name))
+    ? target
+    : fallbackTarget;
 }
 
 /**
- * Translates what a client sent into the names of the call's schema, from the alias's own names and from snake_case.
- * Names that clients choose, such as those of variables, stay.
+ * Translates the field names that a client sent, which may be the alias's names or snake_case, into the names of the
+ * call's schema. Names that clients choose freely, such as variable names, are left unchanged.
  *
- * @throws Refusal if one field has two names: their order would decide, and no signature covers that
+ * @throws Refusal if one field is sent under two names: their order would decide which value is used, and the signature
+ * does not cover the order
  */
 export function translateFields(
   alias: Alias,
@@ -72,39 +80,43 @@ export function translateFields(
   const { names = {}, defaults = {}, values = {} } = resolveAlias(alias, input);
   if (input !== undefined && !isFields(input)) return input;
   const expected = (schema === undefined ? null : getFieldNames(schema)) ?? noFieldNames;
-  const others = Object.entries(names);
-  const known = new Map([...expected.known, ...others.map(inSnakeCase), ...others]);
-  const without = "to" in alias ? undefined : alias.by;
-  const own = renameFields({ ...expected, known }, input ?? {}, without) as Fields;
+  const aliasNames = Object.entries(names);
+  const known = new Map([...expected.known, ...aliasNames.map(inSnakeCase), ...aliasNames]);
+  const selectorField = "to" in alias ? undefined : alias.by;
+  const renamedFields = renameFields({ ...expected, known }, input ?? {}, selectorField) as Fields;
   const converted = Object.entries(values).flatMap(([name, { convert }]) => {
     const value = input?.[name] ?? input?.[snakeCase(name)];
     return value === undefined ? [] : [[names[name] ?? name, convert(value)] as const];
   });
-  const all = { ...defaults, ...own, ...Object.fromEntries(converted) };
-  return schema === undefined && Object.keys(all).length === 0 ? undefined : all;
+  const mergedFields = { ...defaults, ...renamedFields, ...Object.fromEntries(converted) };
+  return schema === undefined && Object.keys(mergedFields).length === 0 ? undefined : mergedFields;
 }
 
-const otherNames = new WeakMap<z.ZodType, string>();
+const alternativeNames = new WeakMap<z.ZodType, string>();
 
 /** For a parameter of a query that clients of earlier systems send to the same path under another name. */
 export function alsoNamed<Schema extends z.ZodType>(name: string, schema: Schema): Schema {
   const about = [schema.description ?? [], `also named \`${name}\``].flat();
   const described = schema.describe(about.join("; "));
-  otherNames.set(described, name);
+  alternativeNames.set(described, name);
   return described;
 }
 
-export const findOtherName = (schema: z.ZodType): string | undefined => otherNames.get(schema);
+export const findOtherName = (schema: z.ZodType): string | undefined =>
+  alternativeNames.get(schema);
 
-/** Like `parseInput`, but what the schema refuses is read once more with its names in snake_case translated. */
+/** Like `parseInput`, but if the schema rejects the input, translates its snake_case names and parses it again. */
 export function readInAnyCase(schema: z.ZodType, part: string, input: unknown) {
-  const read = parseInput(schema, part, input);
-  if ("data" in read) return read;
+  const parsed = parseInput(schema, part, input);
+  if ("data" in parsed) return parsed;
   const renamed = fromSnakeCase(schema, input);
-  return renamed === input ? read : parseInput(schema, part, renamed);
+  return renamed === input ? parsed : parseInput(schema, part, renamed);
 }
 
-/** @returns `input` itself if it has no name to translate, or one field twice: then the schema says what is wrong */
+/**
+ * @returns `input` unchanged if it has no name to translate, or if it has one field under two names. The schema then
+ * reports the error
+ */
 export function fromSnakeCase(schema: z.ZodType, input: unknown): unknown {
   try {
     return renameFields(getFieldNames(schema), input);
@@ -124,11 +136,11 @@ export function createCommandFinder({ calls }: AnyService, aliases: readonly Ali
   const commands = new Map(
     calls.filter(({ kind }) => kind === "command").map((call) => [call.route, call]),
   );
-  const others = new Map(aliases.map((alias) => [alias.route, alias]));
+  const aliasesByRoute = new Map(aliases.map((alias) => [alias.route, alias]));
   return (route, body) => {
-    const own = commands.get(route);
-    if (own !== undefined) return { call: own, body };
-    const alias = others.get(route);
+    const directCommand = commands.get(route);
+    if (directCommand !== undefined) return { call: directCommand, body };
+    const alias = aliasesByRoute.get(route);
     const call = alias && commands.get(resolveAlias(alias, body).to);
     if (call === undefined) return refuse(404, "call.unknown", { detail: `no ${route} here` });
     return { call, body: translateFields(alias as Alias, call.options.body, body) };
@@ -137,13 +149,13 @@ export function createCommandFinder({ calls }: AnyService, aliases: readonly Ali
 
 /** The names of a schema's fields. null if it has none. */
 type FieldNames = {
-  /** The schema's own names, also by their snake_case forms. */
+  /** Maps each of the schema's field names, and its snake_case form, to the name in the schema. */
   readonly known: ReadonlyMap<string, string>;
-  /** The names inside each field. */
+  /** The nested field names of each field. */
   readonly inner: ReadonlyMap<string, FieldNames | null>;
-  /** The names inside fields whose own names clients choose. */
+  /** The nested field names of additional properties, whose keys the client chooses. */
   readonly others: FieldNames;
-  /** Whether clients may choose names of fields. */
+  /** Whether the schema allows additional properties. */
   readonly isOpen: boolean;
   readonly items: FieldNames;
   readonly itemsMax: number;
@@ -152,7 +164,7 @@ type FieldNames = {
  * Maximum number of unknown fields to translate. The schema refuses even one, and translating and listing 100,000 would
  * block the node.
  */
-const unknownMax = 100;
+const unknownFieldsMax = 100;
 
 const noFieldNames = {
   known: new Map(),
@@ -167,8 +179,8 @@ const noFieldNames = {
 const fieldNamesCache = new WeakMap<z.ZodType, FieldNames>();
 
 function getFieldNames(schema: z.ZodType): FieldNames {
-  const known = fieldNamesCache.get(schema);
-  if (known !== undefined) return known;
+  const cached = fieldNamesCache.get(schema);
+  if (cached !== undefined) return cached;
   const fieldNames = collectFieldNames([toJsonSchema(schema)]);
   fieldNamesCache.set(schema, fieldNames);
   return fieldNames;
@@ -177,8 +189,8 @@ function getFieldNames(schema: z.ZodType): FieldNames {
 function collectFieldNames(schemas: readonly unknown[]): FieldNames {
   const variants = schemas.filter(isSchema).flatMap(listVariants);
   const properties = variants.flatMap((variant) => Object.entries(variant.properties ?? {}));
-  const own = [...new Set(properties.map(([name]) => name))];
-  const inner = own.map((name) => {
+  const propertyNames = [...new Set(properties.map(([name]) => name))];
+  const inner = propertyNames.map((name) => {
     return [
       name,
       collectFieldNames(properties.filter(([key]) => key === name).map(([, property]) => property)),
@@ -190,51 +202,54 @@ function collectFieldNames(schemas: readonly unknown[]): FieldNames {
     type === "array" ? (maxItems ?? Infinity) : [],
   );
   const names = {
-    // If two are the same, the later one counts.
-    known: new Map([...own.map(toIdentityEntry).map(inSnakeCase), ...own.map(toIdentityEntry)]),
+    // If two entries have the same key, the later entry wins.
+    known: new Map([
+      ...propertyNames.map(toIdentityEntry).map(inSnakeCase),
+      ...propertyNames.map(toIdentityEntry),
+    ]),
     inner: new Map(inner),
     others: others.length === 0 ? null : collectFieldNames(others),
     isOpen: others.length > 0,
     items: items.length === 0 ? null : collectFieldNames(items),
     itemsMax: Math.max(0, ...lengths),
   };
-  return own.length === 0 && names.others === null && names.items === null ? null : names;
+  return propertyNames.length === 0 && names.others === null && names.items === null ? null : names;
 }
 
 const toIdentityEntry = (name: string) => [name, name] as const;
 
 /**
- * @param without a field to leave out: it selects the call, and is not part of the body
+ * @param selectorField a field to omit, because it selects the call and is not part of the body
  * @returns `input` itself if nothing in it changes
  */
-function renameFields(names: FieldNames, input: unknown, without?: string): unknown {
+function renameFields(names: FieldNames, input: unknown, selectorField?: string): unknown {
   if (names === null || typeof input !== "object" || input === null) return input;
   const { known, inner, others, items } = names;
   if (Array.isArray(input)) {
     // Too many items: the schema refuses the list.
     if (items === null || input.length > names.itemsMax) return input;
-    const list = input.map((one) => renameFields(items, one));
-    return list.every((one, at) => one === input[at]) ? input : list;
+    const list = input.map((item) => renameFields(items, item));
+    return list.every((item, index) => item === input[index]) ? input : list;
   }
-  let [unknown, isSame] = [0, without === undefined];
+  let [unknownCount, isUnchanged] = [0, selectorField === undefined];
   const inputNames = new Map<string, string>();
   const entries: [string, unknown][] = [];
   for (const name of Object.keys(input)) {
-    if (name === without) continue;
-    const own = known.get(name);
-    if (own === undefined && !names.isOpen) unknown += 1;
-    if (unknown > unknownMax)
-      refuseInvalid(`more than ${unknownMax} unknown fields, such as ${quoted(name)}`);
-    const other = inputNames.get(own ?? name);
-    if (other !== undefined)
-      refuseInvalid(`${other} and ${name} are the same: expected one of them`);
-    inputNames.set(own ?? name, name);
+    if (name === selectorField) continue;
+    const schemaName = known.get(name);
+    if (schemaName === undefined && !names.isOpen) unknownCount += 1;
+    if (unknownCount > unknownFieldsMax)
+      refuseInvalid(`more than ${unknownFieldsMax} unknown fields, such as ${quoted(name)}`);
+    const duplicateName = inputNames.get(schemaName ?? name);
+    if (duplicateName !== undefined)
+      refuseInvalid(`${duplicateName} and ${name} are the same: expected one of them`);
+    inputNames.set(schemaName ?? name, name);
     const value = (input as Fields)[name];
-    const renamed = renameFields(inner.get(own ?? name) ?? others, value);
-    isSame &&= renamed === value && (own ?? name) === name;
-    entries.push([own ?? name, renamed]);
+    const renamed = renameFields(inner.get(schemaName ?? name) ?? others, value);
+    isUnchanged &&= renamed === value && (schemaName ?? name) === name;
+    entries.push([schemaName ?? name, renamed]);
   }
-  return isSame ? input : Object.fromEntries(entries);
+  return isUnchanged ? input : Object.fromEntries(entries);
 }
 
 const refuseInvalid = (detail: string): never => refuse(400, "request.invalid", { detail });
@@ -244,7 +259,10 @@ function listVariants(schema: JsonSchema): readonly JsonSchema[] {
   return [schema, ...inner.filter(isSchema).flatMap(listVariants)];
 }
 
-/** Tells whether this is a schema object. `true` and `false` are schemas too: they accept any value, and none. */
+/**
+ * Whether this is a schema object. In JSON Schema, `true` (accepts any value) and `false` (accepts no value) are
+ * schemas too.
+ */
 function isSchema(schema: unknown): schema is JsonSchema {
   return typeof schema === "object" && schema !== null && !Array.isArray(schema);
 }
@@ -253,8 +271,8 @@ function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function inSnakeCase([name, own]: readonly [string, string]): readonly [string, string] {
-  return [snakeCase(name), own];
+function inSnakeCase([name, schemaName]: readonly [string, string]): readonly [string, string] {
+  return [snakeCase(name), schemaName];
 }
 
 export function snakeCase(name: string): string {

@@ -1,10 +1,13 @@
-/** A service's declarations, for the code that runs, serves or describes it. Authors find theirs in `service.ts`. */
+/**
+ * A service's declarations, as seen by the code that runs, serves or documents the service. The types for service
+ * authors are in `service.ts`.
+ */
 import type { z } from "zod";
 import type { EffectContext } from "./atMember.ts";
 import type { CallOptions, ServiceOptions } from "./declarations.ts";
 import type { Fields } from "./tables.ts";
 
-/** The argument of an author's function. Its type follows from the schemas beside the function. */
+/** The argument of a service's handler. Its actual type follows from the schemas that are declared with the handler. */
 // biome-ignore lint/suspicious/noExplicitAny: the type differs for each declaration
 type AnyContext = any;
 
@@ -23,6 +26,7 @@ export type AnyService = {
     { readonly schema: z.ZodType; run(context: AnyContext): void }
   >;
   readonly daemons: ReadonlyMap<string, (at: AnyContext) => Promise<void>>;
+  /** Holds the handler for requests from other members, if the service has declared one with `answer`. */
   readonly answering: {
     run: ((request: Uint8Array, at: AnyContext) => Promise<Uint8Array>) | null;
   };

@@ -1,21 +1,22 @@
 import type { Bytes } from "../store/bytes.ts";
 import type { Fields, Table } from "./tables.ts";
 
-/** The latest version of each changed row, at most once. */
+/** A batch of changes. Each changed row appears at most once, in its latest version. */
 export type Changed<Of extends Fields> = {
   readonly changes: readonly Change<Of>[];
   readonly reached: ChangeCursor;
   /**
-   * Whether there are no more changes. If false, query again at once, even if `changes` is empty: others write as well.
+   * Whether the copy has caught up. If false, query again immediately, even if `changes` is empty: the batch may have
+   * contained only writes to other keys.
    */
   readonly isNewest: boolean;
 };
 
-/** How far a copy has come. It is stored with the copy. */
+/** The position up to which a copy is synchronized. It is stored with the copy. */
 export type ChangeCursor = {
   /** The copy has every change up to this revision. */
   readonly revision: number;
-  /** The next key to read, while there are rows that the copy has never had. */
+  /** The next key to read. Set only until the initial scan of all rows is complete. */
   readonly key?: Bytes;
 };
 

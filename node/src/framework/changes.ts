@@ -1,4 +1,7 @@
-/** Feeds copies of a service's tables elsewhere: first all rows, page by page, then the changes since, by revision. */
+/**
+ * Supplies external copies of a service's tables: first all rows, page by page, and then the later changes, in revision
+ * order.
+ */
 
 import type { Bytes } from "../store/bytes.ts";
 import { prefixInterval } from "../store/bytes.ts";
@@ -10,16 +13,20 @@ import type { AnyService } from "./anyService.ts";
 import type { Change, ChangeCursor, Changed } from "./changeTypes.ts";
 import { type Fields, fieldKey, parseRowId, readRow } from "./tables.ts";
 
+/** The store, and in `at` the revisions at which it is read. */
 export type StoreView = { readonly store: Store; readonly at: Moment };
 
-/** Versions read in one go, including those of other services. Large ones count for more. */
+/**
+ * How many versions one batch reads, including versions of other services' keys. A large value counts as several
+ * versions.
+ */
 const versionsPerBatch = 1_000;
 const versionWeight = (version: Version): number => 1 + valueSize(version) / 4_096;
 
 /**
  * @param since null if the copy is empty
- * @returns null if the changes after `since` are compacted: the copy has to start again from empty
- * @throws Error naming the key of a row that its schema refuses
+ * @returns null if the changes after `since` are compacted. The copy must then be rebuilt from scratch
+ * @throws Error with the row's key, if a row does not match its schema
  */
 export function readChanges(
   definition: AnyService,
@@ -29,34 +36,35 @@ export function readChanges(
   const tables = Object.entries(definition.fields)
     .filter(([, { kind }]) => kind === "table")
     .map(([table, field]) => ({ table, field, place: fieldKey(definition.name, table, field) }))
-    .sort((one, other) => (one.place < other.place ? -1 : 1));
+    .sort((left, right) => (left.place < right.place ? -1 : 1));
   const { data, compacted } = view.at;
-  const from = since ?? { revision: data, key: tables[0]?.place };
-  if (from.key === undefined && from.revision + 1 < compacted) return null;
+  const cursor = since ?? { revision: data, key: tables[0]?.place };
+  if (cursor.key === undefined && cursor.revision + 1 < compacted) return null;
   const { versions, reached, isNewest } =
-    from.key === undefined
-      ? keepLatestVersions(versionsAfter(view, from.revision, versionsPerBatch))
-      : readPage(view, tables, { ...from, key: from.key });
+    cursor.key === undefined
+      ? keepLatestVersions(versionsAfter(view, cursor.revision, versionsPerBatch))
+      : readPage(view, tables, { ...cursor, key: cursor.key });
   const changes = versions.flatMap((version) => {
     const { key } = version;
-    const owner = tables.find(({ place }) => key.startsWith(place));
-    const id = owner === undefined ? null : parseRowId(owner.place, key);
-    if (owner === undefined || id === null) return [];
+    const matchingTable = tables.find(({ place }) => key.startsWith(place));
+    const id = matchingTable === undefined ? null : parseRowId(matchingTable.place, key);
+    if (matchingTable === undefined || id === null) return [];
     const { value } = version;
     return {
-      table: owner.table,
+      table: matchingTable.table,
       id,
-      row: value === null ? null : readRow(owner.field, key, value),
+      row: value === null ? null : readRow(matchingTable.field, key, value),
     };
   });
   return { changes: changes as Change<Fields>[], reached, isNewest };
 }
 
 /**
- * Returns the versions written after a revision, in whole revisions only.
+ * Returns the versions written after a revision. A revision is never split between batches.
  *
- * @param weightMax exceeded only if a single revision has more
- * @returns `upTo`: complete up to this revision; `since` itself if this member is behind it
+ * @param weightMax the batch limit, which is exceeded only to complete a revision
+ * @returns `upTo` is the revision up to which the batch is complete. It equals `since` if this member has not reached
+ * `since` yet
  */
 export function versionsAfter({ store, at }: StoreView, since: number, weightMax: number) {
   const versions: Version[] = [];
@@ -64,9 +72,9 @@ export function versionsAfter({ store, at }: StoreView, since: number, weightMax
   let weight = 0;
   for (const version of changesAfter(store.data, since)) {
     const { modRevision } = version;
-    const isNext = modRevision !== upTo;
+    const isNewRevision = modRevision !== upTo;
     if (modRevision > at.data) break;
-    if (isNext && weight >= weightMax) return { versions, upTo, isNewest: false };
+    if (isNewRevision && weight >= weightMax) return { versions, upTo, isNewest: false };
     versions.push(version);
     weight += versionWeight(version);
     upTo = modRevision;
@@ -79,27 +87,29 @@ function keepLatestVersions({ versions, upTo, isNewest }: ReturnType<typeof vers
   return { versions: [...byKey.values()], reached: { revision: upTo }, isNewest };
 }
 
-/** Reads one page of rows. Rows that change between two pages come again, with the changes after `revision`. */
+/**
+ * Reads one page of rows. A row that changes between two pages is sent again later, with the changes after `revision`.
+ */
 function readPage(
   { store, at }: StoreView,
   tables: readonly { readonly place: Bytes }[],
   { revision, key: from }: Required<ChangeCursor>,
 ) {
   const versions: Version[] = [];
-  let next: Bytes | null = null;
+  let nextKey: Bytes | null = null;
   let weight = 0;
   for (const { place } of tables) {
     const interval = prefixInterval(place);
     if (interval.to !== null && interval.to <= from) continue;
-    const rest = { ...interval, from: from > place ? from : place };
-    visitKeys(store.data, rest, at.data, (version) => {
-      if (weight >= versionsPerBatch) next = version.key;
+    const remainingInterval = { ...interval, from: from > place ? from : place };
+    visitKeys(store.data, remainingInterval, at.data, (version) => {
+      if (weight >= versionsPerBatch) nextKey = version.key;
       else versions.push(version);
       weight += versionWeight(version);
-      return next === null;
+      return nextKey === null;
     });
-    if (next !== null) break;
+    if (nextKey !== null) break;
   }
-  const reached = next === null ? { revision } : { revision, key: next };
+  const reached = nextKey === null ? { revision } : { revision, key: nextKey };
   return { versions, reached, isNewest: false };
 }

@@ -1,10 +1,12 @@
 /**
- * The format of a service's commands between members, and how the leader executes them.
+ * The format in which members exchange a service's commands, and how the leader executes them.
  *
  * A command is JSON: `["call", route, params, query, body]`, `["timer", id]`, `["effect", id, result]`, `["report",
  * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain]` for a transaction that an
- * effect is about to send. The result is the response: three digits of HTTP status, then the body. A refusal is a result
- * as well. So it waits until the state it was based on is committed, and is kept under the idempotency key.
+ * effect is about to send.
+ *
+ * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
+ * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
  */
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import type { Handlers } from "../stateMachine/handlers.ts";
@@ -60,9 +62,9 @@ export type Host = {
     service: Pick<AnyService, "name" | "options">,
     run: () => Result,
   ) => Result;
-  /** Called when `what` threw an exception. Nothing was written. */
-  readonly onFailure: (service: string, what: string, error: unknown) => void;
-  readonly onTaken: (service: string, what: string, ms: number) => void;
+  /** Called when the command that `description` describes has thrown an exception. Nothing was written. */
+  readonly onFailure: (service: string, description: string, error: unknown) => void;
+  readonly onTaken: (service: string, description: string, ms: number) => void;
 };
 
 /** The services' command handlers, for the state machine. @param aliases other routes to the services' commands */
@@ -99,14 +101,14 @@ export function listServiceKeys(
   services: readonly Pick<AnyService, "name" | "fields">[],
 ): readonly Interval[] {
   const root = toBytes(serviceKey(""));
-  const elsewhere = services.flatMap(({ name, fields }) =>
+  const customKeyIntervals = services.flatMap(({ name, fields }) =>
     Object.entries(fields).flatMap(([field, declared]) => {
       const prefix = fieldKey(name, field, declared);
       if (prefix.startsWith(root)) return [];
       return [declared.kind === "table" ? prefixInterval(prefix) : singleKey(prefix)];
     }),
   );
-  return [prefixInterval(root), ...elsewhere];
+  return [prefixInterval(root), ...customKeyIntervals];
 }
 
 /** The prefix keeps services' names apart from etcd's commands. */
@@ -114,16 +116,16 @@ const handlerName = ({ name }: Pick<AnyService, "name">): string => `service/${n
 
 /** The `body` is undefined if the client sent none. */
 export function toCallCommand(route: string, { params, query, body }: CallInputs): Command {
-  const bare = ["call", route, params, query ?? null] as const;
-  return body === undefined ? bare : [...bare, body];
+  const withoutBody = ["call", route, params, query ?? null] as const;
+  return body === undefined ? withoutBody : [...withoutBody, body];
 }
 
 export function toRequest(
   service: Pick<AnyService, "name">,
   command: Command,
-  by: Pick<Request, "caller" | "idempotencyKey">,
+  origin: Pick<Request, "caller" | "idempotencyKey">,
 ): Request {
-  return { ...by, service: handlerName(service), command: toUtf8(JSON.stringify(command)) };
+  return { ...origin, service: handlerName(service), command: toUtf8(JSON.stringify(command)) };
 }
 
 export type Result = { readonly status: number; readonly body: string };
@@ -141,7 +143,7 @@ function createHandler(service: AnyService, host: Host, find: FindCommand): Hand
       requireCallPermission(transaction.rights, service, findCallOrPlaceholder(find, route, body));
       return { kind: "applied", result: "" };
     }
-    const what = command[0] === "call" ? command[1] : `a ${command[0]}`;
+    const description = command[0] === "call" ? command[1] : `a ${command[0]}`;
     const startMs = host.nowMs();
     const { draft, write, end } = createDraft(transaction, service.name);
     const context = createCommandContext(service, { draft, place: transaction.place }, host);
@@ -158,16 +160,19 @@ function createHandler(service: AnyService, host: Host, find: FindCommand): Hand
         transaction.undo();
         return { kind: "applied", result: toUtf8(`${error.status}${formatProblem(error)}`) };
       }
-      host.onFailure(service.name, what, error);
+      host.onFailure(service.name, description, error);
       throw error;
     } finally {
       end();
-      host.onTaken(service.name, what, host.nowMs() - startMs);
+      host.onTaken(service.name, description, host.nowMs() - startMs);
     }
   };
 }
 
-/** A call that was answered once may be unknown to this version: then only its permission is checked. */
+/**
+ * A repeated request may be for a call that this version of the service no longer has. In that case, returns a
+ * placeholder, so that the permission can still be checked.
+ */
 function findCallOrPlaceholder(
   find: FindCommand,
   route: string,
@@ -181,7 +186,10 @@ function findCallOrPlaceholder(
   }
 }
 
-/** null also if the caller is no longer a user: a certificate may outlive its user. */
+/**
+ * Returns the caller's user name. Returns null for an anonymous caller, and also if the user was deleted, because a
+ * certificate may outlive its user.
+ */
 function findUser({ caller, rights }: Pick<Transaction, "caller" | "rights">): string | null {
   try {
     rights.requireUser();
@@ -240,7 +248,7 @@ function executeCommand(
       service.name,
     );
   }
-  // Already done, by this leader or an earlier one. The sender could not know.
+  // This leader or an earlier one has already finished the timer or effect. The sender could not know that.
   if (duty === null) return "204";
   draft.delete("system", singleKey(duty.key));
   if (kind === "timer") finishTimer(service, duty, context);
@@ -269,7 +277,10 @@ function finishEffect(service: AnyService, { name, input }: Duty, context: objec
   );
 }
 
-/** Parses again at the leader: the member that took the request may have another version's schema. */
+/**
+ * Parses the inputs again at the leader, because the member that received the request may run a version with a
+ * different schema.
+ */
 export function parseInputs(
   { options }: Call,
   { query, body }: Pick<CallInputs, "query" | "body">,
@@ -286,23 +297,24 @@ function parse(
   part: string,
   input: unknown,
 ): unknown {
-  const read = readInAnyCase(schema, part, input);
-  if ("data" in read) return read.data;
-  return refuse(400, "request.invalid", { detail: read.problems.join("; "), ...read });
+  const parsed = readInAnyCase(schema, part, input);
+  if ("data" in parsed) return parsed.data;
+  return refuse(400, "request.invalid", { detail: parsed.problems.join("; "), ...parsed });
 }
 
-function encodeResult(result: unknown, what: string): string {
-  requireSynchronous(result, what);
+function encodeResult(result: unknown, description: string): string {
+  requireSynchronous(result, description);
   if (result === undefined) return "204";
   const body = JSON.stringify(result);
-  if (body === undefined) throw new Error(`${what} returned a ${typeof result}: expected JSON`);
+  if (body === undefined)
+    throw new Error(`${description} returned a ${typeof result}: expected JSON`);
   return `200${body}`;
 }
 
-function requireSynchronous(result: unknown, what: string): void {
+function requireSynchronous(result: unknown, description: string): void {
   if (result instanceof Promise) {
-    // It would resolve after the entry was written.
+    // The promise would settle only after the log entry is written, so its outcome is ignored.
     result.catch(() => undefined);
-    throw new Error(`${what} returned a promise: asynchronous work belongs in an effect`);
+    throw new Error(`${description} returned a promise: asynchronous work belongs in an effect`);
   }
 }

@@ -1,4 +1,7 @@
-/** The context of a command: its place in the log, the service's own tables, and ways to start timers and effects. */
+/**
+ * Builds the context of a command: its position in the log, the service's own tables, and functions that start timers
+ * and effects.
+ */
 import type { EntryPosition } from "../stateMachine/transaction.ts";
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
@@ -23,10 +26,10 @@ export function createCommandContext(
   { draft, place }: { readonly draft: Draft; readonly place: EntryPosition },
   host: Host,
 ): object {
-  let duties = 0;
+  let dutyCount = 0;
   const addDuty = (duty: Omit<Duty, "id">): string => {
-    duties += 1;
-    return createDuty(draft, duty, `${padDigits(place.index, 16)}-${padDigits(duties, 6)}`);
+    dutyCount += 1;
+    return createDuty(draft, duty, `${padDigits(place.index, 16)}-${padDigits(dutyCount, 6)}`);
   };
   const context = {
     now: place.timeMs,
@@ -54,7 +57,7 @@ export function createCommandContext(
         input: schema.parse(input),
         dueMs: timeMs,
       }),
-    attempt: <Result>(part: () => Result) => draft.attempt(part),
+    attempt: <Result>(operation: () => Result) => draft.attempt(operation),
     cancel(id: string) {
       const duty = findDraftDuty(draft, "timer", id);
       if (duty?.service !== service.name) return false;
@@ -65,7 +68,7 @@ export function createCommandContext(
   return Object.assign(context, bindFields(service, createDraftCells(draft)));
 }
 
-/** Pads numbers to one length, so that their texts sort like the numbers. */
+/** Pads a number with zeros to a fixed length, so that string order matches numeric order. */
 const padDigits = (value: number, length: number) => String(value).padStart(length, "0");
 
 export function bindFields({ name, fields }: AnyService, cells: WritableCells): object {

@@ -3,37 +3,43 @@ import type { z } from "zod";
 import type { AddedFieldsByRoute } from "./addedFields.ts";
 
 export type ServiceOptions = {
-  /** For a service whose code never takes long. It is then never cut off, which saves 10 to 50 µs of CPU each time. */
+  /**
+   * Set this for a service whose code always finishes quickly. The code then runs without a time limit, which saves 10
+   * to 50 µs of CPU on each run.
+   */
   readonly endsSurely?: boolean;
   /** Further fields in responses, for the clients of a system that this service replaces. */
   readonly addedFields?: AddedFieldsByRoute;
 };
 
-/** Describes one call. Its route, the schemas and `about` also make its page in `/docs`. */
+/** Describes one call. The route, the schemas and `about` are also used to generate the call's page in `/docs`. */
 export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
   /** Schema of the JSON body. Without it the call takes no body. */
   readonly body?: Body;
-  /** Schema of the URL's query, where each parameter is a text. */
+  /** Schema of the URL's query. Each parameter arrives as a string. */
   readonly query?: Query;
   /** Schema of the response, for readers of `/docs`. Nothing checks it. */
   readonly returns?: z.ZodType;
-  /** One line for people. */
+  /** A one-line description for the API documentation. */
   readonly about?: string;
-  /** Anyone may call it, whatever the store's permissions: because it is public, or checks a signature itself. */
+  /**
+   * Anyone may make this call, regardless of the store's permissions. Use it for calls that are public, or that check a
+   * signature themselves.
+   */
   readonly open?: boolean;
 };
 
 export type Asking<Params, Query> = {
   readonly params: Params;
   readonly query: Query;
-  /** A user of the store; null for anyone else. */
+  /** The name of the authenticated store user; null for any other caller. */
   readonly caller: string | null;
   /**
    * Ends the call with a problem document. Nothing is written.
    *
    * @param status an HTTP status from 400 to 499
-   * @param code for programs, such as "lot.unknown"
-   * @param more further fields of the document; `detail` is a sentence for people
+   * @param code a machine-readable code, such as "lot.unknown"
+   * @param more additional fields of the document; `detail` is a human-readable sentence
    */
   refuse(status: number, code: string, more?: Readonly<Record<string, unknown>>): never;
 };
@@ -43,9 +49,9 @@ export type Cluster = {
   readonly chainId: number;
   /** The membership contract. Like the wallets, it is 0x-hex in lower case. */
   readonly contract: string;
-  /** The members' wallets, by which their quotes name them. */
+  /** The members' wallets, which identify the members in their quotes. */
   readonly members: readonly string[];
-  /** Members that are about to leave. Each is removed as soon as the others can spare it. */
+  /** Members that are about to leave. Each is removed as soon as the remaining members can do without it. */
   readonly departing: readonly string[];
   /** Maps each wallet to its slot on the contract. */
   readonly slots: Readonly<Record<string, number>>;

@@ -1,6 +1,7 @@
 /**
- * What a service's code reads and writes: the store, overlaid with what the code has written so far. The store gets
- * these writes only once the code has ended. So the code may be cut off anywhere, and the store stays whole.
+ * A write buffer for a service's code: reads see the store, overlaid with what the code has written so far. The writes
+ * reach the store only after the code has finished. So the code can be interrupted at any point without leaving the
+ * store inconsistent.
  */
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
@@ -14,17 +15,19 @@ type DraftEntry = { readonly key: Bytes; readonly value: Bytes | null };
 
 export type Draft = {
   get(space: SpaceName, key: Bytes): Pick<DraftEntry, "value"> | null;
-  /** Visits keys in order, until `visit` returns false. Nothing may be written meanwhile. */
+  /** Visits keys in order, until `visit` returns false. The callback must not write. */
   visit(space: SpaceName, interval: Interval, visit: (entry: DraftEntry) => boolean): void;
   /** @throws EtcdError writesTooLarge */
   put(space: SpaceName, key: Bytes, value: Bytes): void;
-  /** @returns how many keys there were */
+  /** @returns how many keys were deleted */
   delete(space: SpaceName, interval: Interval): number;
-  /** If `part` throws, its writes are rolled back. Earlier writes stay. */
-  attempt<Result>(part: () => Result): Result;
+  /** If the callback throws, its writes are rolled back. Earlier writes are kept. */
+  attempt<Result>(operation: () => Result): Result;
 };
 
-/** @param owner the service's name, for errors in code that goes on after its command has ended */
+/**
+ * @param owner the service's name, for the error that is thrown if its code uses the draft after the command has ended
+ */
 export function createDraft(
   transaction: Transaction,
   owner: string,
@@ -72,17 +75,17 @@ export function createDraft(
     },
     put: (space, key, value) => recordWrite(space, { key, value }),
     delete(space, interval) {
-      const found: Bytes[] = [];
-      draft.visit(space, interval, ({ key }) => found.push(key) > 0);
-      for (const key of found) recordWrite(space, { key, value: null });
-      return found.length;
+      const keysToDelete: Bytes[] = [];
+      draft.visit(space, interval, ({ key }) => keysToDelete.push(key) > 0);
+      for (const key of keysToDelete) recordWrite(space, { key, value: null });
+      return keysToDelete.length;
     },
-    attempt(part) {
-      const before = { count: writes.length, bytes };
+    attempt(operation) {
+      const savepoint = { count: writes.length, bytes };
       try {
-        return part();
+        return operation();
       } catch (error) {
-        [writes.length, bytes] = [before.count, before.bytes];
+        [writes.length, bytes] = [savepoint.count, savepoint.bytes];
         [overlay.data, overlay.system] = [emptyRuns(), emptyRuns()];
         for (const { space, ...entry } of writes) insert(overlay[space], entry);
         throw error;
@@ -104,7 +107,7 @@ export function createDraft(
   };
 }
 
-/** Visits stored and newly written keys in one order. A new write hides the stored value. */
+/** Visits stored keys and newly written keys, merged in key order. A new write hides the stored value. */
 function visitMerged(
   overlay: SortedRuns<DraftEntry>,
   { from, to }: Interval,
@@ -114,7 +117,7 @@ function visitMerged(
   let next = firstFrom(overlay, from);
   let shouldContinue = true;
 
-  /** @param end null for no end */
+  /** @param end the exclusive upper bound; null for no bound */
   function visitOverlay(end: Bytes | null): void {
     while (shouldContinue && next !== null && (end === null || next.key < end)) {
       const entry = next;

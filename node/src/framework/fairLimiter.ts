@@ -2,21 +2,22 @@
 export type FairLimiter = {
   /**
    * @param address the client's address
-   * @param sharers how many such limits guard the same resource: one address gets at most half of all of them together
+   * @param limiterCount how many limiters guard the same resource. One address gets at most half of their combined
+   * slots
    * @returns a function that releases the slot, to be called once; null if no slot is free
    */
-  take(address: string, sharers?: number): (() => void) | null;
+  take(address: string, limiterCount?: number): (() => void) | null;
 };
 
 /** @param slotsMax the total number of slots */
 export function createFairLimiter(slotsMax: number): FairLimiter {
-  const taken: string[] = [];
+  const slotHolders: string[] = [];
   return {
-    take(address, sharers = 1) {
-      const own = taken.filter((one) => one === address).length;
-      if (taken.length + (2 * sharers - 1) * own >= slotsMax) return null;
-      taken.push(address);
-      return () => taken.splice(taken.indexOf(address), 1);
+    take(address, limiterCount = 1) {
+      const slotsOfAddress = slotHolders.filter((holder) => holder === address).length;
+      if (slotHolders.length + (2 * limiterCount - 1) * slotsOfAddress >= slotsMax) return null;
+      slotHolders.push(address);
+      return () => slotHolders.splice(slotHolders.indexOf(address), 1);
     },
   };
 }

@@ -14,7 +14,7 @@ export class Refusal extends Error {
   }
 }
 
-/** Safe for anything that was thrown: some objects throw when they are examined. */
+/** Safe to call with any thrown value, including objects that throw when they are inspected. */
 export function isRefusal(error: unknown): error is Refusal {
   try {
     return error instanceof Refusal;
@@ -35,8 +35,9 @@ export function refuse(
 }
 
 /**
- * Makes the `refuse` of one call. If the service refuses the thing that the path names, and gives no detail, the detail
- * says what was looked for and which route lists the existing ones. So `lot.unknown` is enough for `GET /lots/:id`.
+ * Creates the `refuse` function for one call. If the service reports that the resource in the path is unknown, and
+ * gives no detail, a default detail names the resource and the route that lists the existing ones. So `GET /lots/:id`
+ * only needs to refuse with `lot.unknown`.
  */
 export function createRefuse(
   { calls }: { readonly calls: readonly { readonly route: string }[] },
@@ -44,13 +45,14 @@ export function createRefuse(
   params: Readonly<Record<string, string>>,
 ): typeof refuse {
   return (status, code, more) => {
-    const [, what] = /^(\w+)\.unknown$/.exec(code) ?? [];
+    const [, resourceKind] = /^(\w+)\.unknown$/.exec(code) ?? [];
     const [, list = "", collection = "", name = ""] = /^(.*?\/(\w+))\/:(\w+)/.exec(path) ?? [];
-    // The path may name one thing, while another one in the body is unknown.
-    if (what === undefined || !collection.startsWith(what)) return refuse(status, code, more);
+    // The unknown resource may be named in the body, and differ from the resource in the path.
+    if (resourceKind === undefined || !collection.startsWith(resourceKind))
+      return refuse(status, code, more);
     const isListed = calls.some(({ route }) => route === `GET ${list}`);
-    const where = isListed ? `: GET ${list} lists them` : "";
-    const detail = `there is no ${what} ${quoted(params[name])}${where}`;
+    const listHint = isListed ? `: GET ${list} lists them` : "";
+    const detail = `there is no ${resourceKind} ${quoted(params[name])}${listHint}`;
     return refuse(status, code, { detail, ...more });
   };
 }
@@ -63,8 +65,9 @@ export function unavailable(code: string, more?: Readonly<Record<string, unknown
 /** The refusal as a problem document (RFC 9457). */
 export function formatProblem({ status, code, more }: Refusal): string {
   const type = `urn:dstack-cluster:problem:${code}`;
-  const own = { type, title: code, status, code };
+  const standardFields = { type, title: code, status, code };
   const fields = { detail: `the service refused: ${code}`, outcome: "definite", ...more };
-  // Twice: first for the order, and last because `more` may hold fields of the same names.
-  return JSON.stringify({ ...own, ...fields, ...own });
+  // The standard fields are spread twice: first so that they lead the document, and last so that `more` cannot override
+  // them.
+  return JSON.stringify({ ...standardFields, ...fields, ...standardFields });
 }

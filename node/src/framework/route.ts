@@ -18,7 +18,7 @@ type NamesIn<Path extends string> = Path extends `${string}/:${infer Name}/${inf
 
 const routePattern = /^(GET|POST|PUT|PATCH|DELETE) ((?:\/(?::[A-Za-z]\w*|[\w.~-]+))+|\/)$/;
 
-/** Fills the parameters in. */
+/** Replaces each `:parameter` in the route with its URL-encoded value. */
 export function fillRouteParams(route: string, params: Readonly<Record<string, string>>): string {
   return route.replace(/:(\w+)/g, (_, name: string) => encodeURIComponent(params[name] ?? ""));
 }

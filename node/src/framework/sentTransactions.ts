@@ -15,11 +15,11 @@ export type SignedVersions = readonly { readonly nonce: number }[];
 /** The chain's id; null for the membership contract's chain. */
 export type ChainId = number | null;
 
-const listKey = (id: string, nth: number, chain: ChainId) =>
-  toBytes(`service/sent/${id}/${nth}${suffix(chain)}`);
+const signedVersionsKey = (id: string, nth: number, chain: ChainId) =>
+  toBytes(`service/sent/${id}/${nth}${chainSuffix(chain)}`);
 const nonceKey = (service: string, chain: ChainId) =>
-  toBytes(`service/nonce/${service}${suffix(chain)}`);
-const suffix = (chain: ChainId) => (chain === null ? "" : `/${chain}`);
+  toBytes(`service/nonce/${service}${chainSuffix(chain)}`);
+const chainSuffix = (chain: ChainId) => (chain === null ? "" : `/${chain}`);
 
 export type PendingTransaction = {
   readonly id: string;
@@ -28,34 +28,35 @@ export type PendingTransaction = {
   readonly chain: ChainId;
 };
 
-/** @returns the recorded transaction: another one than `signed`, if two attempts ran at a time */
+/** @returns the recorded transaction, which can differ from `signed` if two attempts ran concurrently */
 export function recordTransaction(
   draft: Draft,
   service: string,
   { id, nth, signed, chain }: PendingTransaction,
 ): SignedVersions {
-  const stored = draft.get("system", listKey(id, nth, chain))?.value ?? null;
-  const before = stored === null ? null : (JSON.parse(fromUtf8(stored) ?? "") as SignedVersions);
+  const stored = draft.get("system", signedVersionsKey(id, nth, chain))?.value ?? null;
+  const recorded = stored === null ? null : (JSON.parse(fromUtf8(stored) ?? "") as SignedVersions);
   const [first] = signed;
-  if (first === undefined) return before ?? [];
-  if (before !== null) {
-    const isReplacement = signed.length > before.length && first.nonce === before[0]?.nonce;
-    if (!isReplacement) return before;
+  if (first === undefined) return recorded ?? [];
+  if (recorded !== null) {
+    const isReplacement = signed.length > recorded.length && first.nonce === recorded[0]?.nonce;
+    if (!isReplacement) return recorded;
   } else {
-    const last = draft.get("system", nonceKey(service, chain))?.value ?? "-1";
-    if (first.nonce <= Number(last)) refuse(409, "nonce.taken", { next: Number(last) + 1 });
+    const lastNonce = draft.get("system", nonceKey(service, chain))?.value ?? "-1";
+    if (first.nonce <= Number(lastNonce))
+      refuse(409, "nonce.taken", { next: Number(lastNonce) + 1 });
     draft.put("system", nonceKey(service, chain), toBytes(String(first.nonce)));
   }
-  draft.put("system", listKey(id, nth, chain), toBytes(toUtf8(JSON.stringify(signed))));
+  draft.put("system", signedVersionsKey(id, nth, chain), toBytes(toUtf8(JSON.stringify(signed))));
   return signed;
 }
 
-/** Deletes the records together with their effect. */
+/** Deletes an effect's transaction records. Called when the effect itself is deleted. */
 export function deleteTransactions(draft: Draft, id: string): void {
   draft.delete("system", prefixInterval(toBytes(`service/sent/${id}/`)));
 }
 
-/** The lowest nonce above all that are recorded for the service's wallet on that chain. */
+/** The lowest nonce above every recorded nonce of the service's wallet on that chain. */
 export function nextNonce(
   system: Keyspace,
   revision: number,

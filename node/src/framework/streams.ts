@@ -1,15 +1,18 @@
-/** TCP connections that enter at one member and come out at another, through their attested channel. Types only. */
+/** TCP connections that one member accepts and tunnels to another member through their attested channel. Types only. */
 
 export type Address = { readonly host: string; readonly port: number };
 
-/** `target` tells apart the things under one name: at most 128 printable ASCII characters, without spaces. */
+/**
+ * `target` selects one of the backends that are offered under a listener's name. It has at most 128 printable ASCII
+ * characters, without spaces.
+ */
 export type Route = { readonly member: string; readonly target: string };
 
-/** Returns where a target listens at this member; null if it is not here. */
+/** Returns the address at which a target listens at this member; null if this member does not have the target. */
 export type FindTarget = (target: string) => Promise<Address | null> | Address | null;
 
 export type StreamListener = Address & {
-  /** Each name has its own bounds and metrics. It has no spaces. */
+  /** Each name has its own limits and metrics. It must not contain spaces. */
   readonly name: string;
   /** Called for each connection, which goes to the first route that accepts it. */
   routes(): readonly Route[];
@@ -19,8 +22,8 @@ export type StreamListener = Address & {
 
 export type StreamListeners = {
   /**
-   * Opens these listeners and closes all others, whose connections stay open. Addresses that were in use are tried
-   * again.
+   * Opens these listeners and closes all other listeners. Existing connections stay open. An address that was already
+   * in use is tried again.
    */
   set(listeners: readonly StreamListener[]): Promise<void>;
 };
@@ -28,7 +31,7 @@ export type StreamListeners = {
 export type MemberStreams = {
   /** The address at which this node listens for clients. */
   readonly host: string;
-  /** Lets members open connections to this name here. */
+  /** Lets members open connections to this name at this member. */
   offer(name: string, find: FindTarget): void;
   createEntrances(): StreamListeners;
 };

@@ -1,8 +1,8 @@
 /** One part of `GET /summary`: the response of a service's route. */
 export type Summary = {
   readonly name: string;
-  /** With its query. */
+  /** The route's path, including the query string. */
   readonly path: string;
-  /** Turns a list into figures. */
+  /** Aggregates a list response into totals. */
   readonly sum?: (response: never) => unknown;
 };

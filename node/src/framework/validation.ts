@@ -8,30 +8,33 @@ type Path = readonly PropertyKey[];
 
 /** @param part the part of the request, such as "body" */
 export function parseInput(schema: z.ZodType, part: string, input: unknown): ParseResult {
-  const unknown = checkTooManyUnknownFields(schema, input);
-  if (unknown !== null) return { problems: [`${part}: ${unknown}`] };
-  // A message that an author wrote beside a check takes precedence over this one.
-  const read = schema.safeParse(input, { error: (issue) => formatIssue(schema, input, issue) });
-  if (read.success) return { data: read.data };
-  const { issues } = read.error;
+  const unknownFieldsProblem = checkTooManyUnknownFields(schema, input);
+  if (unknownFieldsProblem !== null) return { problems: [`${part}: ${unknownFieldsProblem}`] };
+  // A custom message in the schema takes precedence over the message generated here.
+  const parsed = schema.safeParse(input, { error: (issue) => formatIssue(schema, input, issue) });
+  if (parsed.success) return { data: parsed.data };
+  const { issues } = parsed.error;
   const problems = issues.slice(0, problemsMax).map(({ path, message }) => {
     return `${[part, ...path.map(truncateName)].join(".")}: ${message}`;
   });
-  const others = issues.length - problems.length;
-  return { problems: others === 0 ? problems : [...problems, `${part}: ${others} more problems`] };
+  const omittedCount = issues.length - problems.length;
+  return {
+    problems:
+      omittedCount === 0 ? problems : [...problems, `${part}: ${omittedCount} more problems`],
+  };
 }
 
-/** The length of a refusal must not grow with what was sent. */
+/** Limits the problems listed, so that the size of the error response does not grow with the request. */
 const problemsMax = 20;
-const unknownNamedMax = 5;
+const listedUnknownFieldsMax = 5;
 
-/** Shortens one part of a path, because clients make some names up. */
+/** Truncates one segment of a path, because clients choose some of the field names. */
 function truncateName(key: PropertyKey): string {
   const name = String(key);
   return name.length <= 64 ? name : `${name.slice(0, 60)}…`;
 }
 
-/** undefined if zod's own message is as good. */
+/** Returns a message for the issue; undefined to use zod's own message. */
 function formatIssue(
   schema: z.ZodType,
   input: unknown,
@@ -48,15 +51,18 @@ function formatIssue(
 
 function formatUnknownFields(jsonSchema: JsonSchema | undefined, names: readonly string[]): string {
   const known = formatAlternatives(Object.keys(jsonSchema?.properties ?? {}));
-  const others = names.length - unknownNamedMax;
-  const unknown = `${formatAlternatives(names.slice(0, unknownNamedMax))}${others > 0 ? ` and ${others} more` : ""}`;
+  const omittedCount = names.length - listedUnknownFieldsMax;
+  const unknown = `${formatAlternatives(names.slice(0, listedUnknownFieldsMax))}${omittedCount > 0 ? ` and ${omittedCount} more` : ""}`;
   return `unknown field ${unknown}: expected ${known === "" ? "none" : `only ${known}`}`;
 }
 
-/** Above this, unknown fields are refused here: the schema would check each one, which takes long. */
+/**
+ * An object with more unknown fields than this is rejected before parsing, because the schema would take a long time to
+ * check each field.
+ */
 const fieldsMax = 1_000;
 
-/** The complaint about an object with very many fields that the schema does not know; null for any other value. */
+/** Returns an error message if the input is an object with more than `fieldsMax` unknown fields; otherwise null. */
 function checkTooManyUnknownFields(schema: z.ZodType, input: unknown): string | null {
   if (typeof input !== "object" || input === null || Array.isArray(input)) return null;
   const names = Object.keys(input);
@@ -67,14 +73,14 @@ function checkTooManyUnknownFields(schema: z.ZodType, input: unknown): string | 
   return unknown.length <= fieldsMax ? null : formatUnknownFields(jsonSchema, unknown);
 }
 
-/** Cached: a description takes up to some milliseconds to make, and anybody may send invalid input. */
-const descriptions = new WeakMap<z.ZodType, JsonSchema>();
+/** Cached, because generating a JSON Schema takes up to a few milliseconds, and anybody may send invalid input. */
+const jsonSchemaCache = new WeakMap<z.ZodType, JsonSchema>();
 
 export function toJsonSchema(schema: z.ZodType): JsonSchema {
-  const known = descriptions.get(schema);
-  if (known !== undefined) return known;
+  const cached = jsonSchemaCache.get(schema);
+  if (cached !== undefined) return cached;
   const generated = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
-  descriptions.set(schema, generated);
+  jsonSchemaCache.set(schema, generated);
   return generated;
 }
 
@@ -97,16 +103,16 @@ function formatValueAt(input: unknown, path: Path): string {
   return value === undefined ? "nothing" : quoted(value);
 }
 
-/** null if no name would help the client. */
+/** Describes the values that the schema accepts; null if there is no description that would help the client. */
 function describeExpected(jsonSchema: JsonSchema): string | null {
   const { type, properties = {}, format, pattern } = jsonSchema;
   if (jsonSchema.const !== undefined) return quoted(jsonSchema.const);
   if (jsonSchema.enum !== undefined) return formatAlternatives(jsonSchema.enum);
   const choices = jsonSchema.anyOf ?? jsonSchema.oneOf ?? (Array.isArray(type) ? type : undefined);
   if (choices !== undefined) {
-    const names = choices.map((one) =>
+    const names = choices.map((choice) =>
       describeExpected(
-        typeof one === "string" ? { ...jsonSchema, type: one } : (one as JsonSchema),
+        typeof choice === "string" ? { ...jsonSchema, type: choice } : (choice as JsonSchema),
       ),
     );
     return names.includes(null) ? null : [...new Set(names)].join(" or ");

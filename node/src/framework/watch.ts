@@ -1,4 +1,7 @@
-/** Reads a watched table and its changes. The store's revisions make them the same at every member. */
+/**
+ * Reads a watched table and its changes. Events are identified by the store's revisions, so they are the same at every
+ * member.
+ */
 import type { Bytes } from "../store/bytes.ts";
 import type { Version } from "../store/version.ts";
 import type { AnyService, Call } from "./anyService.ts";
@@ -18,7 +21,7 @@ export type TableEvent =
 /** `upTo`: the events are complete up to this revision. */
 export type WatchBatch = { readonly events: readonly TableEvent[]; readonly upTo: number };
 
-/** How many changes of the store are read in one go, including those of other services. */
+/** How many changes of the store one batch reads, including changes to other services' keys. */
 const changesPerBatch = 5_000;
 
 /**
@@ -49,7 +52,7 @@ export function watchTable(
     const id = findRowId(place, version);
     if (id === null) continue;
     const row = value === null ? null : tryReadRow(field, key, value);
-    // Not written by the service, so not readable. Send the table as it is now instead.
+    // The service did not write this value, and its schema rejects it. Send the whole current table instead.
     if (row === undefined) return watchTable(definition, call, request, local, null);
     const changes = events.get(modRevision);
     if (changes === undefined) events.set(modRevision, [{ id, row }]);

@@ -27,21 +27,27 @@ const token = /^[!#$%&'*+.^_`|~0-9a-z-]+$/;
  * @returns null for a malformed request. Its text could otherwise be read as other headers, or as a second request.
  */
 export function toHttp1RequestHead(headers: Headers, hasBody: boolean): RequestHead | null {
-  const pseudo = new Map<string, string>();
+  const pseudoHeaders = new Map<string, string>();
   const fields: Headers[number][] = [];
   for (const [name, value] of headers) {
     if (/[\0\r\n]/.test(value)) return null;
-    if (pseudoNames.has(name) && fields.length === 0 && !pseudo.has(name)) pseudo.set(name, value);
+    if (pseudoNames.has(name) && fields.length === 0 && !pseudoHeaders.has(name))
+      pseudoHeaders.set(name, value);
     else if (isField(name, value)) fields.push([name, value]);
     else return null;
   }
-  const [method = "", path = ""] = [pseudo.get(":method"), pseudo.get(":path")];
-  if (!pseudo.has(":scheme") || !token.test(method.toLowerCase()) || !/^[^ \t]+$/.test(path)) {
+  const [method = "", path = ""] = [pseudoHeaders.get(":method"), pseudoHeaders.get(":path")];
+  if (
+    !pseudoHeaders.has(":scheme") ||
+    !token.test(method.toLowerCase()) ||
+    !/^[^ \t]+$/.test(path)
+  ) {
     return null;
   }
-  const [length, ...more] = fields.filter(([name]) => name === "content-length");
-  if (more.length > 0 || (length !== undefined && !/^\d{1,15}$/.test(length[1]))) return null;
-  const host = pseudo.get(":authority");
+  const [length, ...extraLengths] = fields.filter(([name]) => name === "content-length");
+  if (extraLengths.length > 0 || (length !== undefined && !/^\d{1,15}$/.test(length[1])))
+    return null;
+  const host = pseudoHeaders.get(":authority");
   const forwarded = fields.filter(
     ([name]) => name !== "te" && (name !== "host" || host === undefined),
   );
@@ -62,8 +68,8 @@ function isField(name: string, value: string): boolean {
 
 /** @param head the server's own text, up to the empty line @returns encoded headers */
 export function toHttp2ResponseHeaders(head: string): Buffer {
-  const [first = "", ...lines] = head.split("\r\n");
-  const encoded = [literal(":status", first.split(" ")[1] ?? "")];
+  const [statusLine = "", ...lines] = head.split("\r\n");
+  const encoded = [literal(":status", statusLine.split(" ")[1] ?? "")];
   for (const line of lines) {
     const colon = line.indexOf(":");
     const name = line.slice(0, colon).toLowerCase();

@@ -23,8 +23,10 @@ export function collectHotCalls(services: readonly AnyService[]): HotCalls {
   const declared = services.flatMap((definition) =>
     definition.calls.map((call) => ({ definition, call })),
   );
-  const hot = declared.filter(({ call }) => call.kind === "command" && !call.path.includes(":"));
-  return new Map(hot.map((each) => [each.call.route, each]));
+  const hotCalls = declared.filter(
+    ({ call }) => call.kind === "command" && !call.path.includes(":"),
+  );
+  return new Map(hotCalls.map((declaredCall) => [declaredCall.call.route, declaredCall]));
 }
 
 /** The command that a request calls, if the fast path may handle it; otherwise undefined. */
@@ -57,7 +59,7 @@ export function handleHotCall(
 }
 
 const noBytes = new Uint8Array(0);
-const none = {};
+const noParams = {};
 
 function respond(
   options: AppOptions,
@@ -87,7 +89,7 @@ async function execute(
   requireAllowedOrigin(headers.origin, response);
   const key = headers["idempotency-key"];
   return callCommand(options, declared, {
-    params: none,
+    params: noParams,
     search: "",
     idempotencyKey: typeof key === "string" ? key : null,
     credentials: getRequestCredentials(headers, socket),

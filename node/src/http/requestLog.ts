@@ -1,4 +1,7 @@
-/** With LOG_LEVEL=debug, a line for each HTTP/1.1 request. It has the route, since paths and queries hold keys. */
+/**
+ * With LOG_LEVEL=debug, logs a line for each HTTP/1.1 request. The line shows the route's pattern, because paths and
+ * queries contain keys.
+ */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Log } from "../runtime/ports.ts";
 import { otherPath } from "./app.ts";
@@ -20,13 +23,13 @@ export function logRequests(server: Server, { routes }: Router, log: Log): void 
 
   server.prependListener("request", (request: IncomingMessage, response: ServerResponse) => {
     const { method, url = "" } = request;
-    const sinceMs = performance.now();
+    const startedMs = performance.now();
     response.once("close", () => {
       const fields = {
         method,
         route: findRoute(url),
         status: response.headersSent ? response.statusCode : null,
-        ms: Math.round(performance.now() - sinceMs),
+        ms: Math.round(performance.now() - startedMs),
         requestId: getRequestId(response),
       };
       log.debug(

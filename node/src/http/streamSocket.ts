@@ -1,8 +1,9 @@
 /**
- * Ordinary requests over HTTP/2. The HTTP/1 server treats each stream as a connection with one request, so all of its
+ * Non-gRPC requests over HTTP/2. The HTTP/1 server treats each stream as a connection with one request, so all of its
  * routes and limits apply.
  *
- * Safety assumes: a write is done only once the client's window has taken it. So slow readers show as on any socket.
+ * Safety assumes: a write completes only once it fits into the client's flow-control window. So slow readers cause
+ * backpressure, as on any socket.
  */
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
@@ -53,7 +54,7 @@ export function passToHttp1({ serve, requestsMax }: Http1): (call: NewCall) => v
   };
 }
 
-/** The connection that a request came by. It has the client's certificate. */
+/** The underlying connection of a request, which has the client's certificate. */
 export function getConnection<Other>(socket: Other): Other | Socket {
   return socket instanceof StreamSocket ? socket.stream.wire.socket : socket;
 }
@@ -91,11 +92,11 @@ const headEnd = "\r\n\r\n";
 class StreamSocket extends Duplex {
   readonly stream: Stream;
   readonly remoteAddress: string | undefined;
-  /** The router takes the URL's scheme from it. */
+  /** The router derives the URL's scheme from this flag. */
   readonly encrypted: boolean;
   /** The whole response is sent. */
   hasResponded = false;
-  /** Ends the write that waits for the client. */
+  /** The callback that completes a write that is waiting for the client. */
   #taken: (() => void) | null = null;
 
   constructor(stream: Stream) {
@@ -126,7 +127,10 @@ class StreamSocket extends Duplex {
     else this.#taken = onWritten;
   }
 
-  /** The server writes a head in one piece. @returns the bytes after it */
+  /**
+   * Sends the response headers, which the server always writes in one piece.
+   * @returns the bytes after the headers
+   */
   #sendHead(bytes: Buffer): Buffer {
     const end = bytes.indexOf(headEnd);
     const block = toHttp2ResponseHeaders(bytes.toString("latin1", 0, end));

@@ -16,7 +16,10 @@ export type ServerTls = {
   readonly certificate: string;
   readonly privateKey: KeyObject;
   readonly minVersion: "TLSv1.2" | "TLSv1.3";
-  /** PEM: the authorities whose certificates may name a client's user. Without any, no certificate does. */
+  /**
+   * PEM: the certificate authorities whose client certificates may identify a user. If there are none, no client
+   * certificate identifies a user.
+   */
   readonly clientAuthorities?: readonly string[];
 };
 
@@ -30,9 +33,9 @@ export type HandshakeOptions = {
 };
 
 /**
- * Puts TLS in front of `server`: its present listeners for connections get each one once it is secure.
+ * Puts TLS in front of `server`. Its existing connection listeners get each connection after the handshake.
  *
- * @returns a function that destroys all connections, also those still in their handshake
+ * @returns a function that destroys all connections, including those that are still in their handshake
  */
 export function serveTls(
   server: Server,
@@ -41,7 +44,7 @@ export function serveTls(
 ): () => void {
   const sockets = new Set<Socket>();
   const listeners = server.listeners("connection");
-  const handshakes = createServer({
+  const tlsServer = createServer({
     cert: certificate,
     key: privateKey.export({ type: "pkcs8", format: "pem" }),
     minVersion,
@@ -49,19 +52,19 @@ export function serveTls(
     ...(clientAuthorities.length === 0
       ? {}
       : { requestCert: true, rejectUnauthorized: false, ca: [...clientAuthorities] }),
-    // A client that speaks both may be a proxy, which needs HTTP/2 for gRPC.
+    // Prefer HTTP/2. A client that supports both protocols may be a proxy, which needs HTTP/2 for gRPC.
     ALPNCallback: ({ protocols }) =>
       ["h2", "http/1.1"].find((protocol) => protocols.includes(protocol)),
     handshakeTimeout: options.handshakeMs,
   });
-  handshakes.on("secureConnection", (socket) => {
+  tlsServer.on("secureConnection", (socket) => {
     // If an authority's name matches but its signature does not, OpenSSL keeps the error, and Node.js attributes it to
     // the client's next bytes: that would end a request in flight. Reading the certificate clears the error.
     socket.getPeerX509Certificate();
     if (socket.alpnProtocol === "h2") options.http2.connection(socket);
     else for (const listener of listeners) listener.call(server, socket);
   });
-  handshakes.on("tlsClientError", ({ code }: NodeJS.ErrnoException, socket) => {
+  tlsServer.on("tlsClientError", ({ code }: NodeJS.ErrnoException, socket) => {
     // A client that only checks whether the port is open hangs up by itself.
     if (code !== "ECONNRESET") options.count(...handshakeFailure);
     socket.destroy();
@@ -71,7 +74,7 @@ export function serveTls(
   server.on("connection", (socket) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
-    detectTls(socket, () => handshakes.emit("connection", socket), options);
+    detectTls(socket, () => tlsServer.emit("connection", socket), options);
   });
   return () => {
     for (const socket of sockets) socket.destroy();
@@ -87,7 +90,7 @@ function detectTls(
   { handshakeMs, refusePlain, count }: HandshakeOptions,
 ): void {
   const timer = setTimeout(() => {
-    // A client that was already refused has only failed to hang up.
+    // If the client was already refused and just has not disconnected, this is not a handshake failure.
     if (!socket.writableEnded) count(...handshakeFailure);
     socket.destroy();
   }, handshakeMs);

@@ -1,7 +1,9 @@
 /** The identity of a boot, and its proof: the interface of the TEE adapter. */
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 
-/** The node's secp256k1 key. Only the TEE adapter holds the key itself; the other parts get signatures. */
+/**
+ * The node's secp256k1 key. Only the TEE adapter holds the key itself; other parts of the node only request signatures.
+ */
 export type Wallet = {
   readonly address: MemberId;
   /** Signs 32 bytes without hashing them: r ‖ s ‖ v, 65 bytes, s low, v 0 or 1. */
@@ -25,7 +27,7 @@ export type EnclaveFault =
   /** The guest agent's response is not valid. */
   | { readonly code: "enclave.malformed"; readonly reason: string };
 
-/** Used by a boot that speaks plain HTTP, or TLS with a key from outside. */
+/** The `tlsKey` of a boot that serves plain HTTP, or TLS with a key that it did not generate. */
 export const noTlsKey = "00".repeat(32);
 
 /** A boot presents this so that its keys are accepted: the quote binds wallet, keys, cluster and block. */
@@ -33,8 +35,8 @@ export type BootProof = {
   readonly wallet: MemberId;
   readonly bootKey: BootKey;
   /**
-   * SHA-256 of the boot's TLS key for clients (DER, SubjectPublicKeyInfo), 32 bytes of hex; `noTlsKey`
-   * if it did not create one itself.
+   * SHA-256 of the boot's TLS key for clients (DER, SubjectPublicKeyInfo), 32 bytes of hex; `noTlsKey` if the boot did
+   * not generate a TLS key itself.
    */
   readonly tlsKey: string;
   /** Decimal, because JSON has no large integers. */
@@ -58,7 +60,9 @@ export type WorkloadProof = Pick<BootProof, "quote" | "eventLog" | "keyProof"> &
   readonly nonce: string;
   /** Signature of the derived key in `keyProof` over the report data: 65 bytes, 0x-hex, v 0 or 1. */
   readonly signature: string;
-  /** Present if it wants to be the members' own app, and not a user by its compose hash. */
+  /**
+   * Present if the workload asks to authenticate as the members' own app, instead of as the user for its compose hash.
+   */
   readonly user?: string | undefined;
 };
 
@@ -96,7 +100,7 @@ export type QuoteFault =
       readonly expected: string;
       readonly actual: string;
     }
-  /** The quote could not be verified: there is neither fresh collateral nor any that may still be used. */
+  /** The quote could not be verified: there is no fresh collateral, and no older collateral that may still be used. */
   | { readonly code: "quote.unverifiable"; readonly reason: string };
 
 /** A machine as an accepted quote describes it. Hex is lower-case without 0x. */
@@ -171,18 +175,18 @@ export type Verdicts = {
    */
   readonly verify: VerifyBoot;
   of(bootKey: BootKey): Verdict | null;
-  /** Boots that were refused because of what they are, not because their proof came too late. */
+  /** Boots that attestation has refused, except those that were refused only because their proof was too old. */
   refused(): readonly BootKey[];
   /**
-   * Verifies all boots that `keep` selects again, with the current contract and collateral, and forgets the others. If
-   * a boot cannot be verified now, its verdict stays.
+   * Verifies all boots that `keep` selects again, with the current contract and collateral, and forgets all other
+   * boots. If a boot cannot be verified now, it keeps its previous verdict.
    */
   renew(keep: (bootKey: BootKey) => boolean): Promise<void>;
 };
 /**
- * This boot's proof. A new one is made when the last one is getting old.
+ * Returns this boot's proof. A new proof is created when the previous proof is getting old.
  *
- * @param wasRefused whether a peer has closed the connection because of the last one
+ * @param wasRefused whether a peer has closed the connection because of the previous proof
  */
 export type ProveBoot = (wasRefused?: boolean) => Promise<BootProof>;
 

@@ -2,7 +2,10 @@
 import type { Attesting } from "../consensus/input.ts";
 import type { MemberId } from "../consensus/state/ids.ts";
 
-/** Call it when such work begins. @returns a function to call when that work has ended; only its first call counts */
+/**
+ * Call this when the node starts to wait for a member.
+ * @returns a function to call when the wait has ended; only its first call has an effect
+ */
 export type BeginAttesting = (member: MemberId) => () => void;
 
 export function trackAttesting(report: (input: Attesting) => void): BeginAttesting {

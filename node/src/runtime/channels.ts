@@ -19,9 +19,8 @@ import type { Runner } from "./runner.ts";
 import { filesService, handleFileRequest } from "./state/fileRequests.ts";
 
 /**
- * The members to connect to: current ones, nodes that wait to become members, and
- * removed ones while the log does not show that the change is committed. Until then
- * their promises and acks are needed.
+ * The members to connect to: current members, nodes that wait to become members, and removed members until the log
+ * shows that their removal is committed. Until then their promises and acks are needed.
  */
 export function listPeerAddresses(
   { members, pending }: ChainView,
@@ -60,8 +59,9 @@ export function createPeerEvents(
     runner.input({ kind: "received", from, message });
 
   /**
-   * Delivers a vote about a leader or a member only with the sender's own signature, and only if it is of the mandate
-   * that this node sees. Later ones will be repeated, and for earlier ones the leader is no longer known.
+   * Delivers a vote about a leader or a member only if it has the sender's own signature, and belongs to the mandate
+   * that this node sees. Votes for later mandates will be sent again, and for earlier mandates the leader is no longer
+   * known.
    */
   async function checkVote(from: Boot, vote: NoConfidence | Removal): Promise<void> {
     const view = runner.replica().view;
@@ -99,8 +99,9 @@ export function createPeerEvents(
     },
     async request(from, request) {
       if (request.kind === "read-index") {
-        const ready = confirmedReadIndex(runner.replica(), from, request.confirmedTerm);
-        if (ready !== null) return { kind: "read-index", index: ready.index, term: ready.term };
+        const readIndex = confirmedReadIndex(runner.replica(), from, request.confirmedTerm);
+        if (readIndex !== null)
+          return { kind: "read-index", index: readIndex.index, term: readIndex.term };
       }
       if (request.kind !== "service")
         return handleForwardedCall({ runner, calls, execute }, budget, request);
@@ -128,7 +129,10 @@ async function toServiceResponse(result: Promise<Uint8Array>): Promise<PeerRespo
 }
 const reasonMax = 1_000;
 
-/** A longer command is not a keep-alive or a time-to-live. It waits for its turn as it is, outside the heap. */
+/**
+ * Only commands up to this size are decoded on arrival. A longer command cannot be a keep-alive or a time-to-live
+ * request, so it is queued undecoded, outside the heap.
+ */
 const decodedBytesMax = 1_024;
 
 /** Handles a client's call that another member has forwarded. This node must be the leader. */
@@ -139,8 +143,8 @@ async function handleForwardedCall(
 ): Promise<PeerResponse> {
   try {
     if (request.kind === "read-index") {
-      const ready = await calls.read((ticket) => runner.read(ticket));
-      return { kind: "read-index", ...ready };
+      const readIndex = await calls.read((ticket) => runner.read(ticket));
+      return { kind: "read-index", ...readIndex };
     }
     const { payload } = request;
     budget.take(payload.length);

@@ -1,10 +1,12 @@
 /**
- * Gives the core's writes to the journal in groups: while one group is in progress, the next collects.
+ * Group commit: passes the core's writes to the journal in groups. While one group is being written, new writes collect
+ * in the next group.
  *
- * Invariant: a `durable` send leaves only after every persist that came before it.
+ * Invariant: a `durable` message is sent only after every write that came before it has been persisted.
  *
- * A full or hung disk may keep a group in progress for days, while the replica goes on. So the next group is bounded:
- * a snapshot replaces entries that the replica itself has dropped, and the oldest messages are lost.
+ * A full or hung disk may keep a group in progress for days, while the replica keeps running. So the size of the next
+ * group is bounded: a snapshot replaces entries that the replica itself has dropped, and the oldest messages are
+ * discarded.
  */
 import type { Persist, Send, Write } from "../consensus/effect.ts";
 import type { Persisted } from "../consensus/input.ts";
@@ -43,7 +45,7 @@ export function createGroupWriter(
   let inFlight: Group | null = null;
   let write: Promise<void> = Promise.resolve();
 
-  /** A node that stops gives up the writes that its disk refuses. Nobody was told that they are durable. */
+  /** A stopping node abandons the writes that its disk refuses. They were never acknowledged as durable. */
   function onFailure(error: unknown): void {
     if (!(error instanceof ClusterError && error.fault.code === "storage.closed")) onDefect(error);
   }
@@ -65,7 +67,7 @@ export function createGroupWriter(
     const isOutdated = (pending: Write) =>
       pending.kind === "entries" && pending.after < log.before.index;
     if (nextGroup === null || !nextGroup.writes.some(isOutdated)) {
-      // No message depends on it, and a large one takes time.
+      // Write the snapshot outside the groups: no message depends on it, and a large snapshot takes time.
       journal.write(writes).catch(onFailure);
       return;
     }
@@ -111,12 +113,12 @@ export function createGroupWriter(
 }
 
 /**
- * Drops the waiting writes to the log. The mark of a damaged disk is still removed only after the log is durable.
+ * Replaces the queued writes to the log. The damage mark of a disk is still cleared only after the log is durable.
  *
  * @param replacement begins with an `install`
  */
-function replaceLog(waiting: readonly Write[], replacement: readonly Write[]): Write[] {
+function replaceLog(queuedWrites: readonly Write[], replacement: readonly Write[]): Write[] {
   const findLast = (writeKind: Write["kind"]) =>
-    waiting.filter(({ kind }) => kind === writeKind).slice(-1);
+    queuedWrites.filter(({ kind }) => kind === writeKind).slice(-1);
   return [...findLast("promise"), ...replacement, ...findLast("clear-damage")];
 }

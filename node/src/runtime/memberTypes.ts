@@ -68,7 +68,7 @@ export type MemberOptions = {
   readonly snapshotEvery: number;
   readonly callMsMax: number;
   readonly waitingMax: number;
-  /** Called with the share of the snapshot on the disk that is read, from 0 to 1. */
+  /** Called with the fraction of the snapshot on the disk that has been read, from 0 to 1. */
   readonly onRestoring: ProgressCallback;
   readonly log: Log;
   readonly names: MemberNames;
@@ -96,7 +96,7 @@ export type Member = {
   onRegistered(): void;
   /** Called with all boots that attestation refuses now. */
   onRefused(refused: readonly BootKey[]): void;
-  /** Boots that have a channel, are in the roster, wait to be admitted, or count for a member. */
+  /** Boots that have a channel, are in the roster, wait to be admitted, or currently represent a member. */
   bootsInUse(): ReadonlySet<BootKey>;
   readonly chainView: ContractStatus["chainView"];
   readonly removal: ContractStatus["removal"];
@@ -106,8 +106,8 @@ export type Member = {
   readonly stateAge: StateAge;
   readonly isLeaderLost: LeaderLoss["isLost"];
   /**
-   * Hands over if this member leads, to `successor` or else to the member that lacks the fewest entries. Resolves when
-   * the chain has accepted it, or after `msMax`.
+   * If this member leads, hands over leadership to `successor`, or else to the member that lacks the fewest entries.
+   * Resolves when the chain has accepted the handover, or after `msMax`.
    */
   stepDown(msMax: number, successor?: MemberId | null): Promise<void>;
   stop(): Promise<void>;

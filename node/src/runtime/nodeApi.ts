@@ -22,8 +22,8 @@ import type { DependencyStatus, Outage } from "./report/dependencies.ts";
 import type { ElectionEvent } from "./report/electionLog.ts";
 
 /**
- * "uncommitted" includes all entries that this node holds, even those that may never be committed. After a quorum has
- * lost its disks, this is the best that is left.
+ * "uncommitted" includes all entries that this node holds, even entries that may never be committed. After a quorum has
+ * lost its disks, this is the best data still available.
  */
 export type Consistency = "linearizable" | "local" | "uncommitted";
 
@@ -41,12 +41,12 @@ export type NodeStatus = {
     readonly wallet: MemberId | null;
     readonly instanceId: string | null;
     readonly bootKey: BootKey;
-    /** Also null until then if it contains one of the node's ids. */
+    /** Also null until the guest agent has responded, if the endpoint contains one of the node's ids. */
     readonly endpoint: string | null;
     readonly version: string;
   };
   readonly role: Role;
-  /** The term of the serving leader, or else the newest that this node has promised; 0 if none. */
+  /** The term of the serving leader, or else the newest term that this node has promised; 0 if there is none. */
   readonly term: number | null;
   /** The contract's mandate, as this node reads it; 0 if there is none yet. */
   readonly mandate: number | null;
@@ -61,10 +61,16 @@ export type NodeStatus = {
   readonly members: number | null;
   readonly quorum: number | null;
   readonly lastIndex: number | null;
-  /** Known only once this boot has rejoined: a previous boot may have known of more than is on the disk. */
+  /**
+   * Known only once this boot has rejoined: a previous boot may have known of more committed entries than are on the
+   * disk.
+   */
   readonly commitIndex: number | null;
   readonly appliedIndex: number | null;
-  /** Entries missing compared to the highest commit index in the others' last reports; null if nobody was heard. */
+  /**
+   * How many entries this node lacks, compared with the highest commit index that other members last reported; null if
+   * no member has reported.
+   */
   readonly lagEntries: number | null;
   /** The newest checkpoint that a quorum signed, as far as this node knows. */
   readonly checkpoint: { readonly index: number; readonly beginning: string } | null;
@@ -80,7 +86,9 @@ export type NodeStatus = {
     /** Why the last read failed, if it did. */
     readonly problem?: string;
   };
-  /** The root certificate that this node checks quotes against. Under any other than Intel's they are simulated. */
+  /**
+   * The root certificate that this node checks quotes against. With any root other than Intel's, quotes are simulated.
+   */
   readonly attestationRoot: "intel" | "other" | null;
   readonly uptimeMs: number;
   /** The external dependencies that are unreachable, if there are any. */
@@ -101,11 +109,11 @@ export type MemberStatus = {
   readonly wallet: MemberId;
   readonly instanceId: string;
   readonly endpoint: string;
-  /** The boot that counts for the member now, according to the log if it names one. */
+  /** The boot that currently represents the member. It is taken from the log if the log names one. */
   readonly bootKey: BootKey;
-  /** null if it has not reported one yet. */
+  /** null if the member has not reported a role yet. */
   readonly role: Role | null;
-  /** null if it has not been heard since this node started. */
+  /** null if this node has not heard from the member since it started. */
   readonly lastHeardMs: number | null;
   readonly lagEntries: number | null;
   /** This node's own verdict on that boot. "unverified" means that it never presented a proof here. */
@@ -147,7 +155,7 @@ export type LogRecord = {
 };
 
 export type LogPage = {
-  /** Each one is described only when it is taken. */
+  /** Lazy: each entry is converted only when the iterator reaches it. */
   readonly entries: Iterable<LogRecord>;
   /** The first index in the log. Earlier entries are compacted into the snapshot. */
   readonly firstIndex: number;
@@ -177,15 +185,15 @@ export type Attestation = BootProof & {
    */
   readonly collateral: Readonly<Record<string, string>> | null;
   /**
-   * The latest checkpoints that this member signed, oldest first. For one beginning and index, an honest member signs
-   * only one root ever, and all members' roots are the same.
+   * The latest checkpoints that this member signed, oldest first. For a given beginning and index, an honest member
+   * only ever signs one log root, and all members sign the same root.
    */
   readonly checkpoints: readonly SignedCheckpoint[];
 };
 
 /** Reads the store as of `at`. `lookup` reads its users, roles and permissions. */
 export type StoreReader<Value> = (store: Store, at: Moment, lookup: Lookup) => Value;
-/** The same, and also gets the moment of the read. */
+/** Like `StoreReader`, but also receives the `ReadPoint` of the read. */
 export type Query<Value> = (...seen: [...Parameters<StoreReader<Value>>, seen: ReadPoint]) => Value;
 
 /** Access to the store for services with an interface of their own. Calls reject like those of `NodeApi`. */
@@ -205,18 +213,21 @@ export type StoreAccess = {
     read: StoreReader<Value>,
     options?: { readonly waitsForLeader: boolean },
   ): Promise<Value>;
-  /** Calls `listener` whenever more is committed here. @returns a function that stops this */
+  /**
+   * Calls `listener` whenever more entries are committed here.
+   * @returns a function that unsubscribes
+   */
   subscribe(listener: () => void): () => void;
   size(): StoreSize;
-  /** When a lease ends, by `performance.now()`; null unless this member leads, and counts its time. */
+  /** When a lease ends, by `performance.now()`; null unless this member leads and tracks the lease's time. */
   readonly leaseEndMs?: (lease: Bytes) => number | null;
   /** All clients' keys as committed here, to be encoded in the layout of snapshot.ts. */
   copy(): Promise<StoreCopy>;
 };
 
 /**
- * Approximate bytes in memory and in files together. `held` leaves out replaced versions and deletions. When it exceeds
- * the quota, the leader refuses to write keys, but still deletes them.
+ * Approximate bytes in memory and in files together. `held` excludes replaced versions and deletions. When `held`
+ * exceeds the quota, the leader refuses to write keys, but still deletes them.
  */
 export type StoreSize = Usage & {
   readonly memory: Usage;
@@ -263,7 +274,7 @@ export type NodeApi = {
     client?: Pick<AbortSignal, "aborted">,
   ): Promise<CommandResult>;
   query<Value>(consistency: Consistency, query: Query<Value>): Promise<Value>;
-  /** Whether any call has waited for a leader since then, by `performance.now()`. */
+  /** Whether any call has waited for a leader since `sinceMs`, a time of `performance.now()`. */
   readonly wasLeaderlessSince?: (sinceMs: number) => boolean;
   /** Whether this member has been without a leader for longer than an election should take. */
   isLeaderLost(): boolean;
@@ -286,21 +297,23 @@ export type NodeApi = {
   /** Proves what a client's key holds now, or held a little later. May wait for the next checkpoint. */
   proof(key: Bytes): Promise<SignedStateProof>;
   health(): Health;
-  /** The cluster time, in milliseconds since the Unix epoch. Before there is a member, the wall clock. */
+  /** The cluster time, in milliseconds since the Unix epoch. Until the member has started, this is the wall clock. */
   timeMs(): number;
-  /** How the wall clock compares with the chain and the other members; null before there is a member. */
+  /** How the wall clock compares with the chain and the other members; null until the member has started. */
   clock(): ClockStatus | null;
   /** The external dependencies that the node has used, such as the chain. */
   parts(): Promise<readonly DependencyStatus[]>;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */
   at(definition: AnyService): AtMember;
   /**
-   * On the leader: has the contract name another member leader. This costs a transaction, so it cannot be
-   * repeated for some time. Resolves once the chain has accepted it, or has not done so in time. Members that are
-   * not fit to lead are not named.
+   * On the leader: asks the contract to make another member the leader. This costs a transaction, so it cannot be
+   * repeated for some time. Resolves once the chain has accepted the handover, or after a timeout. A member that is not
+   * fit to lead is not made leader.
    */
   handOver(to: MemberId): Promise<void>;
-  /** Without a nonce: this boot's own proof. With a nonce: a fresh quote that includes it as well. */
+  /**
+   * Without a nonce, returns this boot's own proof. With a nonce, returns a fresh quote that also includes the nonce.
+   */
   attestation(nonce: string | null): Promise<Attestation>;
   /**
    * Verifies a workload's proof, and that `isUser` accepts the workload.
@@ -323,7 +336,7 @@ export type LiveReport = {
   readonly health: Health;
   /** As this node sees them; null if not known yet. */
   readonly members: readonly MemberStatus[] | null;
-  /** Its channels to the others; null if not known yet. */
+  /** This node's channels to the other members; null if not known yet. */
   readonly peers: readonly PeerLink[] | null;
   /** The contract's own view, which may differ from what the nodes do; null if it has not been read yet. */
   readonly contract: ContractSummary | null;
@@ -333,11 +346,11 @@ export type LiveReport = {
   readonly electionEvents: readonly ElectionEvent[];
   /** Commands committed per second, over about the last second; null for the first report. */
   readonly writesPerSecond: number | null;
-  /** How much all hosts together could roll back; null if not known yet. */
+  /** The committed entries that the hosts could roll back if they all colluded; null if not known yet. */
   readonly unanchored: Unanchored | null;
   /** Delay of the event loop, 99th percentile of the last 15 to 30 s; null if not measured yet. */
   readonly loopDelayMs: number | null;
-  /** Clients' calls; null if there is no limit and nobody counts them. */
+  /** Clients' calls in flight; null if they are neither limited nor counted. */
   readonly calls: CallsInFlight | null;
 };
 
@@ -346,13 +359,13 @@ export type ContractSummary = {
   readonly leader: number | null;
   readonly departing: readonly number[];
   readonly revoked: readonly number[];
-  /** The mandate is CONFIRMATIONS blocks deep. */
+  /** Whether the mandate is CONFIRMATIONS blocks deep. */
   readonly confirmed: boolean;
 };
 
 /** Committed entries after the newest anchor, or all of them if there is none. */
 export type Unanchored = {
   readonly entries: number;
-  /** The age of the first of them; null if it is older than the log. */
+  /** The age of the first of these entries; null if it has been compacted out of the log. */
   readonly ageMs: number | null;
 };

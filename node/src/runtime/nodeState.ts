@@ -15,7 +15,7 @@ import type { ElectionLog } from "./report/electionLog.ts";
 /** Filled as the node starts. Only `startNode.ts` and `startup/` write to it. */
 export type NodeState = {
   readonly bootKey: BootKey;
-  /** null until the ids in it are known. */
+  /** null until the ids that fill its placeholders are known. */
   endpoint: string | null;
   readonly version: string;
   readonly startedMs: number;
@@ -38,7 +38,7 @@ export type NodeState = {
   chainProblem: string | null;
   readonly dependencies: Dependencies;
   member: Member | null;
-  /** The interface for services. Available as soon as the member is. */
+  /** The interface for the services on this member. Available as soon as the member has started. */
   here: MemberServices | null;
   /** null until there are peers, and on a node that shares no port. */
   streams: MemberStreams | null;
@@ -51,7 +51,7 @@ export type NodeState = {
   /** The latest log lines about elections and members. */
   elections: Pick<ElectionLog, "latest"> | null;
   waitingFor: string | null;
-  /** Why the others would not accept this boot; null if they would, as far as it knows. */
+  /** Why the other members would not accept this boot; null if they would, as far as this node knows. */
   attestation: string | null;
   /** The root certificate against which quotes are checked. */
   attestationRoot: "intel" | "other" | null;
@@ -65,12 +65,12 @@ export function requireMemberServices({ here, waitingFor }: NodeState): MemberSe
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }
 
-/** The cluster time, in milliseconds since the Unix epoch. Before there is a member, the wall clock. */
+/** The cluster time, in milliseconds since the Unix epoch. Until the member has started, this is the wall clock. */
 export function getClusterTime({ member }: NodeState): number {
   return member === null ? Date.now() : member.clock.nowMs();
 }
 
-/** The state of a process that has just started and knows nothing of the outside yet. */
+/** The state of a process that has just started and has not contacted anything yet. */
 export function newNodeState(
   self: Pick<NodeState, "bootKey" | "endpoint" | "version" | "startedMs">,
   count: Count = () => undefined,

@@ -1,12 +1,14 @@
 /**
- * Sends the core's messages, except for two kinds that carry no new information. For a client that writes one key after the
- * other, this halves the messages between members.
+ * Sends the core's messages, except for two kinds that carry no new information. For a client that writes one key after
+ * the other, this halves the number of messages between members.
  *
- * - An append that only announces a commit waits a moment, as the next entries would announce it too. If none come, the
- *   wait was in vain, and more and more of the following announcements leave at once.
- * - An ack that equals the one just sent is left out.
+ * First, an append that only announces a commit is delayed briefly, because the next entries would announce the commit
+ * too. If no entries follow, the delay was wasted, and a growing number of the following announcements are sent
+ * immediately.
  *
- * Safety assumes nothing of this: the protocol tolerates delayed and lost messages.
+ * Second, an ack that equals the ack just sent is dropped.
+ *
+ * Safety does not depend on this file: the protocol tolerates delayed and lost messages.
  */
 import type { Ack, Append, Message } from "../consensus/message.ts";
 import type { Boot, MemberId } from "../consensus/state/ids.ts";
@@ -15,15 +17,24 @@ type Send = (to: Boot, message: Message) => void;
 
 export type Outbox = {
   readonly send: Send;
-  /** Sends what waits. */
+  /** Sends all delayed messages. */
   flush(): void;
 };
 
-/** The longest delay for a watch or a read at a follower. Node's timers can end up to 1 ms early. */
+/**
+ * How long a commit announcement is delayed, and so the longest added delay for a watch or a read at a follower. Node's
+ * timers can fire up to 1 ms early.
+ */
 export const holdMs = 2;
-/** Below the shortest time between heartbeats, each of which needs its ack. */
+/**
+ * A duplicate ack is dropped only within this time. It is below the shortest heartbeat interval, because each heartbeat
+ * needs its own ack.
+ */
 export const sameAckMs = 5;
-/** Where waiting never pays, one announcement in so many still waits, to find out whether that has changed. */
+/**
+ * Maximum number of announcements that are sent immediately between two delayed announcements. Even if delaying never
+ * helps, it is retried this often, to find out whether that has changed.
+ */
 export const unheldMax = 256;
 
 export function createOutbox(send: Send, now: () => number): Outbox {
@@ -47,43 +58,46 @@ export function createOutbox(send: Send, now: () => number): Outbox {
 type PeerOutbox = { readonly to: Boot; send(message: Message): void; flush(): void };
 
 function createPeerOutbox(to: Boot, send: Send, now: () => number): PeerOutbox {
-  let last: Message | null = null;
+  let lastSent: Message | null = null;
   let lastAckMs = 0;
-  let held: Append | null = null;
+  let delayedAppend: Append | null = null;
   let timer: NodeJS.Timeout | undefined;
-  /** How many announcements leave at once after a wait in vain, and how many of these are still to come. */
-  let unheld = 0;
-  let unheldLeft = 0;
+  /**
+   * The number of announcements to send immediately after a wasted delay. `backoffRemaining` counts how many of them
+   * are left.
+   */
+  let backoffCount = 0;
+  let backoffRemaining = 0;
 
   function sendNow(message: Message): void {
-    last = message;
+    lastSent = message;
     send(to, message);
   }
 
   function flush(): void {
-    const waiting = held;
-    held = null;
+    const pendingAppend = delayedAppend;
+    delayedAppend = null;
     clearTimeout(timer);
-    if (waiting !== null) sendNow(waiting);
+    if (pendingAppend !== null) sendNow(pendingAppend);
   }
 
   function onHoldExpired(): void {
-    unheld = Math.min(unheldMax, 2 * unheld + 1);
-    unheldLeft = unheld;
+    backoffCount = Math.min(unheldMax, 2 * backoffCount + 1);
+    backoffRemaining = backoffCount;
     flush();
   }
 
   function sendAppend(append: Append): void {
-    const isAnnouncement = held === null && isCommitOnly(append, last);
-    if (isAnnouncement && unheldLeft === 0) {
-      held = append;
+    const isAnnouncement = delayedAppend === null && isCommitOnly(append, lastSent);
+    if (isAnnouncement && backoffRemaining === 0) {
+      delayedAppend = append;
       timer = setTimeout(onHoldExpired, holdMs);
       return;
     }
-    if (isAnnouncement) unheldLeft -= 1;
-    if (held !== null && replaces(append, held)) {
-      held = null;
-      unheld = 0;
+    if (isAnnouncement) backoffRemaining -= 1;
+    if (delayedAppend !== null && replaces(append, delayedAppend)) {
+      delayedAppend = null;
+      backoffCount = 0;
     }
     flush();
     sendNow(append);
@@ -91,7 +105,7 @@ function createPeerOutbox(to: Boot, send: Send, now: () => number): PeerOutbox {
 
   function sendAck(ack: Ack): void {
     const nowMs = now();
-    if (nowMs - lastAckMs < sameAckMs && isSameAck(ack, last)) return;
+    if (nowMs - lastAckMs < sameAckMs && isSameAck(ack, lastSent)) return;
     lastAckMs = nowMs;
     sendNow(ack);
   }
@@ -107,33 +121,33 @@ function createPeerOutbox(to: Boot, send: Send, now: () => number): PeerOutbox {
   };
 }
 
-function isCommitOnly(append: Append, before: Message | null): boolean {
+function isCommitOnly(append: Append, previousMessage: Message | null): boolean {
   return (
-    before?.kind === "append" &&
+    previousMessage?.kind === "append" &&
     append.entries.length === 0 &&
-    append.commitIndex > before.commitIndex &&
-    append.term === before.term &&
-    append.round === before.round &&
-    append.active === before.active
+    append.commitIndex > previousMessage.commitIndex &&
+    append.term === previousMessage.term &&
+    append.round === previousMessage.round &&
+    append.active === previousMessage.active
   );
 }
 
-function replaces(append: Append, held: Append): boolean {
+function replaces(append: Append, delayedAppend: Append): boolean {
   return (
     append.entries.length > 0 &&
-    append.term === held.term &&
-    append.previous.hash === held.previous.hash &&
-    append.commitIndex >= held.commitIndex
+    append.term === delayedAppend.term &&
+    append.previous.hash === delayedAppend.previous.hash &&
+    append.commitIndex >= delayedAppend.commitIndex
   );
 }
 
-function isSameAck(ack: Ack, before: Message | null): boolean {
+function isSameAck(ack: Ack, previousMessage: Message | null): boolean {
   return (
-    before?.kind === "ack" &&
-    ack.term === before.term &&
-    ack.round === before.round &&
-    ack.status === before.status &&
-    ack.matchIndex === before.matchIndex &&
-    ack.matchHash === before.matchHash
+    previousMessage?.kind === "ack" &&
+    ack.term === previousMessage.term &&
+    ack.round === previousMessage.round &&
+    ack.status === previousMessage.status &&
+    ack.matchIndex === previousMessage.matchIndex &&
+    ack.matchHash === previousMessage.matchHash
   );
 }

@@ -115,7 +115,7 @@ type Halter = {
 function createHalter({ log, onHalt }: PerformerOptions): Halter {
   let isHalted = false;
 
-  function end(exitCode: number, fields: object, reasonText: string): void {
+  function halt(exitCode: number, fields: object, reasonText: string): void {
     isHalted = true;
     log.error(fields, reasonText);
     onHalt(exitCode, reasonText);
@@ -124,14 +124,14 @@ function createHalter({ log, onHalt }: PerformerOptions): Halter {
   return {
     isHalted: () => isHalted,
     onHalt({ reason, detail }) {
-      end(reason === "invariant" ? exitInvariant : exitReplaced, { reason }, detail);
+      halt(reason === "invariant" ? exitInvariant : exitReplaced, { reason }, detail);
     },
     onDivergence({ index, stateHash: expected }, ownHash) {
       const reasonText =
         `the state as of index ${index} has the hash ${ownHash} here, ` +
         `and ${expected} by the checkpoint in the log: equal entries led to different states ` +
         "at this replica and at the leader of that time, so this replica stops instead of serving its state";
-      end(exitInvariant, { reason: "divergence", index, own: ownHash, expected }, reasonText);
+      halt(exitInvariant, { reason: "divergence", index, own: ownHash, expected }, reasonText);
     },
   };
 }

@@ -119,7 +119,7 @@ export type Registration = {
 
 export type ChainFault =
   | { readonly code: "chain.unreachable"; readonly reason: string }
-  /** Only for `eth_getLogs`: no endpoint returns the logs of so many blocks at once. */
+  /** Only for `eth_getLogs`: the block range is too large for every endpoint. */
   | { readonly code: "chain.tooLarge"; readonly reason: string }
   /** Endpoints responded, but fewer than RPC_QUORUM of them agree. */
   | { readonly code: "chain.disputed"; readonly reason: string }
@@ -162,7 +162,7 @@ export type RegistrationStatus =
       readonly peerEndpoint: string;
       readonly waiting: boolean;
     }
-  /** The owner revoked it, and it is no longer a member. This wallet can never register again. */
+  /** The owner revoked the token, and the node is no longer a member. This wallet can never register again. */
   | { readonly kind: "revoked"; readonly tokenId: bigint };
 
 /** Transactions resolve once mined. If another mandate has begun by then, they fail with a ChainFault. */
@@ -172,7 +172,7 @@ export type Chain = {
   read(): Promise<ChainView>;
   standing(): Promise<RegistrationStatus>;
   register(tokenId: bigint, registration: Registration): Promise<void>;
-  /** Replaces the registered boot with this one, while it still waits to become a member. */
+  /** Replaces the registered boot with this boot, while the node still waits to become a member. */
   reregister(bootKey: BootKey, quoteHash: string): Promise<void>;
   announceBoot(bootKey: BootKey, quoteHash: string): Promise<void>;
   updateEndpoint(endpoint: string): Promise<void>;
@@ -196,7 +196,7 @@ export type CheckpointCertificate = {
 export type SignCheckpoint = (checkpoint: Checkpoint) => Promise<string>;
 /** The wallet that signed; null when the signature is not valid. */
 export type RecoverCheckpointSigner = (
-  c: Checkpoint,
+  checkpoint: Checkpoint,
   signature: string,
 ) => Promise<MemberId | null>;
 
@@ -282,20 +282,22 @@ export type PeerFault =
 export type MessageTotals = { readonly messages: number; readonly bytes: number };
 /** The traffic between this boot and a member since this boot started, over all channels in both directions. */
 export type PeerTraffic = {
-  /** Whether this boot can send to it now. */
+  /** Whether this boot can send to the member now. */
   readonly connected: boolean;
   /** Smoothed time from a ping to its response; null if none has arrived on the current channel. */
   readonly roundTripMs: number | null;
-  /** Time since it was last heard; null if never. */
+  /** Time since the member was last heard from; null if never. */
   readonly lastHeardMs: number | null;
   readonly sent: Readonly<Record<string, MessageTotals>>;
   readonly received: Readonly<Record<string, MessageTotals>>;
-  /** How often connections with it, or with someone who used its name, were refused, by reason. */
+  /** How often connections with the member, or with someone who claimed to be that member, were refused, by reason. */
   readonly refusals: Readonly<Record<string, number>>;
 };
 
 export type Peers = {
-  /** Keeps a channel to each of these, and closes the others. Members that are not listed are refused. */
+  /**
+   * Keeps a channel to each of these addresses, and closes all other channels. Members that are not listed are refused.
+   */
   setRoster(addresses: readonly PeerAddress[]): void;
   /** Closes the channels of these boots in both directions. Whether they may connect again is checked when they try. */
   drop(bootKeys: readonly BootKey[]): void;
@@ -307,11 +309,16 @@ export type Peers = {
    * @param leads while this is false, the last heartbeats are repeated
    */
   markAlive(leads: boolean): void;
-  /** @throws PeerError: `peer.unreachable` is definite (it was never sent), the others are not */
+  /**
+   * @throws PeerError: `peer.unreachable` is definite (the request was never sent), and the other codes are indefinite
+   */
   request(to: Boot, request: PeerRequest, timeoutMs: number): Promise<PeerResponse>;
-  /** @param member one that is, or was, in the roster */
+  /** @param member a current or former member of the roster */
   traffic(member: MemberId): PeerTraffic;
-  /** The version of these messages that a node of another release spoke lately, and the one here; null if none did. */
+  /**
+   * The peer protocol version that a node of another release recently used, together with this node's version; null if
+   * there was no such node.
+   */
   otherVersion(): string | null;
   close(): Promise<void>;
 };

@@ -7,10 +7,10 @@ import type { overview } from "./jobs/totals.ts";
 import type { WorkerView } from "./workers/view.ts";
 
 const mbPerGb = 1_024;
-/** GPUs have less than this in GB, and more in MB. */
+/** The threshold for guessing the unit: a GPU's memory is below this number in GB, and above it in MB. */
 const vramGbMax = 511;
 
-/** Those clients count in GB, but programs for our own releases send MB under the same name. */
+/** Clients of earlier systems send GB, but programs written for our own releases send MB under the same name. */
 export function vramInMb(input: unknown): unknown {
   const amount = typeof input === "string" || typeof input === "number" ? Number(input) : 0;
   return amount > 0 && amount <= vramGbMax ? Math.ceil(amount * mbPerGb) : input;
@@ -43,7 +43,7 @@ export function asComputeNode(worker: WorkerView) {
   };
 }
 
-/** Its own figures are in percent; null while there is nothing to count. */
+/** The added figures are percentages. They are null while there is no data. */
 export function schedulerStats(stats: z.output<typeof overview>) {
   const { promises, capacity, attempts, attemptsFailed } = stats;
   const compliance = Object.entries(promises).map(([tier, { kept, broken }]) => {
@@ -59,8 +59,8 @@ export function schedulerStats(stats: z.output<typeof overview>) {
   };
 }
 
-function percent(part: number, all: number): number | null {
-  return all === 0 ? null : (100 * part) / all;
+function percent(part: number, total: number): number | null {
+  return total === 0 ? null : (100 * part) / total;
 }
 
 type Status = {
@@ -71,7 +71,7 @@ type Status = {
 export function walletInfo({ node, chain }: Status) {
   return {
     address: node.wallet,
-    // A node has no other source for its key than the guest agent.
+    // The guest agent is the only source of a node's key.
     wallet_type: "dstack",
     instance_id: node.instanceId,
     chain_id: chain.id,

@@ -1,6 +1,7 @@
 /**
- * Routes that clients of earlier systems know. Each stands for one of the services' or the node's own calls, with the
- * same permissions and errors. A signature covers the call as it is sent: with this path, and these names.
+ * Routes that clients of earlier systems use. Each route is an alias for a call of a service or of the node, with the
+ * same permissions and errors. A signature covers the call as the client sends it, with the alias's path and field
+ * names.
  */
 import type { Alias, AliasChoice, AliasTarget } from "../framework/alias.ts";
 import {
@@ -12,12 +13,15 @@ import {
   walletInfo,
 } from "./aliasResponses.ts";
 
-const paged = { offset: "skip" } as const;
+const pagingNames = { offset: "skip" } as const;
 
-const change = "PATCH /api/v1/jobs/:id";
-const resume: AliasTarget = { to: change, defaults: { paused: false } };
+const updateJobRoute = "PATCH /api/v1/jobs/:id";
+const resume: AliasTarget = { to: updateJobRoute, defaults: { paused: false } };
 
-/** The call that changes a job's status, by the requested status. Only a worker has a fence; a creator resumes. */
+/**
+ * Maps each requested job status to the call that sets it. Only a worker sends a fencing token (`fence`). Without one,
+ * the request is treated as the creator resuming the job.
+ */
 const transitions: AliasChoice["each"] = {
   open: { to: "POST /api/v1/jobs/:id/release", fallback: [["fence"], resume] },
   pending: { to: "POST /api/v1/jobs/:id/release", fallback: [["fence"], resume] },
@@ -28,20 +32,20 @@ const transitions: AliasChoice["each"] = {
     defaults: { state: "running" },
     fallback: [["fence"], resume],
   },
-  paused: { to: change, defaults: { paused: true } },
+  paused: { to: updateJobRoute, defaults: { paused: true } },
   completed: { to: "POST /api/v1/jobs/:id/complete" },
   submitted: { to: "POST /api/v1/jobs/:id/complete" },
   confirmed: { to: "POST /api/v1/jobs/:id/confirm" },
   disputed: { to: "POST /api/v1/jobs/:id/dispute" },
   cancelled: { to: "POST /api/v1/jobs/:id/cancel" },
   failed: { to: "POST /api/v1/jobs/:id/fail" },
-  // Only if its deadline has passed. Otherwise the job stays as it is, and the response says so.
+  // Expires the job only if its deadline has passed. Otherwise the job is unchanged, and the response says so.
   expired: { to: "POST /api/v1/jobs/:id/expire" },
 };
 
 const providers: AliasTarget = {
   to: "GET /api/v1/workers",
-  names: { ...paged, minVram: "minVramMb" },
+  names: { ...pagingNames, minVram: "minVramMb" },
   values: { minVram: { unit: "in GB below 512, else in MB", convert: vramInMb } },
   defaults: { onlineOnly: true },
   mapResponse: (workers: readonly never[]) => workers.map(asProvider),
@@ -52,18 +56,18 @@ export const aliases: readonly Alias[] = [
   { route: "GET /api/nodes", ...providers },
   { route: "GET /api/nodes/:address", to: "GET /api/v1/workers/:address", mapResponse: asProvider },
   { route: "POST /api/nodes/query", ...providers },
-  { route: "GET /api/jobs", to: "GET /api/v1/jobs", names: paged },
+  { route: "GET /api/jobs", to: "GET /api/v1/jobs", names: pagingNames },
   { route: "GET /api/jobs/:id", to: "GET /api/v1/jobs/:id" },
   {
     route: "POST /api/jobs/query",
     to: "GET /api/v1/jobs",
-    names: { ...paged, renter: "creator", provider: "worker" },
+    names: { ...pagingNames, renter: "creator", provider: "worker" },
   },
   { route: "PUT /api/jobs/:id/status", by: "status", each: transitions },
   { route: "GET /api/reputation/:address", to: "GET /api/v1/workers/:address" },
   {
     route: "GET /api/reputation/:address/jobs",
-    // Earlier releases listed the jobs here, and a program that asks for a page still gets it.
+    // Earlier releases listed the jobs at this route, so a request with paging parameters still gets a page of jobs.
     to: "GET /api/v1/workers/:address/jobs",
     fallback: [
       ["skip", "limit"],
@@ -75,23 +79,23 @@ export const aliases: readonly Alias[] = [
     to: "GET /api/v1/jobs/stats/overview",
     mapResponse: schedulerStats,
   },
-  { route: "GET /api/scheduler/jobs", to: "GET /api/v1/jobs", names: paged },
+  { route: "GET /api/scheduler/jobs", to: "GET /api/v1/jobs", names: pagingNames },
   { route: "POST /api/scheduler/jobs", to: "POST /api/v1/jobs" },
   { route: "GET /api/scheduler/jobs/:id", to: "GET /api/v1/jobs/:id" },
   {
     route: "PATCH /api/scheduler/jobs/:id",
     by: "status",
     each: transitions,
-    otherwise: { to: change },
+    otherwise: { to: updateJobRoute },
   },
   { route: "DELETE /api/scheduler/jobs/:id", to: "POST /api/v1/jobs/:id/cancel" },
   {
     route: "GET /api/scheduler/nodes",
     to: "GET /api/v1/workers",
-    names: paged,
+    names: pagingNames,
     mapResponse: (workers: readonly never[]) => workers.map(asComputeNode),
   },
-  { route: "GET /api/idle-compute/devices", to: "GET /api/v1/devices", names: paged },
+  { route: "GET /api/idle-compute/devices", to: "GET /api/v1/devices", names: pagingNames },
   {
     route: "POST /api/idle-compute/devices",
     to: "POST /api/v1/workers/register",

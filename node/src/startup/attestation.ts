@@ -10,10 +10,10 @@ import { createPresenter } from "../tee/own/present.ts";
 import { QuoteError } from "../tee/quote/quote.ts";
 import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
 
-const withoutPccs =
+const pccsOutageImpact =
   "revocations are not seen, and no quote is accepted once the kept collateral and COLLATERAL_GRACE_MS have run out";
 
-/** Proves this boot to members and clients, and verifies theirs. */
+/** Proves this boot to members and clients, and verifies the proofs that they present. */
 export function startAttestation(
   { config, files, identity, tlsKey, nodeState, log, metrics, signal }: NodeContext,
   enclave: Enclave,
@@ -38,7 +38,7 @@ export function startAttestation(
       nodeState.attestation = problem;
       if (problem === null) endOwnAttestation();
     },
-    onCollateral: nodeState.dependencies.add("PCCS", withoutPccs),
+    onCollateral: nodeState.dependencies.add("PCCS", pccsOutageImpact),
     log: log.child({ part: "attestation" }),
     count: metrics.count,
     signal,

@@ -18,16 +18,16 @@ import type { Enclave } from "../tee/own/enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
 const weiPerGwei = 1_000_000_000n;
-const withoutChain =
+const chainOutageImpact =
   "writes go on, but changes of leader and members wait, and so do events and payments";
-const withLagLimit =
+const chainOutageImpactWithLagLimit =
   "writes stop after MAX_CHAIN_LAG_MS; changes of leader and members, events and payments wait";
 
 function trackChainDependency({
   config,
   nodeState,
 }: Pick<NodeContext, "config" | "nodeState">): NoteProblem {
-  const affects = config.maxChainLagMs === null ? withoutChain : withLagLimit;
+  const affects = config.maxChainLagMs === null ? chainOutageImpact : chainOutageImpactWithLagLimit;
   return nodeState.dependencies.add("chain", affects);
 }
 
@@ -62,9 +62,7 @@ export async function findContract(
   return chain;
 }
 
-/**
- * Passes the contract's state to the member, and has boots verified again when its lists change.
- */
+/** Passes the contract's state to the member, and verifies boots again when the contract's allowlists change. */
 export function watchContract(
   context: NodeContext,
   chain: ClusterChain,
@@ -109,7 +107,9 @@ export function watchContract(
   });
 }
 
-/** Follows what is only shown to people: the members' names, how mandates began, and the log lines about both. */
+/**
+ * Tracks information that is only for display: the members' names, how mandates began, and the log lines about both.
+ */
 function createViewReporter(
   { config, log, nodeState, elections, signal }: NodeContext,
   { chainId, contract, findTokenNames, readMandates }: ClusterChain,

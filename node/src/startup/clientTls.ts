@@ -14,11 +14,11 @@ export async function createClientTls({
   readonly config: Config;
   readonly files: Files;
 }): Promise<{ readonly tls: ServerTls | null; readonly tlsKey: string }> {
-  const operators = clientAuthority === null ? [] : [clientAuthority];
-  const clientAuthorities = [certifyClientAuthority(), ...operators];
+  const operatorAuthorities = clientAuthority === null ? [] : [clientAuthority];
+  const clientAuthorities = [certifyClientAuthority(), ...operatorAuthorities];
   if (tls.kind !== "attested") {
-    const own = certificate === null ? null : { ...certificate, clientAuthorities };
-    return { tls: own, tlsKey: noTlsKey };
+    const serverTls = certificate === null ? null : { ...certificate, clientAuthorities };
+    return { tls: serverTls, tlsKey: noTlsKey };
   }
   const { tlsKey, ...identity } = await createTlsIdentity(hostPattern(endpoint));
   return { tls: { ...identity, minVersion: "TLSv1.3", clientAuthorities }, tlsKey };

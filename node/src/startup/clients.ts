@@ -10,8 +10,8 @@ import { admitWorkload, getAttestation } from "./attestation.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
 const drainMs = 1_500;
-/** The gateway's connections to a CVM are also those of streams, so clients get only half. */
-const limitsBesideStreams = { ...httpLimits, gatewayConnectionsMax: 1_000 };
+/** Streams use up the gateway's connections to a CVM too, so clients get only half of those connections. */
+const limitsWithStreams = { ...httpLimits, gatewayConnectionsMax: 1_000 };
 
 /** The node's API for clients, and the server that provides it. */
 export type Clients = { readonly service: NodeApi; readonly http: HttpServer };
@@ -21,7 +21,7 @@ export async function serveClients(context: NodeContext, tls: ServerTls | null):
   const { config, services, log, metrics, nodeState } = context;
   const { count, observe } = metrics;
   const isDebug = config.logLevel === "debug";
-  const plain = createNodeApi({
+  const nodeApi = createNodeApi({
     nodeState,
     nowMs: () => performance.now(),
     callMsMax: config.callMsMax,
@@ -32,7 +32,7 @@ export async function serveClients(context: NodeContext, tls: ServerTls | null):
     count,
     loopDelayMs: metrics.loopDelayMs,
   });
-  const service = isDebug ? withCallLogging(plain, log.child({ part: "calls" })) : plain;
+  const service = isDebug ? withCallLogging(nodeApi, log.child({ part: "calls" })) : nodeApi;
   const http = await startHttp({
     service,
     services,
@@ -45,7 +45,7 @@ export async function serveClients(context: NodeContext, tls: ServerTls | null):
     host: config.httpHost,
     port: config.httpPort,
     isBehindGateway: config.isBehindGateway,
-    limits: hasStreams(config) ? limitsBesideStreams : httpLimits,
+    limits: hasStreams(config) ? limitsWithStreams : httpLimits,
     origins: config.corsOrigins,
     rateLimit: config.rateLimit,
     trustedProxies: config.trustedProxies,

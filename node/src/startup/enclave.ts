@@ -3,7 +3,7 @@ import { getErrorMessage } from "../errors.ts";
 import { type Enclave, openEnclave } from "../tee/own/enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
-const withoutAgent =
+const agentOutageImpact =
   "no new quotes or secrets: this node cannot start, and members refuse its new channels once its last quote is old";
 
 /** Resolves once the guest agent has returned this node's identity. */
@@ -15,7 +15,7 @@ export async function connectToGuestAgent({
   onWaiting,
   signal,
 }: NodeContext): Promise<Enclave> {
-  const reportProblem = dependencies.add("guest agent", withoutAgent);
+  const reportProblem = dependencies.add("guest agent", agentOutageImpact);
   const enclave = await openEnclave({
     endpoint: config.dstackEndpoint,
     walletSecret: files.walletSecret,
@@ -39,7 +39,8 @@ export async function connectToGuestAgent({
     }
   }
 
-  // Minutes pass between two quotes. A key that nothing uses is the cheapest thing to ask for.
+  // Quotes are requested only every few minutes, so the guest agent needs a probe. Deriving an unused key is the
+  // cheapest request.
   dependencies.addProbe(() => trackOutcome(enclave.secret("health")));
   return {
     ...enclave,

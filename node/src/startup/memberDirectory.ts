@@ -1,7 +1,10 @@
 import type { NodeState } from "../runtime/nodeState.ts";
 import type { MemberDirectory } from "../telemetry/withMemberNames.ts";
 
-/** The names and slots for log lines. A name that is about to arrive is left out, so that it does not change later. */
+/**
+ * The names and slots for log lines. A name that is still being looked up is left out, so that a member is not first
+ * logged under another name.
+ */
 export function createMemberDirectory(nodeState: NodeState): MemberDirectory {
   const { names } = nodeState;
   return {

@@ -1,4 +1,4 @@
-/** The components that a node has from the start. Others are added as the chain and the peers respond. */
+/** The components that a node has from the start. Further components are added as the chain and the peers respond. */
 
 import type { Watch } from "../chain/contract/watch.ts";
 import type { Config } from "../config/config.ts";

@@ -19,7 +19,7 @@ export async function connectToPeers(
   member: Member,
 ): Promise<Peers> {
   const { config, identity, log, metrics } = context;
-  // Loaded first: the peers' events must not come before the caller has the peers.
+  // Import this before opening the peers: peer events must not fire before the caller has received the peers.
   const streams = hasStreams(config) ? await import("./streams.ts") : null;
   const peers = await openPeers({
     identity,

@@ -1,5 +1,6 @@
 /**
- * The services of this node: the built-in ones, and those named in the configuration, which may replace built-in ones.
+ * The services of this node: the built-in services, and the services named in the configuration, which may replace
+ * built-in services.
  */
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -17,32 +18,32 @@ export class ServicesError extends ClusterError<ServicesFault> {}
 
 /**
  * @param files modules that export one or more services
- * @param off names of built-in services to leave out
+ * @param disabledNames names of built-in services to leave out
  * @throws ServicesError with the file's name, and what was expected
  */
 export async function loadServices(
   files: readonly string[],
-  outside: ExternalSystems = noExternalSystems,
-  off: readonly string[] = [],
+  externalSystems: ExternalSystems = noExternalSystems,
+  disabledNames: readonly string[] = [],
 ): Promise<readonly AnyService[]> {
-  const refusal = validateDisabledServices(off, outside);
+  const refusal = validateDisabledServices(disabledNames, externalSystems);
   if (refusal !== null)
     throw new ServicesError({ code: "services.unusable" }, `SERVICES_OFF: ${refusal}`);
-  const builtIn = await loadBuiltIn(outside, off);
-  const loaded = (await Promise.all(files.map(load))).flat();
-  for (const [at, { name }] of loaded.entries()) {
-    const isDuplicate = loaded.findIndex((other) => other.name === name) < at;
+  const builtIn = await loadBuiltIn(externalSystems, disabledNames);
+  const loaded = (await Promise.all(files.map(loadServiceFile))).flat();
+  for (const [index, { name }] of loaded.entries()) {
+    const isDuplicate = loaded.findIndex((other) => other.name === name) < index;
     if (isDuplicate) throw servicesError(`two services are named "${name}"`);
   }
   return [...builtIn.filter(({ name }) => loaded.every((other) => other.name !== name)), ...loaded];
 }
 
-async function load(file: string): Promise<readonly AnyService[]> {
+async function loadServiceFile(file: string): Promise<readonly AnyService[]> {
   const exported = await import(pathToFileURL(resolve(file)).href).catch((error: unknown) => {
     throw servicesError(`${file} cannot be loaded: ${getErrorMessage(error)}`);
   });
-  const found = new Set(Object.values(exported).filter(isService));
-  if (found.size > 0) return [...found];
+  const exportedServices = new Set(Object.values(exported).filter(isService));
+  if (exportedServices.size > 0) return [...exportedServices];
   throw servicesError(`${file} exports no service: expected one that service() made`);
 }
 

@@ -1,4 +1,4 @@
-/** Connects streams to this node's member. Loaded only if the configuration has shared ports or fronts. */
+/** Connects streams to this node's member. Loaded only if the configuration has shared ports or `FRONT_PORTS`. */
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 import { validBoot } from "../consensus/state/membership.ts";
 import type { Replica } from "../consensus/state/replica.ts";
@@ -14,8 +14,14 @@ export function startStreams(context: NodeContext, member: Member, access: Strea
   const { config, identity, metrics, nodeState, signal } = context;
   const { replica } = member.runner;
   const self = replica().setup.self.member;
-  const bootOf = (id: MemberId) => findBootForStreams(replica(), id);
-  const streams = createStreams({ identity, self, access, findBoot: bootOf, count: metrics.count });
+  const findMemberBoot = (id: MemberId) => findBootForStreams(replica(), id);
+  const streams = createStreams({
+    identity,
+    self,
+    access,
+    findBoot: findMemberBoot,
+    count: metrics.count,
+  });
   signal.addEventListener("abort", streams.close, { once: true });
   const { failed } = access.rejections;
   nodeState.streams = {

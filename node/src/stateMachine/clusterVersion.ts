@@ -1,10 +1,10 @@
 /**
- * The cluster version: a number in the state that says how entries are applied. A new behaviour starts at the
- * entry that raises it, on all members alike. The leader proposes that once all members of the roster have
- * reported that they support it.
+ * The cluster version is a number in the state that determines how entries are applied. A new behaviour starts on all
+ * members at the entry that raises the version. The leader proposes that entry once all members of the roster have
+ * reported that they support the version.
  *
- * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller.
- * 3: snapshots are manifests of files, and values in files no longer count as memory.
+ * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller. 3:
+ * snapshots are manifests of files, and values in files no longer count as memory.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -19,8 +19,8 @@ export const authorsVersion = 2;
 /** From this version on, two callers may use the same idempotency key. */
 export const perCallerKeysVersion = 2;
 /**
- * From this version on, checkpoints in the log are known to hold today's state hash. Before, another one was used for
- * a while, and nothing distinguishes the two.
+ * From this version on, checkpoints in the log are known to use the current state hash. Earlier, a different hash was
+ * used for a while, and the two cannot be told apart.
  */
 export const stateHashVersion = 2;
 /** From this version on, every member can read a snapshot that is a manifest. */
@@ -28,14 +28,14 @@ export const manifestsVersion = 3;
 
 export const versionKey = toBytes("clusterVersion");
 
-/** @param at the moment as of which to read the version; the newest one, committed or not, if not given */
-export function readClusterVersion(store: Store, at?: Pick<Moment, "system">): number {
-  return Number(createLookup(store, at?.system ?? Number.POSITIVE_INFINITY)(versionKey) ?? 1);
+/** @param moment the point at which to read the version. If omitted, the newest version is read, committed or not. */
+export function readClusterVersion(store: Store, moment?: Pick<Moment, "system">): number {
+  return Number(createLookup(store, moment?.system ?? Number.POSITIVE_INFINITY)(versionKey) ?? 1);
 }
 
 export function encodeRaiseVersion(version: number): Uint8Array {
-  const by = { caller: null, idempotencyKey: null };
-  return encodeRequest({ ...by, service: "cluster-version", command: String(version) });
+  const author = { caller: null, idempotencyKey: null };
+  return encodeRequest({ ...author, service: "cluster-version", command: String(version) });
 }
 
 export class VersionError extends ClusterError<{

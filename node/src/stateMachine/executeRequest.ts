@@ -18,21 +18,23 @@ import type { Applied, CommandFault, Outcome } from "./outcome.ts";
 import type { Request } from "./request.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** How an earlier release remembered a request under its idempotency key, in another form than today's. */
+/**
+ * How an earlier release stored a request under its idempotency key, in a format that differs from the current format.
+ */
 export type LegacyRecord = {
   /** The fingerprint is this text's hash. */
   readonly text: string;
-  /** The remembered result in today's form. */
+  /** Converts the stored result to the current format. */
   readonly convertResult: (outcome: Applied) => string;
 };
 
 export type ExecuteOptions = {
   readonly sha256: Sha256;
-  /** How many idempotency keys are remembered; the usual number if not given. */
+  /** How many idempotency keys are remembered; defaults to `keysMax` in idempotency.ts. */
   readonly keysMax?: number | undefined;
   /** The handlers of services added to etcd's API. */
   readonly handlers?: Handlers;
-  /** @returns null if earlier releases remembered this request as it is remembered today */
+  /** @returns null if earlier releases stored this request in the current format */
   readonly formerRecordOf?: ((request: Request) => LegacyRecord | null) | undefined;
 };
 
@@ -44,8 +46,8 @@ export function* executeRequest(
   const { idempotencyKey: key } = request;
   if (key === null) return yield* runHandler(transaction, request, { added: handlers });
   const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
-  const known = findOutcome(transaction, key);
-  if (known !== null) {
+  const earlier = findOutcome(transaction, key);
+  if (earlier !== null) {
     // Return the earlier outcome only to a caller who may still make this request.
     if (transaction.rights !== allRights) {
       const repeated = yield* runHandler(transaction, request, {
@@ -55,24 +57,24 @@ export function* executeRequest(
       yield* transaction.undo();
       if (repeated.kind === "refused" && repeated.fault.code === "command.denied") return repeated;
     }
-    if (known.fingerprint === fingerprint) return known.outcome;
+    if (earlier.fingerprint === fingerprint) return earlier.outcome;
     const legacy = formerRecordOf?.(request) ?? null;
-    if (legacy === null || known.fingerprint !== sha256(encodeLatin1(legacy.text))) {
+    if (legacy === null || earlier.fingerprint !== sha256(encodeLatin1(legacy.text))) {
       return { kind: "refused", fault: { code: "idempotency.mismatch", key } };
     }
-    const { outcome } = known;
+    const { outcome } = earlier;
     return outcome.kind === "refused"
       ? outcome
       : { ...outcome, result: legacy.convertResult(outcome) };
   }
   const outcome = yield* runHandler(transaction, request, { added: handlers });
-  // A request that failed because of a defect, or was denied, may succeed another time.
+  // A request that failed with an internal error, or was denied, may succeed on a retry, so its outcome is not stored.
   if (outcome.kind === "applied" || outcome.fault.code === "command.refused") {
     const { index } = transaction.place;
     try {
       rememberOutcome(transaction, key, { index, fingerprint, outcome }, keysMax);
     } catch (error) {
-      // After what the request wrote, there is no room left for its response.
+      // The request's writes left no room in the entry to store its response.
       yield* transaction.undo();
       if (!(error instanceof EtcdError)) throw error;
       return { kind: "refused", fault: { code: "command.refused", reason: error.message } };
@@ -102,7 +104,7 @@ function* runHandler(
   }
 }
 
-/** Nothing that a service throws may escape: it would end the node. */
+/** Nothing that a service throws may escape, because it would crash the node. */
 function toFault(error: unknown, { service }: Request): CommandFault {
   try {
     if (error instanceof EtcdError || error instanceof MalformedError) {

@@ -1,4 +1,4 @@
-/** What a command's handler is, and what it returns. */
+/** The types of a command handler and of its outcome. */
 /** The outcome of a handler. Anything written before a refusal is undone. */
 
 import type { Steps } from "../store/steps.ts";
@@ -11,8 +11,8 @@ export type Outcome =
 /**
  * @param isRepeated this command already has a result, which its caller gets unless the handler throws a denial. All
  * writes are undone, so the handler only needs to check whether the caller may make the request.
- * @returns steps where the work grows with the store. No other command runs between them, but the position in the log
- * may move.
+ * @returns steps if the work grows with the size of the store. No other command runs between the steps, but the
+ * command's position in the log may change.
  */
 export type Handler = (
   transaction: Transaction,

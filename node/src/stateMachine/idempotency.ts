@@ -1,8 +1,9 @@
 /**
- * The outcomes of commands with an idempotency key. A repeated command changes nothing and gets its first response again, refusals included.
+ * The outcomes of commands with an idempotency key. A repeated command changes nothing and gets its first response
+ * again, even if that was a refusal.
  *
- * They are stored next to the clients' keys: a record under each idempotency key, and one under its
- * entry's index, to find the oldest.
+ * The outcomes are stored next to the clients' keys. There is one record under each idempotency key, and another under
+ * its entry's index, which is used to find the oldest keys.
  */
 import { type Bytes, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { toUtf8 } from "../store/utf8.ts";
@@ -11,22 +12,25 @@ import type { Outcome } from "./outcome.ts";
 import type { Transaction } from "./transaction.ts";
 
 /**
- * Number of idempotency keys that are remembered. The limit is not a number of entries: other clients' writes would
- * push a key out before its client asks again. And it is not a time, since hosts set the clocks.
+ * Number of idempotency keys that are remembered. The limit does not count log entries, because other clients' writes
+ * would then evict a key before its client retries. It is not a duration either, because hosts control the clocks.
  */
 export const keysMax = 250_000;
 
 export type KeyRecord = {
-  /** Index of the entry that brought the key. */
+  /** Index of the entry that first used the key. */
   readonly index: number;
-  /** SHA-256 of the command, to recognise another one with the same key. */
+  /** SHA-256 of the command, to detect a different command with the same key. */
   readonly fingerprint: string;
   readonly outcome: Outcome;
 };
 
 const orderPrefix = toBytes("idempotency/order/");
-const inOrder = prefixInterval(orderPrefix);
-/** More than are added each time, so that a table that is too long shrinks. */
+const orderInterval = prefixInterval(orderPrefix);
+/**
+ * Maximum number of keys evicted per command. It is more than the one key that is added, so that an oversized table
+ * shrinks.
+ */
 const forgottenAtOnce = 4;
 
 export function idempotencyRecordKey(name: string): Bytes {
@@ -34,14 +38,14 @@ export function idempotencyRecordKey(name: string): Bytes {
 }
 
 /**
- * The name under which a key is stored. Two callers may choose the same key, so each has its own, separated by a
+ * The name under which a key is stored. Two callers may choose the same key, so the caller's name is appended after a
  * zero byte, which no key contains.
  *
  * Members with an older release would not find such a name, and would execute the command again.
  */
 function storedName({ caller, store }: Transaction, idempotencyKey: string): string {
-  const isOwn = caller !== null && readClusterVersion(store) >= perCallerKeysVersion;
-  return isOwn ? `${idempotencyKey}\0${toUtf8(caller)}` : idempotencyKey;
+  const isPerCaller = caller !== null && readClusterVersion(store) >= perCallerKeysVersion;
+  return isPerCaller ? `${idempotencyKey}\0${toUtf8(caller)}` : idempotencyKey;
 }
 
 /** The record of a key; null when it is new or forgotten. */
@@ -60,29 +64,29 @@ export function rememberOutcome(
   record: KeyRecord,
   countMax = keysMax,
 ): void {
-  const surplus = transaction.count("system", inOrder) + 1 - countMax;
+  const surplus = transaction.count("system", orderInterval) + 1 - countMax;
   if (surplus > 0) forgetOutcomes(transaction, Math.min(surplus, forgottenAtOnce));
   const name = storedName(transaction, idempotencyKey);
   transaction.put("system", idempotencyRecordKey(name), writeRecord(record));
   transaction.put("system", orderKey(record.index), toBytes(name));
 }
 
-/** Forgets the `countMax` oldest keys among those whose entries come before `index`. */
+/** Forgets up to `countMax` of the oldest keys whose entries come before `index`. */
 export function forgetOutcomes(
   transaction: Transaction,
   countMax: number,
   index = Number.MAX_SAFE_INTEGER,
 ): void {
   const end = orderKey(index);
-  const old: Bytes[] = [];
-  const keys: Bytes[] = [];
-  transaction.visit("system", inOrder, ({ key: order, value }) => {
-    if (order >= end || old.length >= countMax) return false;
-    old.push(order);
-    keys.push(idempotencyRecordKey(value ?? ""));
+  const orderKeys: Bytes[] = [];
+  const recordKeys: Bytes[] = [];
+  transaction.visit("system", orderInterval, ({ key: order, value }) => {
+    if (order >= end || orderKeys.length >= countMax) return false;
+    orderKeys.push(order);
+    recordKeys.push(idempotencyRecordKey(value ?? ""));
     return true;
   });
-  for (const key of [...old, ...keys]) transaction.delete("system", singleKey(key));
+  for (const key of [...orderKeys, ...recordKeys]) transaction.delete("system", singleKey(key));
 }
 
 /** The index has a fixed number of digits, so that the keys are in the order of the log. */

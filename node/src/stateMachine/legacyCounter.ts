@@ -1,6 +1,6 @@
 /**
  * The counter of the first releases, kept so that their logs and requests still work. It is a number that only grows.
- * Its key is like any other, and the value is the number in digits.
+ * It is stored under an ordinary key, as decimal text.
  */
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { Outcome } from "./handlerTypes.ts";
@@ -10,7 +10,7 @@ export const counterKey = toBytes("dstack-cluster/counter");
 export const byMin = 1;
 export const byMax = 2 ** 31 - 1;
 
-/** Whether the counter can be raised by `by`. */
+/** Whether the counter can be incremented by `by`. */
 export function isIncrement(by: number): boolean {
   return Number.isInteger(by) && by >= byMin && by <= byMax;
 }
@@ -20,7 +20,7 @@ export function parseCount(value: Bytes | null): number | null {
   return value === null ? 0 : readInteger(value);
 }
 
-/** @param command how much to raise it by, in digits */
+/** @param command the amount to add, as decimal text */
 export function increment(transaction: Transaction, command: string): Outcome {
   const by = readInteger(command);
   if (by === null || !isIncrement(by)) {
@@ -35,15 +35,15 @@ export function increment(transaction: Transaction, command: string): Outcome {
   }
   const value = count + by;
   if (value > Number.MAX_SAFE_INTEGER) {
-    const most = `at most ${Number.MAX_SAFE_INTEGER}`;
-    const reason = `the counter stands at ${count} and holds ${most}: ${by} is too much`;
+    const limitText = `at most ${Number.MAX_SAFE_INTEGER}`;
+    const reason = `the counter stands at ${count} and holds ${limitText}: ${by} is too much`;
     return { kind: "refused", reason };
   }
   transaction.put("data", counterKey, toBytes(String(value)));
   return { kind: "applied", result: String(value) };
 }
 
-/** Reads a decimal without sign or leading zeros, so that each number has only one text. */
+/** Parses a decimal number without sign or leading zeros, so that each number has only one representation. */
 function readInteger(text: string): number | null {
   if (!/^(?:0|[1-9][0-9]{0,15})$/.test(text)) return null;
   const value = Number(text);

@@ -1,9 +1,9 @@
 /**
- * Reads logs and snapshots of version 0.1. Their entries contain requests, which every member
- * executes when they are committed.
+ * Reads logs and snapshots of version 0.1. Their entries contain requests, which every member executes when they are
+ * committed.
  *
  * The resulting keys have no revision and no history, so they are the same whichever snapshot a member started from.
- * The first entry in the present format ends this for good.
+ * After the first entry in the current format, no entry is applied this way any more.
  */
 import { term } from "../consensus/state/ids.ts";
 import { noBytes, toBytes } from "../store/bytes.ts";
@@ -37,7 +37,7 @@ const noSalt = toBytes("\0".repeat(saltBytes));
 /** Called for each key that changed. */
 export type OnChange = (space: SpaceName, version: Version) => void;
 
-/** @returns the outcome; null when this is not a command, and changed nothing */
+/** @returns the outcome; null when the payload is not a command, in which case it has no effect */
 export function applyLegacyEntry(
   store: Store,
   payload: Uint8Array,
@@ -75,21 +75,21 @@ export type LegacyState = {
  * @returns null when the bytes are not such a snapshot
  */
 export function readLegacyState(bytes: Uint8Array): LegacyState | null {
-  const from = reader(bytes);
-  if (readNumber(from, 1) !== 1 || readNumber(from, 1) !== 1) return null;
-  const [name, version, count] = [readText(from), readNumber(from, 4), Number(readText(from))];
+  const input = reader(bytes);
+  if (readNumber(input, 1) !== 1 || readNumber(input, 1) !== 1) return null;
+  const [name, version, count] = [readText(input), readNumber(input, 4), Number(readText(input))];
   if (name !== "counter" || version !== 1 || !Number.isSafeInteger(count)) return null;
-  readNumber(from, 6);
+  readNumber(input, 6);
   const keys: LegacyState["keys"][number][] = [];
-  for (let left = readNumber(from, 4); left > 0 && !from.failed; left -= 1) {
-    const [key, index, command] = [readText(from), readNumber(from, 6), readText(from)];
+  for (let keysLeft = readNumber(input, 4); keysLeft > 0 && !input.failed; keysLeft -= 1) {
+    const [key, index, command] = [readText(input), readNumber(input, 6), readText(input)];
     const outcome: Outcome =
-      readNumber(from, 1) === 0
-        ? { kind: "applied", index, term: term(readNumber(from, 6)), result: readText(from) }
-        : { kind: "refused", fault: { code: "command.refused", reason: readText(from) } };
+      readNumber(input, 1) === 0
+        ? { kind: "applied", index, term: term(readNumber(input, 6)), result: readText(input) }
+        : { kind: "refused", fault: { code: "command.refused", reason: readText(input) } };
     keys.push({ key, index, command, outcome });
   }
-  return isFullyRead(from) ? { count, keys } : null;
+  return isFullyRead(input) ? { count, keys } : null;
 }
 
 /** @param index the snapshot's last index. @returns null when the bytes are not such a snapshot */
@@ -103,7 +103,7 @@ export function decodeLegacySnapshot(
   const store = emptyStore();
   const place = { index, term: term(0), timeMs: 0 };
   const transaction = createLegacyTransaction(store, place, () => undefined);
-  // A counter that was never raised has no key.
+  // A counter that was never incremented has no key.
   if (state.count !== 0) transaction.put("data", counterKey, toBytes(String(state.count)));
   for (const { key, command, ...record } of state.keys) {
     rememberOutcome(transaction, key, { ...record, fingerprint: sha256(encodeLatin1(command)) });
@@ -113,29 +113,33 @@ export function decodeLegacySnapshot(
 }
 
 /** Writes keys as they were before the first revision. */
-function createLegacyTransaction(store: Store, place: EntryPosition, note: OnChange): Transaction {
-  const newest = Number.POSITIVE_INFINITY;
+function createLegacyTransaction(
+  store: Store,
+  place: EntryPosition,
+  onChange: OnChange,
+): Transaction {
+  const newestRevision = Number.POSITIVE_INFINITY;
   const visit: Transaction["visit"] = (space, interval, onVersion) =>
-    visitKeys(store[space], interval, newest, onVersion);
+    visitKeys(store[space], interval, newestRevision, onVersion);
   return {
     place,
     store,
     revision: firstRevision,
     compacted: 0,
-    get: (space, key) => versionAt(store[space], key, newest),
+    get: (space, key) => versionAt(store[space], key, newestRevision),
     visit,
     count: (space, interval) => countWithin(store[space].newest, interval),
     put(space, key, value) {
       const revisions = { createRevision: firstRevision, modRevision: firstRevision, version: 1 };
       const written = { key, value, ...revisions, lease: noBytes, salt: noSalt, previous: null };
-      note(space, setBaseVersion(store[space], written));
+      onChange(space, setBaseVersion(store[space], written));
     },
     delete(space, interval) {
       const deleted: Version[] = [];
       visit(space, interval, (version) => deleted.push(version) > 0);
       for (const version of deleted) {
         removeBaseVersion(store[space], version.key);
-        note(space, { ...version, value: null, version: 0 });
+        onChange(space, { ...version, value: null, version: 0 });
       }
     },
     deleteInSteps: notInLegacyLogs,
@@ -147,7 +151,7 @@ function createLegacyTransaction(store: Store, place: EntryPosition, note: OnCha
     caller: null,
     rights: allRights,
     requireRoom: () => undefined,
-    // The only service in these logs writes last.
+    // There is nothing to undo: the only service in these logs writes as its last step.
     *undo() {},
   };
 }

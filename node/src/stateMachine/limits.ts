@@ -11,19 +11,22 @@ export const commandBytesMax = 1.5 * mebibyte;
 export const entryBytesMax = 7 * mebibyte;
 /** Maximum size of the keys and values that a service's query reads, and of a page of the log. */
 export const rangeBytesMax = 20 * mebibyte;
-/** Maximum size of the response to a range request. gRPC's clients take no message of 2 GiB or more. */
+/** Maximum size of the response to a range request. gRPC clients reject messages of 2 GiB or more. */
 export const responseBytesMax = 2_000 * mebibyte;
-/** The most bytes that the numbers of one key take in a response, with their tags and lengths. */
+/** Maximum size of one key's numeric fields in a response, including tags and lengths. */
 export const numbersBytes = 56;
 /**
  * Maximum number of keys that a transaction with writes may read, as all other writes wait meanwhile. A transaction
  * that only reads has no such limit.
  */
 export const scannedKeysMax = 1_000_000;
-/** Sorting compares each key about this often or more, so a sorted key counts this many times. */
+/**
+ * Sorting compares each key about this many times or more, so a sorted key counts this many times towards
+ * `scannedKeysMax`.
+ */
 export const sortedKeyWeight = 20;
 /**
- * Maximum part of JavaScript's heap for the store. A snapshot from another member is read while
- * the old state is still in memory.
+ * Maximum fraction of the JavaScript heap for the store. A snapshot from another member is read while the old state is
+ * still in memory.
  */
 export const storeShareOfHeap = 0.4;

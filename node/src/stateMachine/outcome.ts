@@ -4,7 +4,10 @@ import type { Term } from "../consensus/state/ids.ts";
 export type Outcome =
   | {
       readonly kind: "applied";
-      /** Where the command took effect. For a repeated one, the first time. */
+      /**
+       * The log index at which the command took effect. For a repeated command, this is the index of its first
+       * execution.
+       */
       readonly index: number;
       readonly term: Term;
       /** The service's response, with one character per byte. */
@@ -19,7 +22,7 @@ export type CommandFault =
   | { readonly code: "command.refused"; readonly reason: string }
   /** The caller is unknown or lacks the permission. */
   | { readonly code: "command.denied"; readonly reason: string }
-  /** The service has a defect. Nothing was written. */
+  /** The service had an internal error. Nothing was written. */
   | { readonly code: "command.failed"; readonly reason: string }
   /** The idempotency key was used for another command. */
   | { readonly code: "idempotency.mismatch"; readonly key: string };

@@ -1,6 +1,6 @@
 /**
- * The store's two quotas: memory, for keys, hashes and short values; and the disk, for values in files. Only the keys
- * that exist count. History may take more, and is compacted when room is short.
+ * The store has two quotas. The memory quota covers keys, hashes and short values, and the disk quota covers values in
+ * files. Only live keys count. History may use more space, and is compacted when space runs low.
  */
 import { firstRevision } from "../store/keyspace.ts";
 import { isCompactionDone, memoryUsage, type Store } from "../store/store.ts";
@@ -12,22 +12,25 @@ export type Quota = {
   readonly quotaBytes?: number;
   /** Maximum size of the values in files; unlimited if not given. */
   readonly diskQuotaBytes?: number;
-  /** Whether too few members have room on their disks, whatever fills them. */
+  /** Whether too few members have free disk space, for whatever reason. */
   readonly areDisksFull?: () => boolean;
 };
 
-/** `held` leaves out replaced versions and deletions. */
+/** `all` is the total number of bytes. `held` counts only live keys, without replaced versions and deletions. */
 export type Usage = { readonly all: number; readonly held: number; readonly quotaBytes: number };
 
 /** Minimum number of old revisions that can be read, and from which a watch can start. */
 const historyRevisions = 100_000;
-/** Older revisions are compacted after this many new ones. */
+/** Older revisions are compacted after this many new revisions. */
 const compactEvery = 10_000;
-/** Less history in files is not worth compacting when the disks are full. No put can replace this much. */
+/**
+ * When the disks are full, history in files is compacted only if it exceeds this size. No single put can replace this
+ * many bytes.
+ */
 const reclaimedBytesMin = entryBytesMax;
 const unlimited = Number.POSITIVE_INFINITY;
 
-/** Until snapshots are manifests, each has all values, and so they count as memory. */
+/** Until snapshots are manifests, each snapshot contains all values, so values in files count as memory too. */
 export function measureMemory(store: Store, { quotaBytes = unlimited }: Quota): Usage {
   const { all, held } = memoryUsage(store);
   const { fileBytes, historyFileBytes } = store.data;
@@ -52,8 +55,9 @@ function isExceeded({ held, quotaBytes }: Usage): boolean {
 }
 
 /**
- * The values that the newest revision has deleted cannot be compacted until another revision follows. If they are what
- * fills the disks, one more put must pass. No put can replace that many bytes, so the next one is refused again.
+ * The values that the newest revision has deleted cannot be compacted until another revision follows. If these values
+ * fill the disks, one more put must be allowed. No put can replace that many bytes, so the following put is refused
+ * again.
  */
 function needsNextRevision(store: Store): boolean {
   const { historyFileBytes, revision } = store.data;
@@ -64,7 +68,7 @@ function needsNextRevision(store: Store): boolean {
 
 /**
  * The revision up to which the history is compacted. Old revisions are compacted at intervals. When the store is nearly
- * full, and much of that is history, half of them are.
+ * full and much of it is history, half of the retained revisions are compacted.
  */
 export function findCompaction(store: Store, quota: Quota, compacted: number): number {
   const { revision, historyFileBytes } = store.data;

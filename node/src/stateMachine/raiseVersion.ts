@@ -4,7 +4,7 @@ import { readClusterVersion, versionKey } from "./clusterVersion.ts";
 import type { Outcome } from "./handlerTypes.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** @param command the version to raise it to, in digits */
+/** @param command the new version, as decimal text */
 export function raiseVersion(transaction: Transaction, command: string): Outcome {
   const version = readClusterVersion(transaction.store);
   if (Number(command) > version) transaction.put("system", versionKey, toBytes(command));

@@ -25,7 +25,7 @@ export type Request = {
   readonly command: string;
 };
 
-/** Requests from other members are encoded. Those of the leader's own clients need not be. */
+/** Requests from other members arrive encoded. Requests from the leader's own clients need no encoding. */
 export type RequestOrBytes = Uint8Array | Request;
 
 /** Approximate size in memory. */
@@ -37,17 +37,17 @@ const layoutVersion = 2;
 
 /** Expects printable ASCII within the lengths above, which was checked when the request came in. */
 export function encodeRequest({ caller, service, idempotencyKey, command }: Request): Uint8Array {
-  const to = scratchWriter();
-  writeNumber(to, layoutVersion, 1);
+  const output = scratchWriter();
+  writeNumber(output, layoutVersion, 1);
   for (const text of [toUtf8(caller ?? ""), service, idempotencyKey ?? ""]) {
-    writeNumber(to, text.length, 2);
-    writeCharacters(to, text);
+    writeNumber(output, text.length, 2);
+    writeCharacters(output, text);
   }
-  writeCharacters(to, command);
-  return written(to);
+  writeCharacters(output, command);
+  return written(output);
 }
 
-/** A request to raise the counter. */
+/** A request to increment the counter. */
 export function encodeIncrement(
   by: number,
   idempotencyKey: string | null,
@@ -58,25 +58,25 @@ export function encodeIncrement(
 
 /** @returns null when the bytes are not a request */
 export function decodeRequest(bytes: Uint8Array): Request | null {
-  const from = reader(bytes);
-  const version = readNumber(from, 1);
+  const input = reader(bytes);
+  const version = readNumber(input, 1);
   if (version !== layoutVersion && version !== 1) return null;
   const isLegacy = version === 1;
-  const caller = isLegacy ? "" : fromUtf8(readShort(2));
-  const [service, key] = [readShort(isLegacy ? 1 : 2), readShort(isLegacy ? 1 : 2)];
-  if (from.failed || caller === null || !isPrintable(service) || !isPrintable(key)) return null;
+  const caller = isLegacy ? "" : fromUtf8(readPrefixedText(2));
+  const [service, key] = [readPrefixedText(isLegacy ? 1 : 2), readPrefixedText(isLegacy ? 1 : 2)];
+  if (input.failed || caller === null || !isPrintable(service) || !isPrintable(key)) return null;
   return {
     caller: caller === "" ? null : caller,
     service,
     idempotencyKey: key === "" ? null : key,
-    command: decodeLatin1(bytes, from.at, bytes.length),
+    command: decodeLatin1(bytes, input.at, bytes.length),
   };
 
-  function readShort(lengthBytes: number): string {
-    const end = readNumber(from, lengthBytes) + from.at;
-    if (end > bytes.length) from.failed = true;
-    const text = decodeLatin1(bytes, from.at, Math.min(end, bytes.length));
-    from.at = end;
+  function readPrefixedText(lengthBytes: number): string {
+    const end = readNumber(input, lengthBytes) + input.at;
+    if (end > bytes.length) input.failed = true;
+    const text = decodeLatin1(bytes, input.at, Math.min(end, bytes.length));
+    input.at = end;
     return text;
   }
 }

@@ -2,8 +2,8 @@
  * The replicated state on one member. Committed entries are applied here, once and in order.
  *
  * The active leader executes requests before they are committed, on its newest state, and the log gets the resulting
- * writes. If other entries are committed instead, these writes are undone. So readers name the moment at which they
- * read: `committed()` is the state that the cluster has agreed on.
+ * writes. If other entries are committed instead, these writes are undone. So readers specify the moment (the
+ * revisions) at which they read: `committed()` is the state that the cluster has agreed on.
  */
 import type { Term } from "../consensus/state/ids.ts";
 import { type Bytes, type Interval, toBytes } from "../store/bytes.ts";
@@ -56,8 +56,8 @@ export type CommandEntry = EntryPosition & { readonly payload: Uint8Array };
 export type Proposed =
   | { readonly payload: Uint8Array }
   /**
-   * The request gets no log entry. Otherwise strangers could fill the log with denied requests, and
-   * defective services with their attempts.
+   * The request gets no log entry. Otherwise unauthorized clients could fill the log with denied requests, and faulty
+   * services could fill it with failed attempts.
    */
   | { readonly payload: null; readonly fault: CommandFault };
 
@@ -65,56 +65,68 @@ export type StateMachine = {
   /**
    * Executes a request on the active leader.
    *
-   * @param place where the entry will be in the log: higher with each call of one term
+   * @param place the entry's future position in the log, which increases with each call within a term
    * @returns the entry's payload
    */
   propose(request: RequestOrBytes, place: EntryPosition): Proposed;
   /**
-   * The same in steps. Between two steps the caller may move `place` within its term, apply entries of that term, and
-   * read. It may also drop the steps: the next request or another leader's entry undoes what they wrote.
+   * Like `propose`, in steps. Between two steps the caller may move `place` within its term, apply entries of that
+   * term, and read. It may also abandon the steps: the next request or another leader's entry undoes what they wrote.
    */
   proposeInSteps(request: RequestOrBytes, place: EntryPosition): Steps<Proposed>;
   /** @returns the outcome of a committed command; null except on the leader that executed it */
   apply(entry: CommandEntry): Outcome | null;
-  /** The same in steps. Until they are finished, the state can only be read, captured or replaced. */
+  /** Like `apply`, in steps. Until the steps are finished, the state can only be read, captured or replaced. */
   applyInSteps(entry: CommandEntry): Steps<Outcome | null>;
   /** The newest state. It is never older than `committed()`. */
   store(): Store;
   committed(): Moment;
   /** Reads the store with these entries applied, although they may never be committed. */
   readWithEntries<Value>(
-    ahead: readonly CommandEntry[],
-    read: (store: Store, at: Moment) => Value,
+    uncommitted: readonly CommandEntry[],
+    read: (store: Store, moment: Moment) => Value,
   ): Value;
   /**
    * SHA-256 of the current committed state, with one character per byte. Finish the steps of the previous hash first.
    */
   hash(): Steps<string>;
-  /** Gives up the oldest hash whose steps have not begun. */
+  /** Discards the oldest hash whose steps have not begun. */
   skipHash(): void;
   /** Builds the Merkle tree of a restored state, while the machine keeps running. Finish this before a hash begins. */
   buildTree(): Steps<void>;
-  /** Proves what a client's key held at the last hash; null if that is forgotten, or the next hash has begun. */
+  /** Proves what a client's key held at the last hash; null if that state was compacted, or the next hash has begun. */
   prove(key: Bytes): Proven | null;
-  /** Whether a hash in the log can be compared with this one. False for hashes that earlier releases computed differently. */
+  /**
+   * Whether a hash in the log can be compared with this machine's hash. False for hashes that earlier releases computed
+   * differently.
+   */
   isComparable(): boolean;
-  /** The current committed state, while the machine keeps running. The caller must take all steps. */
+  /** Encodes the current committed state, while the machine keeps running. The caller must run all steps. */
   capture(): Steps<Uint8Array>;
-  /** The same in another form. */
-  captureWith<Result>(read: (store: Store, at: Moment) => Steps<Result>): Steps<Result>;
-  /** Lists it without the cluster's own data, such as password hashes and the secret that signs tokens. */
+  /** Like `capture`, but `read` produces the result. */
+  captureWith<Result>(read: (store: Store, moment: Moment) => Steps<Result>): Steps<Result>;
+  /**
+   * Lists the committed state without the cluster's internal data, such as password hashes and the secret that signs
+   * tokens.
+   */
   listCopy(): Steps<Listing>;
-  /** Forgets some compacted versions, as each commit does. @returns whether nothing more can be forgotten now */
+  /**
+   * Frees some compacted versions, as each commit does.
+   * @returns true if nothing more can be freed now
+   */
   tidy(): boolean;
   /**
-   * Replaces the state. Nothing may be applied or executed meanwhile. Until it is
-   * finished, the previous state can be read.
+   * Replaces the state. Nothing may be applied or executed meanwhile. Until the steps are finished, the previous state
+   * can be read.
    *
    * @param term the term of the entry at `index`; needed only by a machine that may execute requests afterwards
-   * @returns whether the bytes are a state; if not, nothing has changed
+   * @returns whether the bytes are a valid state; if not, nothing has changed
    */
   restore(state: Uint8Array, index: number, term?: Term): Steps<boolean>;
-  /** The same for a state in any form. @param read gets the steps that decode the forms which need no files */
+  /**
+   * Like `restore`, for a snapshot in any format.
+   * @param read receives the steps that decode the formats which need no files
+   */
   restoreWith(
     snapshot: { readonly state: Uint8Array; readonly index: number; readonly term: Term | null },
     read: (decode: Steps<Store | null>) => Steps<Store | null>,
@@ -128,7 +140,7 @@ export type StateMachineOptions = ExecuteOptions &
     readonly leaseTimes?: LeaseTimes;
     /** The clients' keys that only services may write. */
     readonly guarded?: readonly Interval[];
-    /** Takes the clients' large values; without it they stay in memory. */
+    /** Stores the clients' large values. Without it they stay in memory. */
     readonly values?: ValueWriter | undefined;
     /** The newest cluster version that this program supports; `newestVersion` if not given. */
     readonly clusterVersionMax?: number;
@@ -151,21 +163,21 @@ type MachineState = StateMachineOptions & {
   store: Store;
   hasher: StateHasher;
   committed: Moment;
-  /** Outcomes by log index. */
+  /** Outcomes of the requests that were executed here, by log index. */
   readonly made: Map<number, PendingOutcome>;
   /** The term in which uncommitted requests were executed; null if there are none. */
   aheadIn: Term | null;
-  /** While a request or an entry is half written or half undone: the newest moment that is whole. */
+  /** Set while a request or an entry is partly written or partly undone: the newest consistent moment. */
   wholeAt: Moment | null;
-  /** The term of the last applied command or snapshot, and the last such term before it. */
+  /** The term of the last applied command or snapshot, and the most recent earlier term that had one. */
   terms: { readonly last: Term | null; readonly before: Term | null };
-  /** Snapshots in progress. The history that they read must stay. */
+  /** Snapshots in progress. The history that they read must not be freed. */
   readonly capturing: Set<Steps<unknown>>;
 };
 
 export function createStateMachine(options: StateMachineOptions): StateMachine {
   const store = emptyStore(options.values);
-  const running: MachineState = {
+  const machine: MachineState = {
     ...options,
     store,
     hasher: createStateHasher(options.sha256),
@@ -177,43 +189,45 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
     capturing: new Set(),
   };
   return {
-    propose: (request, place) => finish(propose(running, request, place)),
-    proposeInSteps: (request, place) => propose(running, request, place),
-    apply: (entry) => finish(apply(running, entry)),
-    applyInSteps: (entry) => apply(running, entry),
-    store: () => running.store,
-    committed: () => running.committed,
-    readWithEntries: (ahead, read) => readWithEntries(running, ahead, read),
-    hash: () => running.hasher.hash(running.committed),
-    skipHash: () => running.hasher.skip(),
-    buildTree: () => running.hasher.build(),
-    prove: (key) => prove(running, key),
+    propose: (request, place) => finish(propose(machine, request, place)),
+    proposeInSteps: (request, place) => propose(machine, request, place),
+    apply: (entry) => finish(apply(machine, entry)),
+    applyInSteps: (entry) => apply(machine, entry),
+    store: () => machine.store,
+    committed: () => machine.committed,
+    readWithEntries: (uncommitted, read) => readWithEntries(machine, uncommitted, read),
+    hash: () => machine.hasher.hash(machine.committed),
+    skipHash: () => machine.hasher.skip(),
+    buildTree: () => machine.hasher.build(),
+    prove: (key) => prove(machine, key),
     isComparable: () => {
-      return readClusterVersion(running.store, running.committed) >= stateHashVersion;
+      return readClusterVersion(machine.store, machine.committed) >= stateHashVersion;
     },
-    capture: () => capture(running, encodeStore),
-    captureWith: (read) => capture(running, read),
+    capture: () => capture(machine, encodeStore),
+    captureWith: (read) => capture(machine, read),
     listCopy: () =>
-      capture(running, (whole, at) => listStore({ ...whole, system: emptyStore().system }, at)),
-    tidy: () => running.capturing.size > 0 || collectCompacted(running.store, running.committed),
+      capture(machine, (fullStore, moment) =>
+        listStore({ ...fullStore, system: emptyStore().system }, moment),
+      ),
+    tidy: () => machine.capturing.size > 0 || collectCompacted(machine.store, machine.committed),
     restore: (state, index, term) =>
-      restore(running, { state, index, term: term ?? null }, (decode) => decode),
-    restoreWith: (snapshot, read) => restore(running, snapshot, read),
+      restore(machine, { state, index, term: term ?? null }, (decode) => decode),
+    restoreWith: (snapshot, read) => restore(machine, snapshot, read),
   };
 }
 
 function* propose(
-  running: MachineState,
+  machine: MachineState,
   request: RequestOrBytes,
   place: EntryPosition,
 ): Steps<Proposed> {
-  const { store, made, sha256, makeSalt, leaseTimes = timeless } = running;
-  if (running.aheadIn !== place.term) discardUncommitted(running);
-  if (running.wholeAt !== null) yield* rollBackTo(store, running.wholeAt);
-  running.aheadIn = place.term;
-  running.wholeAt = currentMoment(store);
+  const { store, made, sha256, makeSalt, leaseTimes = timeless } = machine;
+  if (machine.aheadIn !== place.term) discardUncommitted(machine);
+  if (machine.wholeAt !== null) yield* rollBackTo(store, machine.wholeAt);
+  machine.aheadIn = place.term;
+  machine.wholeAt = currentMoment(store);
   leaseTimes.enterTerm(place.term);
-  const { last, before } = running.terms;
+  const { last, before } = machine.terms;
   const writes: Write[] = [];
   const decoded = request instanceof Uint8Array ? decodeRequest(request) : request;
   const caller = decoded?.caller ?? null;
@@ -223,22 +237,22 @@ function* propose(
     leaseTimes,
     formerTerm: last === place.term ? before : last,
     caller,
-    outside: running,
-    quota: running,
+    outside: machine,
+    quota: machine,
     sha256,
-    guarded: decoded !== null && isService(decoded) ? [] : (running.guarded ?? []),
+    guarded: decoded !== null && isService(decoded) ? [] : (machine.guarded ?? []),
   });
   const outcome: Outcome =
     decoded === null
       ? { kind: "refused", fault: { code: "command.refused", reason: "not a request" } }
-      : yield* executeRequest(transaction, decoded, running);
-  running.wholeAt = null;
+      : yield* executeRequest(transaction, decoded, machine);
+  machine.wholeAt = null;
   if (outcome.kind === "refused" && unloggedFaults.has(outcome.fault.code)) {
     return { payload: null, fault: outcome.fault };
   }
   const { compacted } = transaction;
-  const begin = findCompaction(store, running, compacted);
-  if (begin > compacted) transaction.compact(begin);
+  const compactionRevision = findCompaction(store, machine, compacted);
+  if (compactionRevision > compacted) transaction.compact(compactionRevision);
   if (caller !== null && writes.length > 0 && readClusterVersion(store) >= authorsVersion) {
     writes.push({ kind: "author", value: toBytes(toUtf8(caller)), salt: makeSalt() });
   }
@@ -246,27 +260,27 @@ function* propose(
   return { payload: encodeWrites(writes, sha256) };
 }
 
-function* apply(running: MachineState, place: CommandEntry): Steps<Outcome | null> {
+function* apply(machine: MachineState, place: CommandEntry): Steps<Outcome | null> {
   const { payload } = place;
-  const { made, store, hasher, sha256 } = running;
-  const { last } = running.terms;
-  if (place.term !== last) running.terms = { last: place.term, before: last };
-  const own = made.get(place.index);
+  const { made, store, hasher, sha256 } = machine;
+  const { last } = machine.terms;
+  if (place.term !== last) machine.terms = { last: place.term, before: last };
+  const pending = made.get(place.index);
   made.delete(place.index);
-  const isOwn = own?.term === place.term;
-  if (isOwn && running.aheadIn === place.term) {
-    yield* commit(running, own.moment);
-    return own.outcome;
+  const wasExecutedHere = pending?.term === place.term;
+  if (wasExecutedHere && machine.aheadIn === place.term) {
+    yield* commit(machine, pending.moment);
+    return pending.outcome;
   }
-  discardUncommitted(running);
-  if (running.wholeAt !== null) yield* rollBackTo(store, running.wholeAt);
-  running.wholeAt = null;
+  discardUncommitted(machine);
+  if (machine.wholeAt !== null) yield* rollBackTo(store, machine.wholeAt);
+  machine.wholeAt = null;
   if (isWriteSet(payload)) {
-    running.wholeAt = running.committed;
+    machine.wholeAt = machine.committed;
     yield* applyWrites(store, decodeWrites(payload, sha256));
-    yield* commit(running, currentMoment(store));
-    running.wholeAt = null;
-    return isOwn ? own.outcome : null;
+    yield* commit(machine, currentMoment(store));
+    machine.wholeAt = null;
+    return wasExecutedHere ? pending.outcome : null;
   }
   if (hasRevisions(store)) return null;
   return applyLegacyEntry(store, payload, { place, note: hasher.note, sha256 });
@@ -278,11 +292,11 @@ function prove({ store, hasher, committed }: MachineState, key: Bytes): Proven |
   return hasher.prove(key, versionAt(store.data, key, moment.data));
 }
 
-/** Takes about 0.1 ms. */
+/** Changes passed to the hasher per step, which takes about 0.1 ms. */
 const notedAtOnce = 1_000;
 
-function* commit(running: MachineState, moment: Moment): Steps<void> {
-  const { store, hasher, committed, clusterVersionMax } = running;
+function* commit(machine: MachineState, moment: Moment): Steps<void> {
+  const { store, hasher, committed, clusterVersionMax } = machine;
   let count = 0;
   for (const space of ["data", "system"] as const) {
     for (const version of changesAfter(store[space], committed[space])) {
@@ -293,14 +307,14 @@ function* commit(running: MachineState, moment: Moment): Steps<void> {
       if (count % notedAtOnce === 0) yield;
     }
   }
-  running.committed = moment;
-  if (running.capturing.size === 0) collectCompacted(store, moment);
+  machine.committed = moment;
+  if (machine.capturing.size === 0) collectCompacted(store, moment);
 }
 
-/** The moment is taken now, and its history is kept until the steps end. */
+/** Captures the state as of this call, and keeps its history until the steps end. */
 function capture<Result>(
   { store, committed, capturing }: MachineState,
-  read: (store: Store, at: Moment) => Steps<Result>,
+  read: (store: Store, moment: Moment) => Steps<Result>,
 ): Steps<Result> {
   const steps = read(store, committed);
   capturing.add(steps);
@@ -314,31 +328,31 @@ function capture<Result>(
 }
 
 /**
- * Gives up the requests executed here, because other entries take their place in the log. The caller undoes their
- * writes, by returning to `wholeAt`.
+ * Abandons the requests executed here, because other entries take their place in the log. The caller undoes their
+ * writes by rolling back to `wholeAt`.
  */
-function discardUncommitted(running: MachineState): void {
-  if (running.aheadIn !== null) running.wholeAt = running.committed;
-  running.aheadIn = null;
+function discardUncommitted(machine: MachineState): void {
+  if (machine.aheadIn !== null) machine.wholeAt = machine.committed;
+  machine.aheadIn = null;
 }
 
 function readWithEntries<Value>(
   { store, committed, aheadIn, wholeAt, sha256 }: MachineState,
-  ahead: readonly CommandEntry[],
-  read: (store: Store, at: Moment) => Value,
+  uncommitted: readonly CommandEntry[],
+  read: (store: Store, moment: Moment) => Value,
 ): Value {
   if (aheadIn !== null || wholeAt !== null) return read(store, wholeAt ?? currentMoment(store));
   // The writes of version 0.1 cannot be undone, so use a copy.
-  const seen = hasRevisions(store) ? store : cloneStore(store);
+  const target = hasRevisions(store) ? store : cloneStore(store);
   const { values } = store.data;
-  // These writes are undone at once, and would only fill the files.
+  // Keep the values in memory: these writes are undone at once, and would only waste space in the files.
   store.data.values = null;
   try {
-    for (const { payload, ...place } of ahead) {
-      if (isWriteSet(payload)) finish(applyWrites(seen, decodeWrites(payload, sha256)));
-      else if (seen !== store) applyLegacyEntry(seen, payload, { place, note: ignore, sha256 });
+    for (const { payload, ...place } of uncommitted) {
+      if (isWriteSet(payload)) finish(applyWrites(target, decodeWrites(payload, sha256)));
+      else if (target !== store) applyLegacyEntry(target, payload, { place, note: ignore, sha256 });
     }
-    return read(seen, currentMoment(seen));
+    return read(target, currentMoment(target));
   } finally {
     // Do this even if `read` throws, or these entries would be applied twice.
     finish(rollBackTo(store, committed));
@@ -347,25 +361,25 @@ function readWithEntries<Value>(
 }
 
 function* restore(
-  running: MachineState,
+  machine: MachineState,
   ...[{ state, index, term }, read]: Parameters<StateMachine["restoreWith"]>
 ): Steps<boolean> {
-  const { made, sha256, values = null } = running;
+  const { made, sha256, values = null } = machine;
   function* decode(): Steps<Store | null> {
     return (yield* decodeStore(state, values)) ?? decodeLegacySnapshot(state, index, sha256);
   }
   const store = yield* read(decode());
   if (store === null) return false;
   store.data.values = values;
-  requireSupportedVersion(store, running.clusterVersionMax);
-  running.hasher = yield* createHasherForStore(store, sha256);
-  running.store = store;
-  running.committed = currentMoment(store);
-  running.aheadIn = null;
-  running.wholeAt = null;
-  running.terms = { last: term, before: null };
-  running.capturing.clear();
-  for (const known of made.keys()) if (known <= index) made.delete(known);
+  requireSupportedVersion(store, machine.clusterVersionMax);
+  machine.hasher = yield* createHasherForStore(store, sha256);
+  machine.store = store;
+  machine.committed = currentMoment(store);
+  machine.aheadIn = null;
+  machine.wholeAt = null;
+  machine.terms = { last: term, before: null };
+  machine.capturing.clear();
+  for (const pendingIndex of made.keys()) if (pendingIndex <= index) made.delete(pendingIndex);
   return true;
 }
 

@@ -48,18 +48,21 @@ export type Transaction = {
   get(space: SpaceName, key: Bytes): Version | null;
   /** Visits keys in order until `visit` returns false. Nothing may be written meanwhile. */
   visit(space: SpaceName, interval: Interval, visit: (version: Version) => boolean): void;
-  /** The same for any number of keys. */
+  /** Like `visit`, but in steps, for any number of keys. */
   visitInSteps(
     space: SpaceName,
     interval: Interval,
     visit: (version: Version) => boolean,
   ): Steps<void>;
-  /** The number of keys, at about 1 µs for 100,000. Includes deleted keys until they are compacted. */
+  /** The number of keys, including deleted keys until they are compacted. Takes about 1 µs per 100,000 keys. */
   count(space: SpaceName, interval: Interval): number;
   put(space: SpaceName, key: Bytes, value: Bytes, lease?: Bytes): void;
-  /** For a few keys. */
+  /** Deletes an interval that holds only a few keys. */
   delete(space: SpaceName, interval: Interval): void;
-  /** For any number of keys. @param onDeleted called with each version that was deleted */
+  /**
+   * Deletes any number of keys, in steps.
+   * @param onDeleted called with each version that was deleted
+   */
   deleteInSteps(
     space: SpaceName,
     interval: Interval,
@@ -75,7 +78,10 @@ export type Transaction = {
   readonly caller: string | null;
   /** The caller's rights. */
   readonly rights: Rights;
-  /** Throws even if a service has caught the error of an earlier write. @throws EtcdError writesTooLarge */
+  /**
+   * Checks that the writes fit into one entry. Throws even if a service has caught the error of an earlier write.
+   * @throws EtcdError writesTooLarge
+   */
   requireRoom(): void;
   /** Undoes all writes of this command. */
   undo(): Steps<void>;
@@ -83,13 +89,13 @@ export type Transaction = {
 
 /** The time left on leases, as the leader counts it. */
 export type LeaseTimes = {
-  /** Call this before each command. Times that were counted in earlier terms are forgotten. */
+  /** Call this before each command. Timers from earlier terms are discarded. */
   enterTerm(term: Term): void;
   /** Restarts the lease's timer. @param ttl in seconds */
   renew(lease: Bytes, ttl: number): void;
-  /** The lease's record was deleted. Its time is counted until that is committed. */
+  /** Records that the lease's record was deleted. Its timer keeps running until the deletion is committed. */
   noteRevoked(lease: Bytes): void;
-  /** In seconds, rounded up; null if nobody counts the time. */
+  /** In seconds, rounded up; null if the lease has no timer. */
   remaining(lease: Bytes): number | null;
   /** The current lease time (leaseCheckpoints.ts). The first call of a term starts it at `storedMs`. */
   leaseTimeMs(storedMs: number): number;
@@ -114,7 +120,7 @@ export type TransactionOptions = {
   readonly formerTerm: Term | null;
   readonly caller: string | null;
   readonly outside: ExternalAuth;
-  /** Beyond it no client's key can be written. */
+  /** Once the quota is exceeded, puts of clients' keys are refused. */
   readonly quota: Quota;
   readonly sha256: Sha256;
   /** The clients' keys that this command may not change, whoever the caller is. */
@@ -136,14 +142,14 @@ export function beginTransaction(
     guarded,
   }: TransactionOptions,
 ): Transaction {
-  const before = currentMoment(store);
-  const newest = Number.POSITIVE_INFINITY;
+  const startMoment = currentMoment(store);
+  const newestRevision = Number.POSITIVE_INFINITY;
   let bytes = 0;
-  const lookup = withExternalAuth(createLookup(store, newest), outside);
+  const lookup = withExternalAuth(createLookup(store, newestRevision), outside);
 
   function write(written: Write): void {
     requireAllowed(written);
-    if (applyWrite(store, written, before).length > 0 || written.kind === "compact")
+    if (applyWrite(store, written, startMoment).length > 0 || written.kind === "compact")
       record(written);
   }
 
@@ -152,14 +158,14 @@ export function beginTransaction(
     interval: Interval,
     onDeleted?: (version: Version) => void,
   ): Steps<void> {
-    const whole: Write = { kind: "delete", space, ...interval };
-    requireAllowed(whole);
-    let [parts, isRecorded] = [0, false];
-    for (const part of splitDeletion(store, whole)) {
-      if (parts > 0) yield;
-      parts += 1;
-      const deletions = applyWrite(store, part, before);
-      if (deletions.length > 0 && !isRecorded) record(whole);
+    const fullDeletion: Write = { kind: "delete", space, ...interval };
+    requireAllowed(fullDeletion);
+    let [batchCount, isRecorded] = [0, false];
+    for (const batch of splitDeletion(store, fullDeletion)) {
+      if (batchCount > 0) yield;
+      batchCount += 1;
+      const deletions = applyWrite(store, batch, startMoment);
+      if (deletions.length > 0 && !isRecorded) record(fullDeletion);
       isRecorded ||= deletions.length > 0;
       for (const { previous } of deletions) if (previous !== null) onDeleted?.(previous);
     }
@@ -177,13 +183,14 @@ export function beginTransaction(
   }
 
   function isGuarded(written: Write): boolean {
-    if (written.kind === "put") return guarded.some((each) => isWithin(written.key, each));
+    if (written.kind === "put")
+      return guarded.some((guardedInterval) => isWithin(written.key, guardedInterval));
     if (written.kind !== "delete") return false;
     let hasGuardedKey = false;
-    for (const each of guarded) {
-      const common = intersect(each, written);
-      if (common === null || hasGuardedKey) continue;
-      visitKeys(store[written.space], common, newest, () => {
+    for (const guardedInterval of guarded) {
+      const overlap = intersect(guardedInterval, written);
+      if (overlap === null || hasGuardedKey) continue;
+      visitKeys(store[written.space], overlap, newestRevision, () => {
         hasGuardedKey = true;
         return false;
       });
@@ -198,11 +205,12 @@ export function beginTransaction(
   return {
     place,
     store,
-    revision: before.data + 1,
-    compacted: before.compacted,
-    get: (space, key) => versionAt(store[space], key, newest),
-    visit: (space, interval, visit) => visitKeys(store[space], interval, newest, visit),
-    visitInSteps: (space, interval, visit) => visitInSteps(store[space], interval, newest, visit),
+    revision: startMoment.data + 1,
+    compacted: startMoment.compacted,
+    get: (space, key) => versionAt(store[space], key, newestRevision),
+    visit: (space, interval, visit) => visitKeys(store[space], interval, newestRevision, visit),
+    visitInSteps: (space, interval, visit) =>
+      visitInSteps(store[space], interval, newestRevision, visit),
     count: (space, interval) => countWithin(store[space].newest, interval),
     put(space, key, value, lease = noBytes) {
       if (space === "data" && isFull(store, quota)) throw new EtcdError("noSpace");
@@ -220,7 +228,7 @@ export function beginTransaction(
     rights: resolveRights(lookup, caller),
     requireRoom,
     *undo() {
-      yield* rollBackTo(store, before);
+      yield* rollBackTo(store, startMoment);
       writes.length = 0;
       bytes = 0;
     },

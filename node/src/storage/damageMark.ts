@@ -1,9 +1,9 @@
 /**
  * The mark of a disk that has lost data. It stays until the member has rejoined (protocol.md, 3.10).
  *
- * Each finding of recovery is an empty file, `lost-data.<hash of the finding>.<random>`. A file without content cannot
- * be torn or damaged, and usually fits on a full disk. The same finding at the next start adds no file. The mark's id is
- * a hash of all these names, so any further damage changes it, and so does the same damage after a rejoin.
+ * Each problem that recovery finds is recorded as an empty file, `lost-data.<hash of the finding>.<random>`. An empty
+ * file cannot be torn or damaged, and usually fits on a full disk. The same finding at the next start adds no file. The
+ * mark's id is a hash of all these names, so any further damage changes it, and so does the same damage after a rejoin.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
@@ -16,15 +16,15 @@ const markName = /^lost-data\.[0-9a-f]{16}\.[0-9a-f]{16}$/;
 /**
  * Resolves once the finding is durable. Call it before the damaged data is moved or removed.
  *
- * @param finding the same text for as long as the same damage is there
+ * @param finding describes the damage; the same damage must always give the same text
  * @throws StorageError storage.unusable
  */
 export async function markDamage(disk: Disk, directory: string, finding: string): Promise<void> {
   const prefix = `lost-data.${shortHash(finding)}.`;
-  const known = listMarks(directory).find((name) => name.startsWith(prefix));
-  const path = join(directory, known ?? prefix + randomBytes(8).toString("hex"));
+  const existingName = listMarks(directory).find((name) => name.startsWith(prefix));
+  const path = join(directory, existingName ?? prefix + randomBytes(8).toString("hex"));
   try {
-    // A known file is opened too: the process that created it may have ended before its name was durable.
+    // An existing file is opened too, because the process that created it may have ended before its name was durable.
     const file = await disk.open(path, "keep");
     await file.close();
   } catch (error) {
@@ -41,7 +41,7 @@ export function readDamageId(directory: string): string | null {
 /** Resolves once the mark is durably gone. After a rejection, call it again. */
 export async function clearDamageMark(disk: Disk, directory: string): Promise<void> {
   const cleared = join(directory, "lost-data.cleared");
-  for (const name of readdirSync(directory).filter((each) => markName.test(each))) {
+  for (const name of readdirSync(directory).filter((fileName) => markName.test(fileName))) {
     // Only a rename is durable: a file that was merely removed may be back after a power failure.
     await disk.rename(join(directory, name), cleared);
     await disk.remove(cleared);

@@ -26,7 +26,7 @@ export function sha256Chain(previous: Hash, bytes: Uint8Array): Hash {
 /** For the store, as text with one character per byte. */
 export const sha256Bytes: Sha256 = (bytes) => hashOf("sha256", bytes, "binary");
 
-/** This many salts are created at a time, as each by itself costs ten times as much. */
+/** Salts are generated in batches, because generating them one by one costs ten times as much. */
 const salts = Buffer.alloc(256 * saltBytes);
 let saltsUsed = salts.length;
 

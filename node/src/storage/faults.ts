@@ -36,13 +36,13 @@ export function withStorageErrors<Result>(path: string, action: () => Result): R
 }
 
 /**
- * The error to throw for one that occurred at or below `at`. Only errors of the
- * operating system are converted.
+ * Converts an error that occurred at or below `fallbackPath` to a StorageError. Only operating system errors are
+ * converted.
  */
-export function toStorageError(at: string, error: unknown): unknown {
+export function toStorageError(fallbackPath: string, error: unknown): unknown {
   if (!isSystemError(error) && !isTooLarge(error)) return error;
-  // A failed read does not name its file.
-  const path = (isSystemError(error) ? error.path : undefined) ?? at;
+  // The error of a failed read does not include the file's path.
+  const path = (isSystemError(error) ? error.path : undefined) ?? fallbackPath;
   const fault = { code: "storage.unusable", path, reason: error.message } as const;
   return new StorageError(fault, `cannot use ${path}: ${error.message}`, { cause: error });
 }

@@ -33,7 +33,7 @@ import { crc32 } from "node:zlib";
 import { StorageError } from "./faults.ts";
 
 export const formatVersion = 4;
-/** Commit d805584 wrote it. Its logs belong to another contract, so no cluster can continue with them. */
+/** The format of commit d805584. Its logs belong to another contract, so no cluster can continue with them. */
 export const legacyFormatVersion = 2;
 export const magics = { promises: "dsc-prom", snapshot: "dsc-snap", segment: "dsc-segm" } as const;
 type Magic = (typeof magics)[keyof typeof magics];
@@ -48,9 +48,9 @@ export function writePreamble(target: Buffer, magic: Magic): void {
 }
 
 /**
- * Returns false when the bytes are not such a preamble, which means damage.
+ * Returns false when the bytes are not a valid preamble with this magic, which indicates damage.
  *
- * @throws StorageError storage.versionUnknown when the preamble is intact, but of another version
+ * @throws StorageError storage.versionUnknown when the preamble is intact, but has another version
  */
 export function readPreamble(
   source: Buffer,
@@ -76,7 +76,7 @@ export function readPreamble(
 export const segmentHeaderBytes = preambleBytes + 16;
 
 export type SegmentHeader = {
-  /** Counts the segments, from 1. */
+  /** The segment's number, starting at 1. */
   readonly sequence: number;
   /** Number of valid bytes in the previous segment. */
   readonly previousEnd: number;

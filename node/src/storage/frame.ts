@@ -25,13 +25,13 @@ export function splitIntoFrames(
   for (const run of runs) {
     let first = 0;
     sizeBytes += runHeaderBytes;
-    for (const [at, entry] of run.entries.entries()) {
+    for (const [index, entry] of run.entries.entries()) {
       const entryBytes = entryHeaderBytes + entry.bytes.length;
-      if (sizeBytes + entryBytes > bytesMax && (at > first || group.length > 0)) {
-        group.push(sliceRun(run, first, at));
+      if (sizeBytes + entryBytes > bytesMax && (index > first || group.length > 0)) {
+        group.push(sliceRun(run, first, index));
         group = [];
         groups.push(group);
-        first = at;
+        first = index;
         sizeBytes = frameHeaderBytes + runHeaderBytes;
       }
       sizeBytes += entryBytes;
@@ -58,16 +58,16 @@ export function frameBytes(runs: readonly Run<Entry>[]): number {
  * Fills `target`, which must have exactly `frameBytes(runs)` bytes, except for the frame's header.
  */
 export function encodeFrame(target: Buffer, runs: readonly Run<Entry>[]): void {
-  let at = frameHeaderBytes;
+  let offset = frameHeaderBytes;
   for (const { after, entries } of runs) {
-    target.writeUIntBE(after, at, 6);
-    target.writeUInt32BE(entries.length, at + 6);
-    at += runHeaderBytes;
+    target.writeUIntBE(after, offset, 6);
+    target.writeUInt32BE(entries.length, offset + 6);
+    offset += runHeaderBytes;
     for (const entry of entries) {
-      target.writeUInt32BE(entry.bytes.length, at);
-      target.write(entry.hash, at + 4, hashBytes, "hex");
-      target.set(entry.bytes, at + entryHeaderBytes);
-      at += entryHeaderBytes + entry.bytes.length;
+      target.writeUInt32BE(entry.bytes.length, offset);
+      target.write(entry.hash, offset + 4, hashBytes, "hex");
+      target.set(entry.bytes, offset + entryHeaderBytes);
+      offset += entryHeaderBytes + entry.bytes.length;
     }
   }
 }
@@ -96,33 +96,33 @@ export type FrameCheck =
   | { readonly kind: "end" }
   | { readonly kind: "fault"; readonly fault: FrameFault };
 
-/** Checks the bytes from `at` on: a whole frame, only zeros (`end`), or something else. */
-export function checkFrame(source: Buffer, at: number, marker: number): FrameCheck {
-  if (isZeroFrom(source, at)) return { kind: "end" };
+/** Checks whether the bytes at `offset` are a complete frame, only zeros (`end`), or something else. */
+export function checkFrame(source: Buffer, offset: number, marker: number): FrameCheck {
+  if (isZeroFrom(source, offset)) return { kind: "end" };
   const fault = (reason: string): FrameCheck => ({ kind: "fault", fault: { reason } });
-  if (source.length - at < frameHeaderBytes) return fault("the frame's header is incomplete");
-  if (source.readUInt32BE(at) !== marker) return fault("no frame begins here");
-  const end = at + frameHeaderBytes + source.readUInt32BE(at + 4);
+  if (source.length - offset < frameHeaderBytes) return fault("the frame's header is incomplete");
+  if (source.readUInt32BE(offset) !== marker) return fault("no frame begins here");
+  const end = offset + frameHeaderBytes + source.readUInt32BE(offset + 4);
   if (end > source.length) return fault(`the frame should reach to ${end}: the file is shorter`);
-  const frame = source.subarray(at, end);
+  const frame = source.subarray(offset, end);
   const expectedCrc = frame.readUInt32BE(8);
   const actualCrc = frameCrc(frame);
   if (expectedCrc === actualCrc) return { kind: "frame", end };
   return { kind: "fault", fault: { reason: "the frame's CRC differs", expectedCrc, actualCrc } };
 }
 
-/** Finds the first whole frame that begins after `at`; null if there is none. */
+/** Finds the first complete frame that begins after `offset`; null if there is none. */
 export function findNextFrame(
   source: Buffer,
-  at: number,
+  offset: number,
   marker: number,
 ): { readonly at: number; readonly end: number } | null {
   const needle = Buffer.alloc(4);
   needle.writeUInt32BE(marker);
-  for (let found = source.indexOf(needle, at + 1); found >= 0; ) {
-    const check = checkFrame(source, found, marker);
-    if (check.kind === "frame") return { at: found, end: check.end };
-    found = source.indexOf(needle, found + 1);
+  for (let candidate = source.indexOf(needle, offset + 1); candidate >= 0; ) {
+    const check = checkFrame(source, candidate, marker);
+    if (check.kind === "frame") return { at: candidate, end: check.end };
+    candidate = source.indexOf(needle, candidate + 1);
   }
   return null;
 }
@@ -130,29 +130,29 @@ export function findNextFrame(
 /** The runs in a whole frame, as views into it; `null` when it holds something else. */
 export function readRuns(frame: Buffer): Run<StoredEntry>[] | null {
   const runs: Run<StoredEntry>[] = [];
-  let at = frameHeaderBytes;
-  while (at < frame.length) {
-    if (frame.length - at < runHeaderBytes) return null;
-    const after = frame.readUIntBE(at, 6);
-    const count = frame.readUInt32BE(at + 6);
+  let offset = frameHeaderBytes;
+  while (offset < frame.length) {
+    if (frame.length - offset < runHeaderBytes) return null;
+    const after = frame.readUIntBE(offset, 6);
+    const count = frame.readUInt32BE(offset + 6);
     const entries: StoredEntry[] = [];
-    at += runHeaderBytes;
+    offset += runHeaderBytes;
     while (entries.length < count) {
-      if (frame.length - at < entryHeaderBytes) return null;
-      const end = at + entryHeaderBytes + frame.readUInt32BE(at);
+      if (frame.length - offset < entryHeaderBytes) return null;
+      const end = offset + entryHeaderBytes + frame.readUInt32BE(offset);
       if (end > frame.length) return null;
       entries.push({
-        hash: view(frame, at + 4, at + 4 + hashBytes),
-        bytes: view(frame, at + entryHeaderBytes, end),
+        hash: view(frame, offset + 4, offset + 4 + hashBytes),
+        bytes: view(frame, offset + entryHeaderBytes, end),
       });
-      at = end;
+      offset = end;
     }
     runs.push({ after, entries });
   }
   return runs;
 }
 
-/** Always a plain Uint8Array, so that entries do not differ by their source. */
+/** Always returns a plain Uint8Array, so that entries have the same type wherever they come from. */
 function view(source: Buffer, start: number, end: number): Uint8Array {
   return new Uint8Array(source.buffer, source.byteOffset + start, end - start);
 }
@@ -160,9 +160,9 @@ function view(source: Buffer, start: number, end: number): Uint8Array {
 const zeros = Buffer.alloc(65_536);
 
 export function isZeroFrom(source: Buffer, from: number): boolean {
-  for (let at = from; at < source.length; at += zeros.length) {
-    const end = Math.min(at + zeros.length, source.length);
-    if (source.compare(zeros, 0, end - at, at, end) !== 0) return false;
+  for (let offset = from; offset < source.length; offset += zeros.length) {
+    const end = Math.min(offset + zeros.length, source.length);
+    if (source.compare(zeros, 0, end - offset, offset, end) !== 0) return false;
   }
   return true;
 }

@@ -1,8 +1,9 @@
 /**
- * Reads the log of a data directory in the oldest format (version 2, written by commit d805584), without changing anything.
+ * Reads the log of a data directory in the oldest format (version 2, written by commit d805584), without changing
+ * anything.
  *
- * Segments and frames are as today. Entries other than commands, and the snapshot's header, have other fields: only
- * their place in the log is read.
+ * Segments and frames have the current layout. The snapshot's header and all entries other than commands have different
+ * fields, so only their position in the log is read.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { crc32 } from "node:zlib";
@@ -23,7 +24,7 @@ export type LegacyEntry = {
   readonly payload: Uint8Array | null;
 };
 export type LegacyLog = {
-  /** The state as of an entry; null if the log is there from the first entry on. */
+  /** The state as of an entry; null if the log starts at the first entry. */
   readonly snapshot: {
     readonly index: number;
     readonly term: number;

@@ -1,12 +1,12 @@
 /**
  * Allows only one process per data directory.
  *
- * Node has no call for file locks, but it includes SQLite, which uses POSIX record locks. They end
- * with their process however it ends, and work between containers that share a volume on one
- * kernel. The file is only locked and never written, so it stays empty.
+ * Node has no call for file locks, but it includes SQLite, which uses POSIX record locks. These locks are released when
+ * their process ends for any reason, and work between containers that share a volume on one kernel. The file is only
+ * locked and never written, so it stays empty.
  *
- * Safety assumes: nothing else in this process opens `lock`. Closing any descriptor of a file drops
- * the process's POSIX locks on it.
+ * Safety assumes: nothing else in this process opens `lock`. Closing any descriptor of a file drops the process's POSIX
+ * locks on it.
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -18,18 +18,18 @@ export type DirectoryLock = { release(): void };
 
 const sqliteBusy = 5;
 // Keeps the databases from being garbage-collected, which would close them and release their locks.
-const held = new Set<DatabaseSync>();
+const openLocks = new Set<DatabaseSync>();
 
 /** @throws StorageError storage.locked with the holder's name; storage.unusable */
 export function lockDirectory(directory: string): DirectoryLock {
   const path = join(directory, "lock");
   const holderPath = join(directory, "lock.holder");
   const database = acquire(path, directory, holderPath);
-  held.add(database);
+  openLocks.add(database);
   writeHolder(holderPath);
   return {
     release() {
-      held.delete(database);
+      openLocks.delete(database);
       rmSync(holderPath, { force: true });
       database.close();
     },
@@ -62,7 +62,7 @@ function acquire(path: string, directory: string, holderPath: string): DatabaseS
   }
 }
 
-/** Loaded only for a lock: Node.js 20, which has no SQLite, runs commands that can do without. */
+/** SQLite is loaded only when a lock is needed, so that other commands still run on Node.js 20, which has no SQLite. */
 function loadSqlite(): typeof import("node:sqlite") {
   const sqlite = process.getBuiltinModule("node:sqlite");
   if (sqlite !== undefined) return sqlite;

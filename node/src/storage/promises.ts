@@ -39,10 +39,10 @@ export function openPromises(options: {
   const { directory, disk, log, count } = options;
   const path = join(directory, "promises");
   const slots = readSlots(path);
-  const damagedAt = slotPositions.filter((_, at) => slots[at] === "damaged");
+  const damagedOffsets = slotPositions.filter((_, at) => slots[at] === "damaged");
   // A damaged slot stays until it is written again. One copy of it is enough.
-  if (damagedAt.length > 0 && !existsSync(`${path}.damaged`)) copyAside(path, log);
-  for (const offset of damagedAt) {
+  if (damagedOffsets.length > 0 && !existsSync(`${path}.damaged`)) copyAside(path, log);
+  for (const offset of damagedOffsets) {
     count("journal_damaged_total");
     log.error(
       { file: path, offset },
@@ -50,20 +50,20 @@ export function openPromises(options: {
     );
   }
   let newest = findNewestSlot(slots);
-  let opened: DiskFile | null = null;
+  let file: DiskFile | null = null;
 
   return {
     recovered: newest?.slot.promised ?? null,
-    isDamaged: damagedAt.length > 0,
+    isDamaged: damagedOffsets.length > 0,
     async write(promised) {
-      opened ??= await disk.open(path, "keep");
+      file ??= await disk.open(path, "keep");
       const slot = { generation: (newest?.slot.generation ?? 0) + 1, promised };
       const at = newest?.at === 0 ? 1 : 0;
-      await opened.write(encodeSlot(slot), slotPositions[at]);
+      await file.write(encodeSlot(slot), slotPositions[at]);
       newest = { at, slot };
     },
     async close() {
-      await opened?.close();
+      await file?.close();
     },
   };
 }

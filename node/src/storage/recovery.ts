@@ -1,11 +1,11 @@
 /**
- * Reads the log after a restart. The result is the replay of all frames from the first one to the
- * first that is not valid. Nothing after that one is used.
+ * Reads the log after a restart. It replays the frames in order up to the first invalid frame, and uses nothing after
+ * that.
  *
- * After the last whole frame there may be a torn one: a write that was cut short when the process
- * ended or the power failed, and that was never acknowledged. It is removed. Anything else that
- * cannot be read is damage, which is moved aside and counted, and marks the disk. Only damage to
- * entries that the snapshot has replaced is skipped.
+ * The last complete frame may be followed by a torn write: a write that was cut short when the process ended or the
+ * power failed, and that was never acknowledged. It is removed. Anything else that cannot be read is damage: the data
+ * is moved aside, a metric counts it, and the disk is marked as damaged. Only damage to entries that the snapshot has
+ * replaced is skipped.
  */
 import { rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
@@ -46,7 +46,7 @@ export type RecoveredLog = {
 };
 
 export type RecoveryOptions = {
-  /** Ids of damage whose loss an operator has accepted. */
+  /** Ids of the damage marks for which an operator has accepted the data loss. */
   readonly acceptedDamageIds?: readonly string[];
   readonly directory: string;
   readonly disk: Disk;
@@ -69,16 +69,16 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
       "the journal is damaged, but only in entries that are no longer needed",
     );
   }
-  const read = withStorageErrors(directory, () => {
+  const snapshotResult = withStorageErrors(directory, () => {
     for (const sequence of listSegments(directory)) readHeader(directory, sequence);
     return readWholeSnapshot(directory);
   });
-  if (read === "damaged") {
+  if (snapshotResult === "damaged") {
     await markDamage(disk, directory, "snapshot");
     withStorageErrors(directory, () => setSnapshotAside(options, listSegments(directory)));
   }
 
-  const stored = read === "damaged" ? null : read;
+  const stored = snapshotResult === "damaged" ? null : snapshotResult;
   const firstSequence = stored?.firstSegment ?? 1;
   const { frames, entries, cut } = withStorageErrors(directory, () => {
     removeLeftovers(directory, firstSequence);
@@ -97,10 +97,10 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
 }
 
 /**
- * Returns the disk's mark, if it has one. Call this after `recoverLog`.
+ * Returns the disk's damage mark, if it has one. Call this after `recoverLog`.
  *
- * A lost promise marks the disk if the log has entries of a later term than the promise that is left. A former leader
- * could then replace these entries. A promise that was torn has no such entries, as they are written after it.
+ * A lost promise marks the disk if the log has entries of a later term than the remaining promise, because a former
+ * leader could then replace these entries. A torn promise has no such entries, as they are written after the promise.
  *
  * @throws StorageError storage.unusable
  */
@@ -118,10 +118,11 @@ export async function recoverDamageMark(
 }
 
 /**
- * Reads the log without changing anything. It ends where the data is damaged. A log whose last segments are missing
- * looks like a shorter one: nothing on the disk names them.
+ * Reads the log without changing anything. The result ends where the data is damaged. A log whose last segments are
+ * missing looks like a shorter log, because nothing on the disk refers to them.
  *
- * @returns `damage` as `describeDamage` returns it, or the mark of damage that a node has already removed
+ * @returns `damage` as `describeDamage` returns it, or else a note that the disk is marked for damage which a node has
+ * already removed
  * @throws StorageError
  */
 export function readLog(
@@ -129,32 +130,37 @@ export function readLog(
   digest: Digest,
 ): Pick<RecoveredLog, "stored" | "entries"> & { readonly damage: string | null } {
   return withStorageErrors(directory, () => {
-    const read = readWholeSnapshot(directory);
-    const stored = read === "damaged" ? null : read;
+    const snapshotResult = readWholeSnapshot(directory);
+    const stored = snapshotResult === "damaged" ? null : snapshotResult;
     const firstSequence = stored?.firstSegment ?? 1;
     const sequences = listSegments(directory).filter((sequence) => sequence >= firstSequence);
     const base = stored?.snapshot.at ?? origin;
     const scan = scanSegments(directory, sequences, firstSequence, { covered: base });
     const { entries, cut } = replay(scan, base, digest);
     const isMarked = readDamageId(directory) !== null;
-    const earlier = isMarked ? `${directory} has lost data, as its file lost-data.* shows` : null;
+    const earlierDamage = isMarked
+      ? `${directory} has lost data, as its file lost-data.* shows`
+      : null;
     return {
       stored,
       entries,
-      damage: describeDamage(directory, read === "damaged", cut) ?? earlier,
+      damage: describeDamage(directory, snapshotResult === "damaged", cut) ?? earlierDamage,
     };
   });
 }
 
-/** A snapshot is damaged if its index is. Damaged values can be fetched one by one, and do not count. */
+/**
+ * A snapshot counts as damaged if its index files are damaged. Damaged values do not count, because they can be fetched
+ * one by one.
+ */
 function readWholeSnapshot(directory: string): ReturnType<typeof readSnapshot> {
-  const read = readSnapshot(directory);
-  if (read === null || read === "damaged") return read;
-  const manifest = parseManifest(read.snapshot.state);
-  return manifest === null || isIndexIntact(directory, manifest) ? read : "damaged";
+  const result = readSnapshot(directory);
+  if (result === null || result === "damaged") return result;
+  const manifest = parseManifest(result.snapshot.state);
+  return manifest === null || isIndexIntact(directory, manifest) ? result : "damaged";
 }
 
-/** The file and its fault, for people; null if the log is whole, or ends in a torn write. */
+/** A readable description of the damaged file and its fault; null if the log is intact, or ends in a torn write. */
 export function describeDamage(
   directory: string,
   isSnapshotDamaged: boolean,
@@ -206,12 +212,12 @@ export function replayWith<Read extends Chainable>(
   for (;;) {
     const { items, gap } = collectItems(frames, base.index);
     const { entries, broken } = chainEntries(read, items, base, digest);
-    const bad = broken ?? gap;
-    const frame = bad === null ? undefined : frames[bad.frame];
-    if (bad === null || frame === undefined) return { frames, entries, cut };
-    frames = frames.slice(0, bad.frame);
+    const badFrame = broken ?? gap;
+    const frame = badFrame === null ? undefined : frames[badFrame.frame];
+    if (badFrame === null || frame === undefined) return { frames, entries, cut };
+    frames = frames.slice(0, badFrame.frame);
     const { sequence, at } = frame;
-    cut = { sequence, at, torn: false, fault: { reason: bad.reason } };
+    cut = { sequence, at, torn: false, fault: { reason: badFrame.reason } };
   }
 }
 
@@ -268,19 +274,22 @@ function moveDamageAside(
   { directory, log, count }: RecoveryOptions,
 ): boolean {
   const path = segmentPath(directory, sequence);
-  const where = { file: path, offset: at, ...fault };
+  const logFields = { file: path, offset: at, ...fault };
   if (torn) {
-    log.warn(where, "the journal ends in a torn write, which was never acknowledged: removed it");
+    log.warn(
+      logFields,
+      "the journal ends in a torn write, which was never acknowledged: removed it",
+    );
     return true;
   }
   const movedFrom = at <= segmentHeaderBytes ? sequence : sequence + 1;
   const isCopied = movedFrom === sequence || copyAside(path, log);
-  for (const later of sequences) {
-    if (later >= movedFrom) moveAside(segmentPath(directory, later));
+  for (const laterSequence of sequences) {
+    if (laterSequence >= movedFrom) moveAside(segmentPath(directory, laterSequence));
   }
   count("journal_damaged_total");
   log.error(
-    where,
+    logFields,
     "the journal is damaged: later entries are lost, and their files are kept as *.damaged",
   );
   return isCopied;
@@ -300,7 +309,7 @@ function setSnapshotAside(
   );
 }
 
-/** Leaves only segments that hold nothing but frames. */
+/** Deletes and truncates segments, so that only valid frames remain. */
 function trimSegments(
   directory: string,
   valid: { frames: readonly ScannedFrame[]; firstSequence: number; isCopied: boolean },

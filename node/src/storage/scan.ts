@@ -28,7 +28,7 @@ export type ScannedFrame = {
   readonly runs: readonly Run<StoredEntry>[];
 };
 
-/** Where the valid data ends. Nothing from `at` on is used. */
+/** Where the valid data ends. Nothing from `offset` on is used. */
 export type Cut = {
   readonly sequence: number;
   readonly at: number;
@@ -52,8 +52,8 @@ export function segmentPath(directory: string, sequence: number): string {
 
 /** Ascending. */
 export function listSegments(directory: string): number[] {
-  const found = readdirSync(directory).map(parseSegmentName);
-  return found.filter((sequence) => sequence !== null).sort((a, b) => a - b);
+  const sequences = readdirSync(directory).map(parseSegmentName);
+  return sequences.filter((sequence) => sequence !== null).sort((a, b) => a - b);
 }
 
 /** @throws StorageError storage.versionUnknown, storage.unusable */
@@ -90,8 +90,8 @@ export function scanSegments(
 ): Scan {
   const frames: ScannedFrame[] = [];
   for (const [position, sequence] of sequences.entries()) {
-    const cut = (fault: FrameFault, at = 0, torn = false): Scan => {
-      return { frames, cut: { sequence, at, torn, fault } };
+    const cut = (fault: FrameFault, offset = 0, torn = false): Scan => {
+      return { frames, cut: { sequence, at: offset, torn, fault } };
     };
     const expected = firstSequence + position;
     if (sequence !== expected) return cut({ reason: `segment ${expected} is missing before it` });
@@ -103,17 +103,17 @@ export function scanSegments(
     const path = segmentPath(directory, sequence);
     const bytes = withStorageErrors(path, () => readFileSync(path));
     const isCovered = covered !== undefined && endsBy(frames.at(-1)?.runs, covered.index);
-    const found = scanFrames(bytes.subarray(0, end), header, isCovered ? covered.index : null);
-    for (const at of found.skipped) covered?.onSkipped?.(path, at);
+    const scanned = scanFrames(bytes.subarray(0, end), header, isCovered ? covered.index : null);
+    for (const offset of scanned.skipped) covered?.onSkipped?.(path, offset);
     // Push one by one: as arguments of one call, the frames of a long
     // segment would overflow the stack.
-    for (const frame of found.frames) frames.push(frame);
-    if (found.fault !== null) {
-      const torn = next === undefined && mayBeTorn(bytes, found.end, header.marker);
-      return cut(found.fault, found.end, torn);
+    for (const frame of scanned.frames) frames.push(frame);
+    if (scanned.fault !== null) {
+      const torn = next === undefined && mayBeTorn(bytes, scanned.end, header.marker);
+      return cut(scanned.fault, scanned.end, torn);
     }
-    if (end !== undefined && found.end < end) {
-      return cut({ reason: `frames should reach to ${end}` }, found.end);
+    if (end !== undefined && scanned.end < end) {
+      return cut({ reason: `frames should reach to ${end}` }, scanned.end);
     }
   }
   return { frames, cut: null };
@@ -132,7 +132,7 @@ function scanFrames(
     const span =
       check.kind === "frame"
         ? { at: end, end: check.end }
-        : findRestart(source, { before: spans.at(-1), marker, coveredIndex });
+        : findFrameAfterDamage(source, { before: spans.at(-1), marker, coveredIndex });
     if (span === null) break;
     if (span.at !== end) skipped.push(end);
     spans.push(span);
@@ -140,11 +140,12 @@ function scanFrames(
     check = checkFrame(source, end, marker);
   }
 
-  // Entries are views and may live long. Views of a copy do not keep the zeros in memory.
-  const used = Buffer.from(new Uint8Array(source.subarray(0, end)).buffer);
+  // Entries are views into this buffer and may live long. Copy the used part, so that they do not keep the trailing
+  // zeros in memory.
+  const usedBytes = Buffer.from(new Uint8Array(source.subarray(0, end)).buffer);
   const frames: ScannedFrame[] = [];
   for (const span of spans) {
-    const runs = readRuns(used.subarray(span.at, span.end));
+    const runs = readRuns(usedBytes.subarray(span.at, span.end));
     if (runs === null) {
       const fault = { reason: "the frame holds no runs of entries" };
       return { frames, skipped, end: span.at, fault };
@@ -162,7 +163,7 @@ type Span = { readonly at: number; readonly end: number };
  *
  * @param before the segment's last frame before the damage
  */
-function findRestart(
+function findFrameAfterDamage(
   source: Buffer,
   {
     before,

@@ -1,8 +1,9 @@
 /**
- * Writes snapshots in the background, beside the entries.
+ * Writes snapshots in the background, concurrently with the entries.
  *
- * Only the newest snapshot waits. It covers all that an older one does, and it may fit on a disk that has no room for
- * the older one. So the queue holds at most two in memory: one that is being written, and one that waits.
+ * Only the newest snapshot is queued. It covers everything that an older snapshot does, and it may fit on a disk that
+ * has no room for the older snapshot. So at most two snapshots are in memory: the one being written, and the one that
+ * is queued.
  */
 import type { Write } from "../consensus/effect.ts";
 import type { WriteRetrier } from "./writeRetrier.ts";
@@ -10,11 +11,11 @@ import type { WriteRetrier } from "./writeRetrier.ts";
 export type SnapshotWrite = Extract<Write, { kind: "snapshot" }>;
 
 export type SnapshotQueue = {
-  /** Resolves once the snapshot is durable, or once a later one has taken its place in the queue. */
+  /** Resolves once the snapshot is durable, or once a later snapshot has replaced it in the queue. */
   add(write: SnapshotWrite): Promise<void>;
   /**
-   * Call this when another writer needs the snapshot's file. The waiting snapshot is dropped, and later ones wait until
-   * `resume` has been called as often.
+   * Call this when another writer needs the snapshot file. The queued snapshot is dropped, and later snapshots wait
+   * until every `pause` has been matched by a `resume`.
    */
   pause(): void;
   resume(): void;
@@ -22,7 +23,7 @@ export type SnapshotQueue = {
   idle(): Promise<void>;
 };
 
-type Waiting = {
+type QueuedSnapshot = {
   readonly write: SnapshotWrite;
   readonly resolve: () => void;
   readonly reject: (reason: unknown) => void;
@@ -33,10 +34,10 @@ export function createSnapshotQueue(
   persistence: WriteRetrier,
   attempt: (write: SnapshotWrite) => Promise<void>,
 ): SnapshotQueue {
-  let waiting: Waiting | null = null;
-  let current: Waiting | null = null;
+  let waiting: QueuedSnapshot | null = null;
+  let current: QueuedSnapshot | null = null;
   let pauses = 0;
-  let working: Promise<void> | null = null;
+  let draining: Promise<void> | null = null;
 
   async function attemptNewest(): Promise<void> {
     if (waiting !== null || pauses > 0) {
@@ -49,7 +50,7 @@ export function createSnapshotQueue(
     if (current !== null) await attempt(current.write);
   }
 
-  async function work(): Promise<void> {
+  async function drainQueue(): Promise<void> {
     while (waiting !== null && pauses === 0) {
       await persistence.retry(attemptNewest).then(
         () => current?.resolve(),
@@ -57,11 +58,11 @@ export function createSnapshotQueue(
       );
       current = null;
     }
-    working = null;
+    draining = null;
   }
 
-  function startWork(): void {
-    if (waiting !== null && pauses === 0) working ??= work();
+  function startDraining(): void {
+    if (waiting !== null && pauses === 0) draining ??= drainQueue();
   }
 
   return {
@@ -69,7 +70,7 @@ export function createSnapshotQueue(
       waiting?.resolve();
       return new Promise((resolve, reject) => {
         waiting = { write, resolve, reject };
-        startWork();
+        startDraining();
       });
     },
     pause() {
@@ -79,10 +80,10 @@ export function createSnapshotQueue(
     },
     resume() {
       pauses -= 1;
-      startWork();
+      startDraining();
     },
     async idle() {
-      await working;
+      await draining;
     },
   };
 }

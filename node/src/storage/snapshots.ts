@@ -47,10 +47,10 @@ export async function writeSnapshot(
   try {
     await file.write(head, 0);
     let crc = crc32(head.subarray(preambleBytes));
-    for (let at = 0; at < snapshot.state.length; at += pieceBytes) {
-      const piece = snapshot.state.subarray(at, at + pieceBytes);
+    for (let offset = 0; offset < snapshot.state.length; offset += pieceBytes) {
+      const piece = snapshot.state.subarray(offset, offset + pieceBytes);
       crc = crc32(piece, crc);
-      await file.write(piece, head.length + at);
+      await file.write(piece, head.length + offset);
     }
     const tail = Buffer.alloc(crcBytes);
     tail.writeUInt32BE(crc);
@@ -65,7 +65,7 @@ export async function writeSnapshot(
 }
 
 /**
- * `null` when there is none, `damaged` when it is not valid.
+ * Returns `null` when there is no snapshot, and `damaged` when it is not valid.
  *
  * @throws StorageError storage.versionUnknown, storage.unusable
  */
@@ -108,12 +108,12 @@ function decode(descriptor: number, path: string): StoredSnapshot | null {
 
 /** One system call reads 2 GiB at most, and may read less than requested. */
 function readAt(descriptor: number, target: Uint8Array, position: number): void {
-  let done = 0;
-  while (done < target.length) {
-    const length = Math.min(target.length - done, 1 << 30);
-    const bytesRead = readSync(descriptor, target, done, length, position + done);
+  let readBytes = 0;
+  while (readBytes < target.length) {
+    const length = Math.min(target.length - readBytes, 1 << 30);
+    const bytesRead = readSync(descriptor, target, readBytes, length, position + readBytes);
     if (bytesRead === 0) return;
-    done += bytesRead;
+    readBytes += bytesRead;
   }
 }
 

@@ -1,11 +1,11 @@
 /**
- * The next segment: a file of zeros, prepared in the background. Writing into it does not
- * change the file's size, so the file system has to sync only the data itself (measured: a
- * seventh to a third less at the median).
+ * The next segment: a file of zeros, preallocated in the background. Writing into it does not change the file's size,
+ * so the file system has to sync only the data itself. In measurements, the median sync took a seventh to a third less
+ * time.
  */
 import type { Disk, DiskFile } from "./disk.ts";
 
-/** Small, so that the entries are not delayed by a piece that is being written. */
+/** The zeros are written in small pieces, so that they do not delay the writes of entries. */
 const zeros = Buffer.alloc(131_072);
 
 export type SpareSegment = {
@@ -47,8 +47,8 @@ export function createSpareSegment(disk: Disk, path: string, sizeBytes: number):
 }
 
 /**
- * @param isAwaited whether entries wait for the file. The rest is then written at once: many small writes would take
- * minutes on a slow disk, and one turn each of a busy event loop.
+ * @param isAwaited whether entries are waiting for the file. The rest of the file is then written at once, because many
+ * small writes would take minutes on a slow disk, and each would need one turn of a busy event loop.
  */
 async function makeSpare(
   disk: Disk,
@@ -58,12 +58,13 @@ async function makeSpare(
 ): Promise<DiskFile> {
   const file = await disk.open(path, "empty");
   try {
-    for (let at = 0; at < sizeBytes; ) {
-      const leftBytes = sizeBytes - at;
+    for (let offset = 0; offset < sizeBytes; ) {
+      const leftBytes = sizeBytes - offset;
       // The first piece is always small, so that repeated attempts on a full disk cost little.
-      const piece = at > 0 && isAwaited() ? Buffer.alloc(leftBytes) : zeros.subarray(0, leftBytes);
-      await file.write(piece, at);
-      at += piece.length;
+      const piece =
+        offset > 0 && isAwaited() ? Buffer.alloc(leftBytes) : zeros.subarray(0, leftBytes);
+      await file.write(piece, offset);
+      offset += piece.length;
     }
     return file;
   } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Keeps the names of tokens in a file. A name never changes, and with some RPC endpoints it can be found only while
- * the token is new. The file is just a cache: if it cannot be read or written, the chain is asked.
+ * Caches the names of membership tokens in a file. A name never changes, and some RPC endpoints can find it only while
+ * the token is new. If the file cannot be read or written, the names are read from the chain.
  */
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -32,8 +32,8 @@ export function withTokenNameFile(
 
   async function load(): Promise<Map<string, string>> {
     const file = fileSchema.parse(JSON.parse(await readFile(path, "utf8")));
-    const isOurs = file.chainId === chainId && file.contract === contract;
-    return new Map(isOurs ? Object.entries(file.names) : []);
+    const isSameCluster = file.chainId === chainId && file.contract === contract;
+    return new Map(isSameCluster ? Object.entries(file.names) : []);
   }
 
   async function save(names: ReadonlyMap<string, string>): Promise<void> {
@@ -51,7 +51,7 @@ export function withTokenNameFile(
     for (const [tokenId, name] of names) search.onName(BigInt(tokenId), name);
     const tokenIds = search.tokenIds.filter((tokenId) => !names.has(tokenId.toString()));
     if (tokenIds.length === 0) return;
-    const known = names.size;
+    const cachedCount = names.size;
     function onName(tokenId: bigint, name: string): void {
       names.set(tokenId.toString(), name);
       search.onName(tokenId, name);
@@ -59,7 +59,7 @@ export function withTokenNameFile(
     try {
       await find({ ...search, tokenIds, onName });
     } finally {
-      if (names.size > known) saved = saved.then(() => save(names));
+      if (names.size > cachedCount) saved = saved.then(() => save(names));
       await saved;
     }
   };

@@ -1,4 +1,4 @@
-/** Repeats writes until the disk accepts them, and reports the problem meanwhile. */
+/** Retries writes until the disk accepts them, and reports the problem meanwhile. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { JournalHealth, Log } from "../runtime/ports.ts";
 import { isSystemError, StorageError } from "./faults.ts";
@@ -8,21 +8,23 @@ const retryMsMax = 1_000;
 
 export type WriteRetrier = {
   /**
-   * Repeats `attempt` while the operating system refuses it. Any other error is a defect
-   * of the program, and is thrown.
+   * Retries `attempt` while it fails with an operating system error. Any other error is a bug, and is thrown.
    *
    * @throws StorageError storage.closed, once `giveUp` was called and an attempt failed
    */
   retry(attempt: () => Promise<void>): Promise<void>;
-  /** For a writer that repeats its attempts itself. @returns a function to call with each outcome; null is success */
+  /**
+   * For a writer that does its own retries.
+   * @returns a function to call with each outcome; null means success
+   */
   createReporter(): (error: NodeJS.ErrnoException | null) => void;
-  /** Unhealthy while any write is being repeated, even if others succeed meanwhile. */
+  /** Unhealthy while any write is being retried, even if other writes succeed meanwhile. */
   health(): JournalHealth;
   giveUp(): void;
 };
 
 export function createWriteRetrier(directory: string, log: Log): WriteRetrier {
-  const ended = new AbortController();
+  const shutdown = new AbortController();
   /** The writes whose last attempt failed, each with the reason. */
   const failing = new Map<object, string>();
 
@@ -47,8 +49,8 @@ export function createWriteRetrier(directory: string, log: Log): WriteRetrier {
         } catch (error) {
           if (!isSystemError(error)) throw error;
           onFailure(attempt, error);
-          await delay(waitMs, undefined, { signal: ended.signal }).catch(() => undefined);
-          if (ended.signal.aborted) throw closedError(directory);
+          await delay(waitMs, undefined, { signal: shutdown.signal }).catch(() => undefined);
+          if (shutdown.signal.aborted) throw closedError(directory);
         }
       }
     },
@@ -60,7 +62,7 @@ export function createWriteRetrier(directory: string, log: Log): WriteRetrier {
       const [reason] = failing.values();
       return reason === undefined ? { ok: true } : { ok: false, reason };
     },
-    giveUp: () => ended.abort(),
+    giveUp: () => shutdown.abort(),
   };
 }
 

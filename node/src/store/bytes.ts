@@ -1,6 +1,6 @@
 /**
- * Keys and values are bytes, kept as text with one character per byte (latin1). Such text compares
- * as bytes do, and a short one takes half the memory of an array.
+ * Keys and values are bytes, kept as strings with one character per byte (latin1). These strings compare as the bytes
+ * do, and a short string takes half the memory of a byte array.
  */
 export type Bytes = string & { readonly brand: "Bytes" };
 
@@ -27,10 +27,10 @@ export function isWithin(key: Bytes, { from, to }: Interval): boolean {
   return key >= from && (to === null || key < to);
 }
 
-/** @returns null when they have no key in common */
-export function intersect(one: Interval, other: Interval): Interval | null {
-  const from = isWithin(other.from, { from: one.from, to: null }) ? other.from : one.from;
-  const [first, second] = [one.to ?? other.to, other.to ?? one.to];
+/** @returns null when the intervals have no key in common */
+export function intersect(a: Interval, b: Interval): Interval | null {
+  const from = isWithin(b.from, { from: a.from, to: null }) ? b.from : a.from;
+  const [first, second] = [a.to ?? b.to, b.to ?? a.to];
   const to = first === null || second === null || first < second ? first : second;
   return to === null || from < to ? { from, to } : null;
 }

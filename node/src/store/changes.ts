@@ -1,15 +1,14 @@
 /**
- * A list of changes in the order in which they were made. They are added and undone at the end,
- * and forgotten at the beginning.
+ * A list of changes in the order in which they were made. Changes are added and undone at the end, and dropped from the
+ * beginning.
  *
- * They are kept in blocks: an array of a million items grows by being
- * copied, which blocks the process.
+ * They are kept in blocks, because growing an array of a million items copies it, which blocks the process.
  */
 const blockLength = 4096;
 
 export type Changes<Change> = {
   readonly blocks: (Change | undefined)[][];
-  /** Positions count from the first change ever made. Those before `begin` are forgotten. */
+  /** Positions count from the first change ever made. Changes before `begin` have been dropped. */
   begin: number;
   end: number;
 };
@@ -18,7 +17,7 @@ export function noChanges<Change>(): Changes<Change> {
   return { blocks: [], begin: 0, end: 0 };
 }
 
-/** @returns undefined when the change is forgotten, or not made yet */
+/** @returns undefined when the change has been dropped, or has not been made yet */
 export function changeAt<Change>(changes: Changes<Change>, position: number): Change | undefined {
   return position < changes.begin
     ? undefined

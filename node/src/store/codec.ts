@@ -1,26 +1,29 @@
-/** Writes and reads numbers and ASCII text one after another. Numbers are big-endian; a text follows its length. */
+/**
+ * Writes and reads a sequence of numbers and ASCII strings. Numbers are big-endian, and strings are prefixed with their
+ * length.
+ */
 import { allocate } from "../consensus/state/allocate.ts";
 
 /** Characters per call of `String.fromCharCode`, as a call can have only a limited number of arguments. */
 const charactersAtOnce = 4096;
-/** For texts up to this length, a loop is as fast as the host's function. */
-const shortText = 8;
+/** For strings up to this length, a loop is as fast as the native function. */
+const shortTextLengthMax = 8;
 
 export type Writer = { bytes: Uint8Array; length: number };
-/** Once `failed` is set, a reader returns zeros and empty texts. Check it before you use any of them. */
+/** Once `failed` is set, a reader returns zeros and empty strings. Check it before you use any value that was read. */
 export type Reader = { readonly bytes: Uint8Array; at: number; failed: boolean };
 
-/** The host's functions for long texts: the result is the same as a loop's, but many times faster. */
+/** Native functions for long strings. They give the same result as a loop, but many times faster. */
 export type TextCodec = {
   readonly read: (bytes: Uint8Array, start: number, end: number) => string;
   readonly write: (bytes: Uint8Array, at: number, text: string) => void;
 };
 
-let host: TextCodec | null = null;
+let nativeCodec: TextCodec | null = null;
 
 /** @param codec null to use loops, which is the default */
 export function setNativeTextCodec(codec: TextCodec | null): void {
-  host = codec;
+  nativeCodec = codec;
 }
 
 export function writer(): Writer {
@@ -29,129 +32,135 @@ export function writer(): Writer {
 
 /** @returns a function that always returns the same writer: its bytes are valid until the next call */
 export function reusedWriter(): () => Writer {
-  const to = { bytes: new Uint8Array(4096), length: 0 };
+  const output = { bytes: new Uint8Array(4096), length: 0 };
   return () => {
-    if (to.bytes.length > reusedMax) to.bytes = new Uint8Array(4096);
-    to.length = 0;
-    return to;
+    if (output.bytes.length > reusedBytesMax) output.bytes = new Uint8Array(4096);
+    output.length = 0;
+    return output;
   };
 }
 
-/** A writer that grew beyond this size is replaced, so that one large value does not hold the memory for good. */
-const reusedMax = 1_048_576;
+/** A writer that grew beyond this size is replaced, so that one large value does not hold the memory forever. */
+const reusedBytesMax = 1_048_576;
 
-/** A writer shared by all, for bytes that are hashed at once. */
+/** A globally shared writer, for bytes that are hashed immediately. */
 export const scratchWriter = reusedWriter();
 
-export function written(to: Writer): Uint8Array {
-  return to.bytes.slice(0, to.length);
+export function written(output: Writer): Uint8Array {
+  return output.bytes.slice(0, output.length);
 }
 
 /** A view of the bytes, valid until the next write. */
-export function writtenSoFar(to: Writer): Uint8Array {
-  return to.bytes.subarray(0, to.length);
+export function writtenSoFar(output: Writer): Uint8Array {
+  return output.bytes.subarray(0, output.length);
 }
 
 /** Writes a number in `size` bytes, at most 6. `value` must be a whole number that fits. */
-export function writeNumber(to: Writer, value: number, size: number): void {
-  reserve(to, size);
-  const { bytes, length } = to;
+export function writeNumber(output: Writer, value: number, size: number): void {
+  reserve(output, size);
+  const { bytes, length } = output;
   const highest = Math.floor(value / 2 ** 32);
   const lowest = value >>> 0;
-  for (let at = 0; at < size; at += 1) {
-    const place = size - 1 - at;
-    bytes[length + at] = place < 4 ? lowest >>> (place * 8) : highest >>> ((place - 4) * 8);
+  for (let index = 0; index < size; index += 1) {
+    const byteRank = size - 1 - index;
+    bytes[length + index] =
+      byteRank < 4 ? lowest >>> (byteRank * 8) : highest >>> ((byteRank - 4) * 8);
   }
-  to.length += size;
+  output.length += size;
 }
 
-export function writeByte(to: Writer, byte: number): void {
-  reserve(to, 1);
-  to.bytes[to.length] = byte;
-  to.length += 1;
+export function writeByte(output: Writer, byte: number): void {
+  reserve(output, 1);
+  output.bytes[output.length] = byte;
+  output.length += 1;
 }
 
 /** Writes the text's length in 4 bytes, then one byte per character. */
-export function writeText(to: Writer, text: string): void {
-  writeNumber(to, text.length, 4);
-  writeCharacters(to, text);
+export function writeText(output: Writer, text: string): void {
+  writeNumber(output, text.length, 4);
+  writeCharacters(output, text);
 }
 
 /** Writes one byte per character, without the length. */
-export function writeCharacters(to: Writer, text: string): void {
-  reserve(to, text.length);
-  const { bytes, length } = to;
-  if (host !== null && text.length > shortText) host.write(bytes, length, text);
-  else for (let at = 0; at < text.length; at += 1) bytes[length + at] = text.charCodeAt(at);
-  to.length += text.length;
+export function writeCharacters(output: Writer, text: string): void {
+  reserve(output, text.length);
+  const { bytes, length } = output;
+  if (nativeCodec !== null && text.length > shortTextLengthMax)
+    nativeCodec.write(bytes, length, text);
+  else
+    for (let index = 0; index < text.length; index += 1)
+      bytes[length + index] = text.charCodeAt(index);
+  output.length += text.length;
 }
 
-export function writeBytes(to: Writer, bytes: Uint8Array): void {
-  reserve(to, bytes.length);
-  to.bytes.set(bytes, to.length);
-  to.length += bytes.length;
+export function writeBytes(output: Writer, bytes: Uint8Array): void {
+  reserve(output, bytes.length);
+  output.bytes.set(bytes, output.length);
+  output.length += bytes.length;
 }
 
 export function reader(bytes: Uint8Array): Reader {
   return { bytes, at: 0, failed: false };
 }
 
-export function readNumber(from: Reader, size: number): number {
-  if (!hasRemaining(from, size)) return 0;
-  const { bytes, at: start } = from;
-  from.at += size;
+export function readNumber(input: Reader, size: number): number {
+  if (!hasRemaining(input, size)) return 0;
+  const { bytes, at: start } = input;
+  input.at += size;
   let value = 0;
-  for (let at = start; at < from.at; at += 1) value = value * 256 + (bytes[at] ?? 0);
+  for (let offset = start; offset < input.at; offset += 1)
+    value = value * 256 + (bytes[offset] ?? 0);
   return value;
 }
 
-export function readText(from: Reader): string {
-  const length = readNumber(from, 4);
-  if (!hasRemaining(from, length)) return "";
-  const start = from.at;
-  from.at += length;
-  return decodeLatin1(from.bytes, start, from.at);
+export function readText(input: Reader): string {
+  const length = readNumber(input, 4);
+  if (!hasRemaining(input, length)) return "";
+  const start = input.at;
+  input.at += length;
+  return decodeLatin1(input.bytes, start, input.at);
 }
 
 /** Reads one character per byte. */
 export function decodeLatin1(bytes: Uint8Array, start: number, end: number): string {
   let text = "";
-  if (end - start <= shortText) {
-    for (let at = start; at < end; at += 1) text += String.fromCharCode(bytes[at] ?? 0);
+  if (end - start <= shortTextLengthMax) {
+    for (let offset = start; offset < end; offset += 1)
+      text += String.fromCharCode(bytes[offset] ?? 0);
     return text;
   }
-  if (host !== null) return host.read(bytes, start, end);
+  if (nativeCodec !== null) return nativeCodec.read(bytes, start, end);
   // Joining single characters takes several times the time and memory for a long text.
-  for (let at = start; at < end; at += charactersAtOnce) {
-    const piece = bytes.subarray(at, Math.min(at + charactersAtOnce, end));
+  for (let offset = start; offset < end; offset += charactersAtOnce) {
+    const piece = bytes.subarray(offset, Math.min(offset + charactersAtOnce, end));
     text += Reflect.apply(String.fromCharCode, null, piece);
   }
   return text;
 }
 
 /** Whether everything could be read, and nothing is left over. */
-export function isFullyRead(from: Reader): boolean {
-  return !from.failed && from.at === from.bytes.length;
+export function isFullyRead(input: Reader): boolean {
+  return !input.failed && input.at === input.bytes.length;
 }
 
-function hasRemaining(from: Reader, size: number): boolean {
-  if (!from.failed && from.at + size <= from.bytes.length) return true;
-  from.failed = true;
+function hasRemaining(input: Reader, size: number): boolean {
+  if (!input.failed && input.at + size <= input.bytes.length) return true;
+  input.failed = true;
   return false;
 }
 
 /** Makes room for `size` more bytes. */
-export function reserve(to: Writer, size: number): void {
-  const needed = to.length + size;
-  if (needed <= to.bytes.length) return;
-  const grown = allocate(Math.max(needed, to.bytes.length * 2));
-  grown.set(to.bytes.subarray(0, to.length));
-  to.bytes = grown;
+export function reserve(output: Writer, size: number): void {
+  const needed = output.length + size;
+  if (needed <= output.bytes.length) return;
+  const grown = allocate(Math.max(needed, output.bytes.length * 2));
+  grown.set(output.bytes.subarray(0, output.length));
+  output.bytes = grown;
 }
 
 /** The bytes of a text with one character per byte, valid until the next call. */
 export function encodeLatin1(text: string): Uint8Array {
-  const to = scratchWriter();
-  writeCharacters(to, text);
-  return writtenSoFar(to);
+  const output = scratchWriter();
+  writeCharacters(output, text);
+  return writtenSoFar(output);
 }

@@ -7,7 +7,7 @@ import { findRun, lowerBound } from "./sortedRuns.ts";
 /** The number of keys in the first part of an interval, and the rest of the interval; null if nothing is left. */
 export type KeyCount = { readonly count: number; readonly rest: Interval | null };
 
-/** Takes about 0.1 ms. */
+/** Keys scanned per step, which takes about 0.1 ms. */
 const keysAtOnce = 2_000;
 
 /**
@@ -21,37 +21,41 @@ export function countSomeKeys(space: Keyspace, { from, to }: Interval, revision:
     to === null ? runs.length - 1 : findRun(bounds, to),
   ];
   let [count, scanned] = [0, 0];
-  for (let number = first; number <= last; number += 1) {
-    const run = runs[number] ?? [];
-    if (number === first || number === last) {
-      const begin = number === first ? lowerBound(run, from) : 0;
-      const end = number === last && to !== null ? lowerBound(run, to) : run.length;
+  for (let runIndex = first; runIndex <= last; runIndex += 1) {
+    const run = runs[runIndex] ?? [];
+    if (runIndex === first || runIndex === last) {
+      const begin = runIndex === first ? lowerBound(run, from) : 0;
+      const end = runIndex === last && to !== null ? lowerBound(run, to) : run.length;
       count += countAt(run.slice(begin, end), revision);
       continue;
     }
-    const summary = summaries[number];
-    let known = summary instanceof RunCount ? summary.get(revision) : undefined;
-    if (known === undefined) {
-      // The next step begins at the end of the run before, so that this run lies inside its interval and gets a count.
-      const before = runs[number - 1]?.at(-1);
-      if (scanned >= keysAtOnce && before !== undefined) {
-        return { count: count - countAt([before], revision), rest: { from: before.key, to } };
+    const summary = summaries[runIndex];
+    let cachedCount = summary instanceof RunCount ? summary.get(revision) : undefined;
+    if (cachedCount === undefined) {
+      // The next step begins at the last key of the previous run, so that this run lies inside that step's interval and
+      // its count is cached.
+      const previousRunEnd = runs[runIndex - 1]?.at(-1);
+      if (scanned >= keysAtOnce && previousRunEnd !== undefined) {
+        return {
+          count: count - countAt([previousRunEnd], revision),
+          rest: { from: previousRunEnd.key, to },
+        };
       }
       scanned += run.length;
-      known = countRun(space, number, revision);
+      cachedCount = countRun(space, runIndex, revision);
     }
-    count += known;
+    count += cachedCount;
   }
   return { count, rest: null };
 }
 
-function countRun({ newest }: Keyspace, number: number, revision: number): number {
-  const run = newest.runs[number] ?? [];
-  const cached = newest.summaries[number];
+function countRun({ newest }: Keyspace, runIndex: number, revision: number): number {
+  const run = newest.runs[runIndex] ?? [];
+  const cached = newest.summaries[runIndex];
   const summary = cached instanceof RunCount ? cached : new RunCount(run);
-  newest.summaries[number] = summary;
-  const known = summary.get(revision);
-  if (known !== undefined) return known;
+  newest.summaries[runIndex] = summary;
+  const cachedCount = summary.get(revision);
+  if (cachedCount !== undefined) return cachedCount;
   const count = countAt(run, revision);
   summary.set(revision, count);
   return count;

@@ -1,8 +1,8 @@
 /**
  * The number of keys in one run of the keyspace that hold a value, now and at earlier revisions.
  *
- * The first reader counts the run, and writes then keep that count current. A count at an earlier revision is made once
- * and kept, because later writes cannot change it.
+ * The first reader counts the run, and writes then keep that count current. A count at an earlier revision is computed
+ * once and cached, because later writes cannot change it.
  */
 import type { Summary } from "./sortedRuns.ts";
 
@@ -14,7 +14,10 @@ export type CountedVersion = {
   readonly previous: CountedVersion | null;
 };
 
-/** Each paged list in progress needs one. With more lists than this, changed runs are counted again for each page. */
+/**
+ * Maximum number of cached counts at earlier revisions. Each paginated listing in progress needs one. With more
+ * listings than this, changed runs are counted again for each page.
+ */
 const earlierCountsMax = 32;
 
 export class RunCount implements Summary<CountedVersion> {
@@ -30,7 +33,7 @@ export class RunCount implements Summary<CountedVersion> {
   }
 
   update(version: CountedVersion, replaced: CountedVersion | null): boolean {
-    // An undo or a version from a snapshot changes the past.
+    // An undo or a version from a snapshot changes earlier revisions, which invalidates the counts.
     if (version.previous !== replaced || version.modRevision < this.#since) return false;
     const added = liveCount(version) - liveCount(replaced);
     this.#count += added;
@@ -43,7 +46,7 @@ export class RunCount implements Summary<CountedVersion> {
     return revision >= this.#since ? this.#count : this.#earlier?.get(revision);
   }
 
-  /** Keeps a count that `get` did not have. */
+  /** Caches a count that `get` did not have. */
   set(revision: number, count: number): void {
     this.#earlier ??= new Map();
     const [oldest = 0] = this.#earlier.keys();
@@ -55,8 +58,8 @@ export class RunCount implements Summary<CountedVersion> {
 /** The number of keys that held a value at `revision`, given the newest version of each. */
 export function countAt(newest: readonly CountedVersion[], revision: number): number {
   let count = 0;
-  for (const each of newest) {
-    let version: CountedVersion | null = each;
+  for (const newestVersion of newest) {
+    let version: CountedVersion | null = newestVersion;
     while (version !== null && version.modRevision > revision) version = version.previous;
     count += liveCount(version);
   }

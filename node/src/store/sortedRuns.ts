@@ -1,29 +1,32 @@
 /**
- * Items sorted by key and changed in place. They are kept in runs of some hundred
- * items, which are sorted as well.
+ * Items sorted by key and changed in place. They are kept in runs of a few hundred items, and the runs are sorted as
+ * well.
  *
- * An insertion moves at most the items of one run and, when a run is split, the list of runs. With
- * a million keys those are some thousand pointers, which costs less than balancing a tree.
+ * An insertion moves at most the items of one run and, when a run is split, the list of runs. With a million keys that
+ * is a few thousand pointers, which costs less than balancing a tree.
  */
 import { type Bytes, type Interval, noBytes } from "./bytes.ts";
 
 type Keyed = { readonly key: Bytes };
 
-/** Something that a reader has computed from one run, and keeps for later. */
+/** A value that a reader has computed from one run, and that is cached with the run. */
 export type Summary<Item> = {
-  /** Called when `item` joins the run, or replaces `replaced`. @returns false if the summary is no longer right */
+  /**
+   * Called when `item` joins the run, or replaces `replaced`.
+   * @returns false if the summary is no longer valid
+   */
   update(item: Item, replaced: Item | null): boolean;
 };
 
 export type SortedRuns<Item extends Keyed> = {
-  /** No run is empty, unless it is the only one. */
+  /** No run is empty, unless it is the only run. */
   readonly runs: Item[][];
   /**
-   * For each run, a key that is at most its first, and above all keys of earlier runs. Searching these takes fewer
-   * reads of scattered memory than looking into the runs.
+   * For each run, a lower bound: at most the run's first key, and above all keys of earlier runs. Searching these
+   * bounds causes fewer CPU cache misses than reading the runs.
    */
   readonly bounds: Bytes[];
-  /** One for each run; null until a reader sets it, and again after the run is split or loses an item. */
+  /** One summary per run. It is null until a reader sets it, and is reset when the run is split or loses an item. */
   readonly summaries: (Summary<Item> | null)[];
   size: number;
 };
@@ -44,55 +47,55 @@ export function find<Item extends Keyed>(
 }
 
 /** @returns the item with the same key that was replaced; null if there was none */
-export function insert<Item extends Keyed>(into: SortedRuns<Item>, item: Item): Item | null {
-  const { runs, bounds, summaries } = into;
+export function insert<Item extends Keyed>(sorted: SortedRuns<Item>, item: Item): Item | null {
+  const { runs, bounds, summaries } = sorted;
   const last = runs.at(-1)?.at(-1);
   // A snapshot's keys arrive in order, so most go to the end.
   const isAfterLast = last !== undefined && last.key < item.key;
-  const number = isAfterLast ? runs.length - 1 : findRun(bounds, item.key);
-  const run = runs[number] ?? [];
+  const runIndex = isAfterLast ? runs.length - 1 : findRun(bounds, item.key);
+  const run = runs[runIndex] ?? [];
   const position = isAfterLast ? run.length : lowerBound(run, item.key);
   const replaced = run[position];
   if (replaced?.key === item.key) {
     run[position] = item;
-    updateSummary(into, number, item, replaced);
+    updateSummary(sorted, runIndex, item, replaced);
     return replaced;
   }
-  updateSummary(into, number, item, null);
-  into.size += 1;
+  updateSummary(sorted, runIndex, item, null);
+  sorted.size += 1;
   run.splice(position, 0, item);
   if (run.length <= itemsMax) return null;
-  // Keys that arrive in order leave full runs behind.
-  const isLast = position === run.length - 1 && number === runs.length - 1;
+  // When keys arrive in order, split at the end, so that the earlier runs stay full.
+  const isLast = position === run.length - 1 && runIndex === runs.length - 1;
   const upper = run.splice(isLast ? position : itemsMax / 2);
-  runs.splice(number + 1, 0, upper);
-  bounds.splice(number + 1, 0, upper[0]?.key ?? item.key);
-  summaries.splice(number, 1, null, null);
+  runs.splice(runIndex + 1, 0, upper);
+  bounds.splice(runIndex + 1, 0, upper[0]?.key ?? item.key);
+  summaries.splice(runIndex, 1, null, null);
   return null;
 }
 
 function updateSummary<Item extends Keyed>(
   { summaries }: SortedRuns<Item>,
-  number: number,
+  runIndex: number,
   item: Item,
   replaced: Item | null,
 ): void {
-  if (summaries[number]?.update(item, replaced) === false) summaries[number] = null;
+  if (summaries[runIndex]?.update(item, replaced) === false) summaries[runIndex] = null;
 }
 
-export function remove<Item extends Keyed>(from: SortedRuns<Item>, key: Bytes): void {
-  const { runs, bounds, summaries } = from;
-  const number = findRun(bounds, key);
-  const run = runs[number] ?? [];
+export function remove<Item extends Keyed>(sorted: SortedRuns<Item>, key: Bytes): void {
+  const { runs, bounds, summaries } = sorted;
+  const runIndex = findRun(bounds, key);
+  const run = runs[runIndex] ?? [];
   const position = lowerBound(run, key);
   if (run[position]?.key !== key) return;
-  from.size -= 1;
+  sorted.size -= 1;
   run.splice(position, 1);
-  summaries[number] = null;
+  summaries[runIndex] = null;
   if (run.length > 0 || runs.length === 1) return;
-  runs.splice(number, 1);
-  bounds.splice(number, 1);
-  summaries.splice(number, 1);
+  runs.splice(runIndex, 1);
+  bounds.splice(runIndex, 1);
+  summaries.splice(runIndex, 1);
 }
 
 /**
@@ -101,20 +104,20 @@ export function remove<Item extends Keyed>(from: SortedRuns<Item>, key: Bytes): 
  * The end is searched once, because comparing every key would take most of the time.
  */
 export function replaceWithin<Item extends Keyed>(
-  within: SortedRuns<Item>,
+  sorted: SortedRuns<Item>,
   { from, to }: Interval,
   replace: (item: Item) => Item,
 ): void {
-  const { runs, bounds } = within;
+  const { runs, bounds } = sorted;
   const [first, last] = [
     findRun(bounds, from),
     to === null ? runs.length - 1 : findRun(bounds, to),
   ];
-  for (let number = first; number <= last; number += 1) {
-    const run = runs[number] ?? [];
-    const end = number === last && to !== null ? lowerBound(run, to) : run.length;
+  for (let runIndex = first; runIndex <= last; runIndex += 1) {
+    const run = runs[runIndex] ?? [];
+    const end = runIndex === last && to !== null ? lowerBound(run, to) : run.length;
     for (
-      let position = number === first ? lowerBound(run, from) : 0;
+      let position = runIndex === first ? lowerBound(run, from) : 0;
       position < end;
       position += 1
     ) {
@@ -122,7 +125,7 @@ export function replaceWithin<Item extends Keyed>(
       if (item === undefined) continue;
       const replacement = replace(item);
       run[position] = replacement;
-      if (replacement !== item) updateSummary(within, number, replacement, item);
+      if (replacement !== item) updateSummary(sorted, runIndex, replacement, item);
     }
   }
 }
@@ -135,10 +138,10 @@ export function visitFrom<Item extends Keyed>(
   key: Bytes,
   visit: (item: Item) => boolean,
 ): void {
-  let number = findRun(bounds, key);
-  let position = lowerBound(runs[number] ?? [], key);
-  for (; number < runs.length; number += 1) {
-    const run = runs[number] ?? [];
+  let runIndex = findRun(bounds, key);
+  let position = lowerBound(runs[runIndex] ?? [], key);
+  for (; runIndex < runs.length; runIndex += 1) {
+    const run = runs[runIndex] ?? [];
     for (; position < run.length; position += 1) {
       const item = run[position];
       if (item === undefined || !visit(item)) return;
@@ -157,12 +160,12 @@ export function countWithin<Item extends Keyed>(
     to === null ? runs.length - 1 : findRun(bounds, to),
   ];
   let count = -lowerBound(runs[first] ?? [], from);
-  for (let number = first; number < last; number += 1) count += runs[number]?.length ?? 0;
-  const end = runs[last] ?? [];
-  return count + (to === null ? end.length : lowerBound(end, to));
+  for (let runIndex = first; runIndex < last; runIndex += 1) count += runs[runIndex]?.length ?? 0;
+  const lastRun = runs[last] ?? [];
+  return count + (to === null ? lastRun.length : lowerBound(lastRun, to));
 }
 
-/** A key about a thousand items into the interval; null if it has no more than that. */
+/** A key about a thousand items into the interval; null if the interval has no more items than that. */
 export function findPageEnd<Item extends Keyed>(
   { runs, bounds }: SortedRuns<Item>,
   { from, to }: Interval,

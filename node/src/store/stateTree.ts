@@ -1,16 +1,16 @@
 /**
  * A Merkle tree over the keys. Its root proves what each key holds, and that there are no other keys.
  *
- * It is a binary trie by the bits of a key's hash. A subtree with one leaf is that leaf, and an empty subtree is 32
- * zeros. So its shape depends only on its content, not on the order of the changes. A proof has about log2(number
- * of keys) hashes, and a few more.
+ * It is a binary trie on the bits of a key's hash. A subtree with one leaf is that leaf, and an empty subtree is 32
+ * zeros. So the tree's shape depends only on its content, not on the order of the changes. A proof has slightly more
+ * than log2(number of keys) hashes.
  *
  * A leaf is SHA-256(0 ‖ the key's hash ‖ the record's hash), a branch SHA-256(1 ‖ left ‖ right).
  *
- * Only branches with two children are stored, as in a crit-bit tree. Each keeps the hash that its parent needs, which
- * includes the branches with one child between the two. A leaf keeps its hash and refers to the item that it stands for.
- * Changes are collected, and `rehash` applies them one subtree after another, while that is in the processor's cache. A
- * change marks the branches above it as stale, and each of them is then hashed once.
+ * Only branches with two children are stored, as in a crit-bit tree. Each stored branch keeps the hash that its parent
+ * needs, which includes the omitted single-child branches between them. A leaf keeps its hash and a reference to its
+ * item. Changes are collected, and `rehash` applies them one subtree at a time, while that subtree is in the CPU cache.
+ * A change marks the branches above it as stale, and each stale branch is then hashed once.
  */
 import type { Steps } from "./steps.ts";
 import { hashBytes, hashWords, isBranch, isLeaf, Nodes, none } from "./treeNodes.ts";
@@ -25,7 +25,10 @@ export type Leaf = { readonly keyHash: string; readonly recordHash: string };
 export type TreePath = {
   /** The sibling hashes along the path, from the root down. */
   readonly siblings: readonly string[];
-  /** The leaf where the path ends: this key's, or the only other one in that subtree; null if it is empty. */
+  /**
+   * The leaf where the path ends: this key's leaf, or the only other leaf in that subtree; null if the subtree is
+   * empty.
+   */
   readonly leaf: Leaf | null;
 };
 
@@ -83,7 +86,7 @@ function remove<Item>({ nodes, reader, changes }: Tree<Item>, item: Item): void 
   changes.push(-nodes.addLeaf(hashPrefix(reader.hashKey(item)), item));
 }
 
-/** Each of these takes about 0.1 ms. */
+/** The number of items per step for each kind of work. A step takes about 0.1 ms. */
 const groupedAtOnce = 4_096;
 const appliedAtOnce = 16;
 const branchesAtOnce = 100;
@@ -92,19 +95,19 @@ function* rehash<Item>(tree: Tree<Item>): Steps<string> {
   const { nodes, changes } = tree;
   tree.changes = [];
   const depth = Math.max(0, Math.ceil(Math.log2(changes.length / appliedAtOnce)));
-  // The changes in each subtree at that depth form a linked list of their positions, which -1 ends.
-  const firsts = new Int32Array(2 ** depth).fill(-1);
-  const nexts = new Int32Array(changes.length);
-  for (let at = changes.length - 1; at >= 0; at -= 1) {
-    const prefix = nodes.getPrefix(-Math.abs(changes[at] ?? none));
+  // The changes in each subtree at that depth form a linked list of their positions, terminated by -1.
+  const listHeads = new Int32Array(2 ** depth).fill(-1);
+  const listLinks = new Int32Array(changes.length);
+  for (let index = changes.length - 1; index >= 0; index -= 1) {
+    const prefix = nodes.getPrefix(-Math.abs(changes[index] ?? none));
     const subtree = depth === 0 ? 0 : prefix >>> (prefixBits - depth);
-    nexts[at] = firsts[subtree] ?? -1;
-    firsts[subtree] = at;
-    if (at > 0 && at % groupedAtOnce === 0) yield;
+    listLinks[index] = listHeads[subtree] ?? -1;
+    listHeads[subtree] = index;
+    if (index > 0 && index % groupedAtOnce === 0) yield;
   }
-  for (const [subtree, first] of firsts.entries()) {
-    for (let at = first; at >= 0; at = nexts[at] ?? -1) {
-      const change = changes[at] ?? none;
+  for (const [subtree, first] of listHeads.entries()) {
+    for (let index = first; index >= 0; index = listLinks[index] ?? -1) {
+      const change = changes[index] ?? none;
       if (isLeaf(change)) insertLeaf(tree, change);
       else removeLeaf(tree, -change);
     }
@@ -126,7 +129,7 @@ function findSubtreeTop<Item>({ nodes, root }: Tree<Item>, subtree: number, dept
   return node;
 }
 
-/** Links a new leaf into the tree, in place of the one with the same key if there is one. */
+/** Links a new leaf into the tree. It replaces any leaf with the same key. */
 function insertLeaf<Item>(tree: Tree<Item>, leaf: number): void {
   const { nodes } = tree;
   const nearest = nearestLeaf(tree, leaf);
@@ -147,11 +150,11 @@ function insertLeaf<Item>(tree: Tree<Item>, leaf: number): void {
   link(tree, parent, leaf, branch);
 }
 
-/** @param named a leaf outside the tree that names the key; it is freed as well */
-function removeLeaf<Item>(tree: Tree<Item>, named: number): void {
+/** @param keyLeaf a leaf outside the tree that identifies the key; it is freed as well */
+function removeLeaf<Item>(tree: Tree<Item>, keyLeaf: number): void {
   const { nodes } = tree;
-  const leaf = nearestLeaf(tree, named);
-  if (leaf !== none && haveSameKey(tree, leaf, named)) {
+  const leaf = nearestLeaf(tree, keyLeaf);
+  if (leaf !== none && haveSameKey(tree, leaf, keyLeaf)) {
     const parent = markPath(tree, leaf, keyHashBits);
     if (parent === none) tree.root = none;
     else {
@@ -163,7 +166,7 @@ function removeLeaf<Item>(tree: Tree<Item>, named: number): void {
     }
     nodes.free(leaf);
   }
-  nodes.free(named);
+  nodes.free(keyLeaf);
 }
 
 /** @returns a leaf in the tree that shares the most leading bits with this one; `none` in an empty tree */
@@ -223,7 +226,7 @@ function* hashStale<Item>(tree: Tree<Item>, path: number[], keptCount: number): 
   while (!hashSome(tree, path, keptCount)) yield;
 }
 
-/** @returns whether none is left */
+/** @returns true if no stale branch is left to hash */
 function hashSome<Item>(tree: Tree<Item>, path: number[], keptCount: number): boolean {
   const { nodes } = tree;
   for (let hashed = 0; hashed < branchesAtOnce; ) {
@@ -289,9 +292,9 @@ function pathTo<Item>(tree: Tree<Item>, keyHash: string): TreePath {
 }
 
 /**
- * The root that a path leads to. If the path is right, it is the tree's root.
+ * The root that a path leads to. If the path is valid, that is the tree's root.
  *
- * @returns null when the leaf cannot stand at the end of this key's path
+ * @returns null when the leaf cannot be at the end of this key's path
  */
 export function rootOfPath(
   sha256: Sha256,
@@ -313,7 +316,7 @@ export function rootOfPath(
 
 // Reused by every call: nothing else runs between filling and hashing it.
 const inputWords = new Int32Array(1 + 2 * hashWords);
-/** The kind's byte is the last of the first word, so that the two hashes can be copied in words. */
+/** The kind is the last byte of the first word, so that the two hashes can be copied word by word. */
 const input = new Uint8Array(inputWords.buffer, 3);
 
 function leafHash(sha256: Sha256, { keyHash, recordHash }: Leaf): string {
@@ -326,19 +329,19 @@ function branchHash(sha256: Sha256, left: string, right: string): string {
 
 function hashPair(sha256: Sha256, kind: number, first: string, second: string): string {
   input[0] = kind;
-  write(first, input, 1);
-  write(second, input, 1 + hashBytes);
+  writeHashBytes(first, input, 1);
+  writeHashBytes(second, input, 1 + hashBytes);
   return sha256(input);
 }
 
-function write(hash: string, to: Uint8Array, start: number): void {
-  for (let at = 0; at < hashBytes; at += 1) to[start + at] = hash.charCodeAt(at);
+function writeHashBytes(hash: string, to: Uint8Array, start: number): void {
+  for (let index = 0; index < hashBytes; index += 1) to[start + index] = hash.charCodeAt(index);
 }
 
 /** The first 32 bits, as a signed integer. */
 function hashPrefix(hash: string): number {
   let prefix = 0;
-  for (let at = 0; at < 4; at += 1) prefix = (prefix << 8) | hash.charCodeAt(at);
+  for (let index = 0; index < 4; index += 1) prefix = (prefix << 8) | hash.charCodeAt(index);
   return prefix;
 }
 

@@ -1,11 +1,14 @@
 /**
- * Long work in steps of about 0.1 ms, so that the caller can do other things in between. A function that returns steps
- * starts only when the first step is taken. A step may yield the share of the work that is done, from 0 to 1.
- * Or it may yield a promise that never rejects: then the next step should wait for it.
+ * Long work split into steps of about 0.1 ms, so that the caller can do other things in between. A function that
+ * returns steps starts only when the first step is taken. A step may yield the fraction of the work that is done, from
+ * 0 to 1. It may also yield a promise that never rejects, which the caller should await before the next step.
  */
 export type Steps<Result> = Generator<number | Promise<void> | undefined, Result, void>;
 
-/** Waits for a result between two steps. Such steps cannot be taken with `finish`. @throws what the promise does */
+/**
+ * Waits for a promise between two steps. Steps that use this cannot be run with `finish`.
+ * @throws the promise's rejection reason
+ */
 export function* waitFor<Result>(promise: Promise<Result>): Steps<Result> {
   let outcome = (): Result => {
     throw new Error("expected the next step to wait for the promise");
@@ -23,7 +26,7 @@ export function* waitFor<Result>(promise: Promise<Result>): Steps<Result> {
   return outcome();
 }
 
-/** Takes all remaining steps at once. */
+/** Runs all remaining steps synchronously. */
 export function finish<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const next = steps.next();
@@ -39,14 +42,14 @@ export function* sortSteps<Item>(
   order: (a: Item, b: Item) => number,
 ): Steps<readonly Item[]> {
   let runs: (readonly Item[])[] = [];
-  for (let at = 0; at < items.length; at += sortedAtOnce) {
-    if (at > 0) yield;
-    runs.push(items.slice(at, at + sortedAtOnce).sort(order));
+  for (let index = 0; index < items.length; index += sortedAtOnce) {
+    if (index > 0) yield;
+    runs.push(items.slice(index, index + sortedAtOnce).sort(order));
   }
   while (runs.length > 1) {
     const merged: (readonly Item[])[] = [];
-    for (let at = 0; at < runs.length; at += 2) {
-      const [first = [], second = []] = runs.slice(at, at + 2);
+    for (let index = 0; index < runs.length; index += 2) {
+      const [first = [], second = []] = runs.slice(index, index + 2);
       merged.push(yield* mergeSteps(first, second, order));
     }
     runs = merged;
@@ -60,15 +63,15 @@ function* mergeSteps<Item>(
   order: (a: Item, b: Item) => number,
 ): Steps<readonly Item[]> {
   const merged: Item[] = [];
-  let [inFirst, inSecond] = [0, 0];
+  let [firstIndex, secondIndex] = [0, 0];
   for (;;) {
     if (merged.length % sortedAtOnce === 0) yield;
-    const [a, b] = [first[inFirst], second[inSecond]];
-    if (a === undefined) return merged.concat(second.slice(inSecond));
-    if (b === undefined) return merged.concat(first.slice(inFirst));
+    const [a, b] = [first[firstIndex], second[secondIndex]];
+    if (a === undefined) return merged.concat(second.slice(secondIndex));
+    if (b === undefined) return merged.concat(first.slice(firstIndex));
     const isFirst = order(a, b) <= 0;
     merged.push(isFirst ? a : b);
-    if (isFirst) inFirst += 1;
-    else inSecond += 1;
+    if (isFirst) firstIndex += 1;
+    else secondIndex += 1;
   }
 }

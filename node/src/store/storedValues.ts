@@ -1,9 +1,10 @@
 /**
- * Versions whose value is in a file. Memory keeps the value's location and SHA-256(salt ‖ value), the hash that the log and
- * the state tree use anyway. Every read is checked against it, so a disk can withhold a value but not change it.
+ * Versions whose value is in a file. Only the value's location and SHA-256(salt ‖ value) stay in memory; the log and
+ * the state tree use that hash anyway. Every read is checked against the hash, so a disk can withhold a value but not
+ * change it.
  *
- * `value` and `salt` are getters, which read the disk at once unless the value is cached. Code that serves clients
- * first waits for `loadValues`, so that the event loop does not block and a damaged value can be fetched again.
+ * `value` and `salt` are getters, which read the disk synchronously unless the value is cached. Code that serves
+ * clients first waits for `loadValues`, so that the event loop does not block and a damaged value can be fetched again.
  */
 import { ClusterError } from "../errors.ts";
 import { type Bytes, toBytes } from "./bytes.ts";
@@ -17,7 +18,10 @@ export type ValueReader = {
   isCached(version: StoredVersion): boolean;
   /** Reads values into the cache, from another member if necessary. The promise never rejects. */
   load(versions: readonly StoredVersion[]): Promise<void>;
-  /** Keeps the files of all current versions, even after compaction. @returns a function that ends this */
+  /**
+   * Keeps the files of all current versions, even after compaction.
+   * @returns a function that releases the files
+   */
   hold(): () => void;
 };
 
@@ -26,7 +30,10 @@ export type ValueWriter = Pick<ValueReader, "hold"> & {
   accepts(key: Bytes, value: Bytes): boolean;
   /** @param valueHash if it is known already */
   store(version: Version & { readonly value: Bytes }, valueHash?: Bytes): StoredVersion;
-  /** A promise while too many values wait for the disk; otherwise null. It never rejects. */
+  /**
+   * Backpressure: returns a promise to wait for if too many values are unwritten, and otherwise null. The promise never
+   * rejects.
+   */
   drained(): Promise<void> | null;
 };
 
@@ -54,7 +61,7 @@ export class StoredVersion implements Version, ValueLocation {
   offset: number;
   readonly valueBytes: number;
   readonly valueHash: Bytes;
-  /** Only the reader uses this. */
+  /** The value's position in the cache. Only the reader uses this. */
   cachedAt = notCached;
 
   constructor(fields: Omit<Version, "value" | "salt">, location: ValueLocation) {
@@ -102,7 +109,7 @@ export function valueSize(version: Version): number {
   return version instanceof StoredVersion ? version.valueBytes : (version.value?.length ?? 0);
 }
 
-/** The bytes that the version takes in a file of values. */
+/** The number of bytes that the version takes in a value file. */
 export function sizeInFile(version: Version): number {
   return version instanceof StoredVersion ? saltBytes + version.valueBytes : 0;
 }
@@ -117,13 +124,16 @@ export function needsLoading(version: Version | null): version is StoredVersion 
   return version instanceof StoredVersion && !version.file.reader.isCached(version);
 }
 
-/** A small part of the cache, so that many readers can load at once. */
+/** A batch uses only a small part of the cache, so that many readers can load at once. */
 const loadedBytesMax = 524_288;
-const loadedMax = 2_048;
+const loadedCountMax = 2_048;
 
 /** Loads the values of a long list from `start` on, as many as are worth reading together. */
 export function* loadAhead(versions: readonly Version[], start: number): Steps<void> {
-  const [batch = []] = splitIntoBatches(versions.slice(start, start + loadedMax), loadedBytesMax);
+  const [batch = []] = splitIntoBatches(
+    versions.slice(start, start + loadedCountMax),
+    loadedBytesMax,
+  );
   yield* loadValues(batch);
 }
 
@@ -137,19 +147,19 @@ export function* visitLoaded(
   visit: (version: Version) => boolean,
 ): Steps<boolean> {
   let bytes = 0;
-  for (const [number, version] of versions.entries()) {
+  for (const [index, version] of versions.entries()) {
     if (bytes >= loadedBytesMax) {
       bytes = 0;
       yield;
     }
-    if (needsLoading(version)) yield* loadAhead(versions, number);
+    if (needsLoading(version)) yield* loadAhead(versions, index);
     if (!visit(version)) return false;
     bytes += version.key.length + valueSize(version);
   }
   return true;
 }
 
-/** Splits versions into lists with about `bytesMax` in files each. */
+/** Splits versions into batches whose values take about `bytesMax` on the disk. */
 export function splitIntoBatches<Each extends Version>(
   versions: readonly Each[],
   bytesMax: number,

@@ -21,8 +21,8 @@ const indexInPage = (number: number): number => number & (pageSize - 1);
 export const hashWords = hashBytes / 4;
 
 /**
- * Numbered slots, each with some integers and then a hash. They lie side by side, because most of a large tree is not in
- * the processor's cache. Freed slots are reused.
+ * Numbered slots, each with some integers followed by a hash. They are stored together, because most of a large tree is
+ * not in the CPU cache. Freed slots are reused.
  */
 class Slots {
   readonly #fieldCount: number;
@@ -71,7 +71,8 @@ class Slots {
   setHash(slot: number, hash: string): void {
     const bytes = getPage(this.#bytes, slot);
     const start = 4 * this.#firstWordOfHash(slot);
-    for (let at = 0; at < hashBytes; at += 1) bytes[start + at] = hash.charCodeAt(at);
+    for (let index = 0; index < hashBytes; index += 1)
+      bytes[start + index] = hash.charCodeAt(index);
   }
 
   getHash(slot: number): string {
@@ -82,7 +83,8 @@ class Slots {
   copyHash(slot: number, to: Int32Array, toStart: number): void {
     const words = getPage(this.#words, slot);
     const start = this.#firstWordOfHash(slot);
-    for (let at = 0; at < hashWords; at += 1) to[toStart + at] = words[start + at] ?? 0;
+    for (let index = 0; index < hashWords; index += 1)
+      to[toStart + index] = words[start + index] ?? 0;
   }
 
   #firstWordOfHash(slot: number): number {
@@ -96,7 +98,7 @@ function getPage<Page>(pages: readonly Page[], slot: number): Page {
   return page;
 }
 
-/** A branch's first two fields are its children. The third holds its depth, and this bit. */
+/** A branch's first two fields are its children. The third field holds its depth and `staleBit`. */
 const depthField = 2;
 const staleBit = 1 << 8;
 
@@ -123,7 +125,7 @@ export class Nodes<Item> {
     return branch;
   }
 
-  /** The number may be reused. A branch's children are not freed. */
+  /** Frees a node, so that its number may be reused. A branch's children are not freed. */
   free(node: number): void {
     if (isBranch(node)) {
       this.#branches.free(node);

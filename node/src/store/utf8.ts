@@ -1,4 +1,4 @@
-/** Converts text to UTF-8 with one character per byte, and back, without functions of the host. */
+/** Converts text to UTF-8 with one character per byte, and back, using only JavaScript's built-in functions. */
 
 export function toUtf8(text: string): string {
   if (/^[\0-\x7f]*$/.test(text)) return text;

@@ -16,7 +16,7 @@ import type { TcbState } from "./quote/tcbLevels.ts";
 import { tdAttributeChecks } from "./quote/tdAttributes.ts";
 
 export type Policy = {
-  /** Intel's names. */
+  /** The accepted TCB statuses, by Intel's names. */
   readonly tcbStatusesAllowed: readonly string[];
   /** If empty, any image is accepted for which dstack's KMS has released keys. */
   readonly osMeasurements: readonly OsMeasurements[];
@@ -28,7 +28,7 @@ export type MemberOnRecord = {
   readonly instanceId: string;
 };
 
-/** The wallet that signed, and dstack's proof of whose wallet it is. */
+/** The wallet that signed, and dstack's proof of which app and instance the wallet belongs to. */
 export type Presented = Pick<BootProof, "wallet" | "keyProof">;
 export type Evidence<Proof = BootProof> = {
   readonly proof: Proof;
@@ -88,7 +88,7 @@ export function admissionChecks(
   ];
 }
 
-/** The same for a quote that does not prove any keys. */
+/** Like `admissionChecks`, for a quote that does not prove any keys. */
 export function machineChecks(
   { quote, pck, log }: Pick<Evidence, "quote" | "pck" | "log">,
   { trust, admission, record, policy }: Reference,
@@ -161,16 +161,17 @@ function digestCheck({ wrongDigest }: EventLog): Check {
 }
 
 /**
- * Form 1 is 01, the compose hash, and zeros. Older machines leave it empty, and newer
- * ones include more in the hash.
+ * Form 1 consists of the byte 01, the compose hash, and zeros. Older machines leave the field empty, and newer machines
+ * include more in the hash.
  */
 function configCheck(mrConfigId: string, composeHash: string): Check {
   const form = mrConfigId.slice(0, 2);
   if (form === "01") return check("MR config id", `01${composeHash}${zeros(15)}`, mrConfigId);
-  const what = mrConfigId === zeros(48) ? "empty" : `of form ${form}, not compared: ${mrConfigId}`;
+  const description =
+    mrConfigId === zeros(48) ? "empty" : `of form ${form}, not compared: ${mrConfigId}`;
   return ruleCheck(
     "MR config id",
-    what,
+    description,
     "empty, of form 01 with the compose hash, or another",
     true,
   );
@@ -178,7 +179,7 @@ function configCheck(mrConfigId: string, composeHash: string): Check {
 
 function measurementCheck(quote: Quote, accepted: readonly OsMeasurements[]): Check {
   const { mrTd, rtmrs } = quote;
-  const found = accepted.find(
+  const matchingImage = accepted.find(
     (image) =>
       image.mrTd === mrTd &&
       (image.rtmr0 ?? rtmrs[0]) === rtmrs[0] &&
@@ -188,5 +189,5 @@ function measurementCheck(quote: Quote, accepted: readonly OsMeasurements[]): Ch
   const actual = `MRTD ${mrTd}, RTMR0 ${rtmrs[0]}, RTMR1 ${rtmrs[1]}, RTMR2 ${rtmrs[2]}`;
   if (accepted.length === 0) return ruleCheck("OS measurements", actual, "any", true);
   const names = accepted.map(({ name }) => name).join(" or ");
-  return ruleCheck("OS measurements", actual, `those of ${names}`, found !== undefined);
+  return ruleCheck("OS measurements", actual, `those of ${names}`, matchingImage !== undefined);
 }

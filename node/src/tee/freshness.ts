@@ -1,15 +1,15 @@
 /**
- * The freshness of proofs: which block a boot names, and how others derive the proof's age from it. Both are in this
- * file because they must match.
+ * The freshness of proofs: which block a boot names in its proof, and how verifiers derive the proof's age from that
+ * block. Both are in this file because they must match.
  *
- * A block shows that a quote was not made before it. But where blocks are rare, the age of the block says little: a
- * quote over the newest block is as fresh as the chain allows. So a proof starts to age when a boot would have named a
- * later block. That is measured by the chain's clock, and by how long this machine has known of newer blocks. A host
- * can turn back neither.
+ * A block shows that a quote was not made before it. But on a chain with few blocks, the age of the block says little:
+ * a quote over the newest block is as fresh as the chain allows. So a proof starts to age when a boot would have named
+ * a later block. That age is measured by the chain's clock, and by how long this machine has known of newer blocks. A
+ * host cannot turn back either measure.
  *
- * While the chain is unreachable, its last results are used. A host could then present a quote that is too old, though
- * never for another key, or one whose image has since been removed from the contract's lists. `graceMs` limits for how
- * long.
+ * While the chain is unreachable, the last results read from it are used. A host could then present a quote that is too
+ * old (though never for another key), or a quote whose image has since been removed from the contract's allowlists.
+ * `graceMs` limits for how long.
  */
 import { ClusterError } from "../errors.ts";
 import type { Admission, BootProof, ReadAdmission } from "../runtime/attestation.ts";
@@ -28,7 +28,10 @@ export type Freshness = {
   expectFresh(proof: BootProof): Promise<void>;
   /** @throws ChainError when there is no earlier result, or the chain is unreachable for too long */
   readonly admission: ReadAdmission;
-  /** The later time of `dateMs` and the newest block, as a host can only turn back the former. */
+  /**
+   * The later of `dateMs` and the newest block's timestamp, because a host can turn back `dateMs` but not the chain's
+   * clock.
+   */
   timeMs(): number;
   /** Reads the newest block, if the chain can be reached. */
   refresh(): Promise<void>;
@@ -37,7 +40,7 @@ export type Freshness = {
 export type FreshnessOptions = Blocks & {
   readonly readAdmission: ReadAdmission;
   readonly log: Log;
-  /** How long a later block than the proof's may have been available. */
+  /** Maximum age of a proof, counted from when it could have named a later block. */
   readonly ageMsMax: number;
   /** How long earlier results are used after the chain's last response. */
   readonly graceMs: number;
@@ -57,7 +60,7 @@ export function createFreshness(options: FreshnessOptions): Freshness {
   let newest: Block | null = null;
   let respondedMs = Number.NEGATIVE_INFINITY;
 
-  /** null if the chain is unreachable, but not for too long. */
+  /** Returns null if the chain is unreachable within the grace period, and throws after that period. */
   async function tryRead<Value>(read: () => Promise<Value>): Promise<Value | null> {
     try {
       const result = await read();
@@ -70,24 +73,24 @@ export function createFreshness(options: FreshnessOptions): Freshness {
   }
 
   async function expectFresh(proof: BootProof): Promise<void> {
-    const named = BigInt(proof.blockNumber);
-    const last = await tryRead(head);
-    if (last === null) {
+    const proofBlockNumber = BigInt(proof.blockNumber);
+    const headBlock = await tryRead(head);
+    if (headBlock === null) {
       log.warn(
         { boot: proof.bootKey },
         "the chain is unreachable: a proof's block was not checked",
       );
       return;
     }
-    recordHead(last);
+    recordHead(headBlock);
     // This does not use `tryRead`: an endpoint that returns the newest block is reachable. If it cannot or will not
     // return this block, as with very old ones, the proof cannot be verified.
-    const block = await blockAt(named);
+    const block = await blockAt(proofBlockNumber);
     if (block?.hash !== proof.blockHash) throw blockUnknown(proof);
     // A proof is never older than its block. Where blocks are frequent, this check is enough.
-    const isYoung = last.timestampMs - block.timestampMs <= ageMsMax;
-    const byChainMs = isYoung ? 0 : await ageByChain(named, last, blockAt);
-    const ageMs = Math.max(byChainMs, Math.round(heights.knownFor(outdatedBy(named))));
+    const isRecentBlock = headBlock.timestampMs - block.timestampMs <= ageMsMax;
+    const byChainMs = isRecentBlock ? 0 : await ageByChain(proofBlockNumber, headBlock, blockAt);
+    const ageMs = Math.max(byChainMs, Math.round(heights.knownFor(outdatedBy(proofBlockNumber))));
     if (ageMs <= ageMsMax) return;
     throw new QuoteError(
       { code: "quote.stale", ageMs, ageMsMax },
@@ -95,22 +98,22 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     );
   }
 
-  function recordHead(last: Block): void {
-    newest = last;
-    heights.record(last.number);
+  function recordHead(headBlock: Block): void {
+    newest = headBlock;
+    heights.record(headBlock.number);
   }
 
   async function admission(member: Parameters<ReadAdmission>[0]): Promise<Admission> {
-    const name = JSON.stringify(member);
+    const cacheKey = JSON.stringify(member);
     const result = await tryRead(() => readAdmission(member));
-    const known = result ?? admissions.get(name);
-    // Call it again, for an error with the reason.
-    if (known === undefined) return await readAdmission(member);
-    admissions.delete(name);
+    const resolved = result ?? admissions.get(cacheKey);
+    // There is no cached result, so read again, in order to throw an error that has the reason.
+    if (resolved === undefined) return await readAdmission(member);
+    admissions.delete(cacheKey);
     const oldest = admissions.keys().next();
     if (admissions.size >= admissionsMax && oldest.done !== true) admissions.delete(oldest.value);
-    admissions.set(name, known);
-    return known;
+    admissions.set(cacheKey, resolved);
+    return resolved;
   }
 
   return {
@@ -118,8 +121,8 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     admission,
     timeMs: () => Math.max(dateMs(), newest?.timestampMs ?? 0),
     refresh: async () => {
-      const last = await tryRead(head).catch(() => null);
-      if (last !== null) recordHead(last);
+      const headBlock = await tryRead(head).catch(() => null);
+      if (headBlock !== null) recordHead(headBlock);
     },
   };
 }
@@ -131,8 +134,8 @@ function blockUnknown({ blockNumber, blockHash }: BootProof): QuoteError {
   );
 }
 
-// Endpoints of different members may lag by a block or two, and the newest blocks are the ones that get replaced.
-// A verifier might not know them.
+// A proof names a block this far behind the head, because a verifier might not know the newest blocks. Endpoints of
+// different members may lag by a block or two, and the newest blocks are the ones that get replaced.
 const blocksBehindHead = 2n;
 
 /** @throws ChainError */
@@ -142,8 +145,8 @@ export async function selectProofBlock({ head, blockAt }: Blocks): Promise<Block
   return (await blockAt(number)) ?? newest;
 }
 
-/** From this block on, a boot would have named a later one. */
-const outdatedBy = (named: bigint): bigint => named + blocksBehindHead + 1n;
+/** The height from which a boot would have named a later block than the given one. */
+const outdatedBy = (proofBlockNumber: bigint): bigint => proofBlockNumber + blocksBehindHead + 1n;
 
 /**
  * The proof's age in milliseconds by the chain's clock, which no host can turn back.
@@ -151,14 +154,14 @@ const outdatedBy = (named: bigint): bigint => named + blocksBehindHead + 1n;
  * @throws ChainError
  */
 export async function ageByChain(
-  named: bigint,
+  proofBlockNumber: bigint,
   newest: Block,
   blockAt: Blocks["blockAt"],
 ): Promise<number> {
-  const number = outdatedBy(named);
+  const number = outdatedBy(proofBlockNumber);
   if (number >= newest.number) return 0;
-  const later = (await blockAt(number)) ?? newest;
-  return newest.timestampMs - later.timestampMs;
+  const outdatingBlock = (await blockAt(number)) ?? newest;
+  return newest.timestampMs - outdatingBlock.timestampMs;
 }
 
 type KnownHeights = {
@@ -173,19 +176,22 @@ type KnownHeights = {
  * that clock a quote kept by a host would not age.
  */
 function createKnownHeights(stepMs: number, clockMs: () => number): KnownHeights {
-  /** The newest first. */
-  let marks: readonly { readonly height: bigint; readonly atMs: number }[] = [];
+  /** When each height was seen, newest first. */
+  let samples: readonly { readonly height: bigint; readonly atMs: number }[] = [];
   return {
     record(height) {
       const atMs = clockMs();
       // Blocks that a reorganisation has removed do not count.
-      const known = marks.map((mark) => (mark.height > height ? { ...mark, height } : mark));
-      const isDue = known[0] === undefined || atMs - known[0].atMs >= stepMs;
-      marks = isDue ? [{ height, atMs }, ...known.slice(0, 1)] : known;
+      const clampedSamples = samples.map((sample) =>
+        sample.height > height ? { ...sample, height } : sample,
+      );
+      const needsNewSample =
+        clampedSamples[0] === undefined || atMs - clampedSamples[0].atMs >= stepMs;
+      samples = needsNewSample ? [{ height, atMs }, ...clampedSamples.slice(0, 1)] : clampedSamples;
     },
     knownFor(height) {
-      const first = marks.findLast((mark) => mark.height >= height);
-      return first === undefined ? 0 : clockMs() - first.atMs;
+      const earliest = samples.findLast((sample) => sample.height >= height);
+      return earliest === undefined ? 0 : clockMs() - earliest.atMs;
     },
   };
 }

@@ -34,12 +34,16 @@ export function keyChecks(
   const { wallet, instanceId, appId, kmsRoot, kind } = expected;
   const purpose = formatKeyPurpose(instanceId, kind);
   const [derived, app] = [proof.derivedPublicKey, proof.appPublicKey].map(readPublicKey);
-  const byApp = recoverSigner(derived, (key) => derivedMessage(purpose, key), proof.appSignature);
-  const byKms = recoverSigner(app, (key) => issuedMessage(appId, key), proof.kmsSignature);
+  const appSigner = recoverSigner(
+    derived,
+    (key) => derivedMessage(purpose, key),
+    proof.appSignature,
+  );
+  const kmsSigner = recoverSigner(app, (key) => issuedMessage(appId, key), proof.kmsSignature);
   return [
     check("derived key", wallet, derived == null ? "no key" : publicKeyToAddress(derived)),
-    check("app key", app == null ? "a key" : publicKeyToAddress(app), byApp),
-    check("KMS root", kmsRoot, byKms),
+    check("app key", app == null ? "a key" : publicKeyToAddress(app), appSigner),
+    check("KMS root", kmsRoot, kmsSigner),
   ];
 }
 
@@ -74,11 +78,10 @@ function issuedMessage(appId: string, app: Uint8Array): Uint8Array {
 }
 
 /**
- * The path and purpose for which dstack derives the key. Its signature covers the purpose, which
- * names the instance. It does not cover the path, which determines the key. So the path may
- * contain a secret of this instance.
+ * The path and purpose for which dstack derives the key. dstack's signature covers the purpose, which names the
+ * instance. It does not cover the path, which determines the key. So the path may contain a secret of this instance.
  *
- * @param secret hex; null if every instance of the app may derive this one's key
+ * @param secret hex; null if every instance of the app may derive this instance's key
  */
 export function getWalletDerivation(
   instanceId: string,

@@ -44,9 +44,9 @@ export function readOsMeasurements(file: string): readonly OsMeasurements[] {
   } catch (error) {
     throw new Error(`the OS measurements cannot be read from ${file}: ${(error as Error).message}`);
   }
-  const read = schema.safeParse(value);
-  if (read.success) return read.data;
-  const problems = read.error.issues.map(({ path, message }) =>
+  const parsed = schema.safeParse(value);
+  if (parsed.success) return parsed.data;
+  const problems = parsed.error.issues.map(({ path, message }) =>
     path.length === 0 ? message : `${path.join(".")}: ${message}`,
   );
   throw new Error(`the OS measurements in ${file} cannot be used: ${problems.join("; ")}`);

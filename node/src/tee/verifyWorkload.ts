@@ -1,6 +1,7 @@
 /**
- * Decides whether a quote is valid for a workload's key. The rules are those for members, except for the code that may
- * run: the list of users determines that. The members' own app has to run code that the contract allows for members.
+ * Decides whether a quote is valid for a workload's key. The rules are the same as for members, except that the store's
+ * list of users determines which code may run. The members' own app has to run code that the contract allows for
+ * members.
  *
  * Machines, OS images and the KMS must be those that the membership contract admits for members.
  */
@@ -19,10 +20,10 @@ import { type Cluster, readWorkloadProof, workloadReportData } from "./workload.
 /** The returned function throws QuoteError, or ChainError when the contract cannot be read. */
 export function createWorkloadVerification(
   verifier: EvidenceVerifier & { readonly cluster: Cluster },
-  own: Pick<Enclave, "appId" | "kmsRoot">,
+  ownIdentity: Pick<Enclave, "appId" | "kmsRoot">,
 ): VerifyWorkload {
-  return async (sent, isUser) => {
-    const proof = readWorkloadProof(sent);
+  return async (received, isUser) => {
+    const proof = readWorkloadProof(received);
     const quote = parseQuote(hexToBytes(proof.quote));
     const reportData = workloadReportData(verifier.cluster, proof);
     requireAllPassed([check("report data", bytesToHex(reportData), quote.reportData)]);
@@ -34,11 +35,11 @@ export function createWorkloadVerification(
     const presented = { ...proof, wallet: recoverSigner(proof, reportData) };
     const isOwnApp = proof.user !== undefined;
     if (isOwnApp) {
-      // This user exists in every cluster, so it takes a key of the app to get any further.
+      // This user exists in every cluster, so the caller must prove a key of the app before the expensive checks run.
       const holder = { wallet: presented.wallet, instanceId: instanceId ?? "" };
       requireAllPassed([
-        check("app id", own.appId, appId ?? "none"),
-        ...keyChecks(proof.keyProof, { ...own, ...holder, kind: "workload" }),
+        check("app id", ownIdentity.appId, appId ?? "none"),
+        ...keyChecks(proof.keyProof, { ...ownIdentity, ...holder, kind: "workload" }),
       ]);
     }
     const evidence = { proof: presented, quote, log, pck: readPck(quote) };

@@ -1,8 +1,8 @@
 /**
- * The proof for a workload's key: a quote over this cluster, that key and a nonce of the requested node, and dstack's
- * signatures that show that the machine is genuine.
+ * The proof for a workload's key: a quote over this cluster, that key and a nonce from the node that is being called,
+ * and dstack's signatures that show that the machine is genuine.
  *
- * A quote alone would not be enough. The guest OS writes the events that name an app, and an OS made up by the host can
+ * A quote alone would not be enough. The guest OS writes the events that name an app, and an OS forged by the host can
  * write anything. But dstack's KMS gives no such machine a key of that app.
  */
 import { keccak_256 } from "@noble/hashes/sha3";
@@ -84,8 +84,8 @@ const proofSchema = z.object({
 });
 
 /** @throws QuoteError quote.malformed */
-export function readWorkloadProof(sent: unknown): WorkloadProof {
-  const checked = proofSchema.safeParse(sent);
+export function readWorkloadProof(received: unknown): WorkloadProof {
+  const checked = proofSchema.safeParse(received);
   if (checked.success) return checked.data;
   const reason = checked.error.issues
     .map(({ path, message }) => `${path.join(".")}: ${message}`)

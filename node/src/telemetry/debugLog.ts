@@ -1,8 +1,10 @@
 /**
- * What LOG_LEVEL=debug adds. These wrappers are put around a node's components only at that level, so they cost nothing at
- * any other.
+ * The extra logging of LOG_LEVEL=debug. These wrappers are applied to a node's components only at that level, so they
+ * cost nothing at other levels.
  *
- * The host chooses the level and reads the log. So a line has only what the code names itself: kinds of calls, positions in the log, times and codes of faults. It never has keys, values, users, or the text of an error, which may quote them.
+ * The host chooses the level and reads the log. So a line contains only values that the code itself defines: kinds of
+ * calls, log positions, times and fault codes. It never contains keys, values, users, or the text of an error, which
+ * may quote them.
  */
 import { ClusterError } from "../errors.ts";
 import type { CommandResult, NodeApi } from "../runtime/nodeApi.ts";
@@ -28,7 +30,7 @@ export function withCountLogging(count: Count, log: Log): Count {
   };
 }
 
-/** Logs where each command went in the log, or why it did not, and why reads failed. */
+/** Logs each command's position in the replicated log, or why the command failed, and why reads failed. */
 export function withCallLogging(service: NodeApi, log: Log): NodeApi {
   async function command(kind: string, pending: Promise<CommandResult>): Promise<CommandResult> {
     const sinceMs = performance.now();

@@ -1,8 +1,8 @@
 /**
  * Counters, gauges and histograms, in the text format of Prometheus.
  *
- * There is no library for this, because a call of etcd's API adds to five of them, and with labels the
- * usual one takes 1 to 4 µs for each.
+ * No library is used, because each call of etcd's API updates five metrics, and the usual library takes 1 to 4 µs for
+ * each update with labels.
  *
  * @see https://prometheus.io/docs/instrumenting/exposition_formats/
  */
@@ -60,12 +60,12 @@ export function createHistogram(
   const series = createSeries(descriptor, () => ({ counts: bounds.map(() => 0), sum: 0 }));
 
   function formatLines(labels: string, { counts, sum }: { counts: number[]; sum: number }): string {
-    const before = labels === "" ? "" : `${labels},`;
+    const labelPrefix = labels === "" ? "" : `${labels},`;
     let total = 0;
     const lines = bounds.map((bound, bucket) => {
       total += counts[bucket] ?? 0;
       const printed = Number.isFinite(bound) ? bound : "+Inf";
-      return formatSample(`${name}_bucket`, `${before}le="${printed}"`, total);
+      return formatSample(`${name}_bucket`, `${labelPrefix}le="${printed}"`, total);
     });
     return (
       lines.join("") +
@@ -83,23 +83,28 @@ export function createHistogram(
       distribution.sum += value;
     },
     text: () =>
-      formatHeader(descriptor, "histogram") + series.all.map((one) => formatLines(...one)).join(""),
+      formatHeader(descriptor, "histogram") +
+      series.all.map((labelledValue) => formatLines(...labelledValue)).join(""),
   };
 }
 
-/** A tree with one level per label. Joining the values into one key takes more than twice as long. */
+/**
+ * A tree with one level per label: `by` maps a label value to a child, and `seriesValue` is the metric's value. Joining the
+ * label values into one key would take more than twice as long.
+ */
 type LabelNode<Value> = { readonly by: Map<string, LabelNode<Value>>; held: Value | null };
 
 /** The values of a metric for each set of labels. */
 function createSeries<Value>({ labels: names = [] }: MetricDescriptor, createValue: () => Value) {
   const all: (readonly [labels: string, held: Value])[] = [];
   const root: LabelNode<Value> = { by: new Map(), held: null };
-  /** Frequent callers pass the same object again and again. */
-  let last: { readonly labels: Labels | undefined; readonly held: Value } | null = null;
+  /** Caches the last lookup, because frequent callers pass the same labels object repeatedly. */
+  let lastLookup: { readonly labels: Labels | undefined; readonly held: Value } | null = null;
 
   function at(labels: Labels | undefined): Value {
-    if (last === null || last.labels !== labels) last = { labels, held: find(labels) };
-    return last.held;
+    if (lastLookup === null || lastLookup.labels !== labels)
+      lastLookup = { labels, held: find(labels) };
+    return lastLookup.held;
   }
 
   function find(labels: Labels | undefined): Value {
@@ -118,12 +123,12 @@ function createSeries<Value>({ labels: names = [] }: MetricDescriptor, createVal
   }
 
   function addSeries(labels: Labels | undefined): Value {
-    const held = createValue();
+    const seriesValue = createValue();
     all.push([
       names.map((name) => `${name}="${escapeLabel(labels?.[name] ?? "")}"`).join(","),
-      held,
+      seriesValue,
     ]);
-    return held;
+    return seriesValue;
   }
 
   // A metric without labels is 0 from the start.

@@ -1,9 +1,9 @@
 /**
- * Gives back the memory that a node's start has used, once, when the node first becomes idle.
+ * Returns the memory that a node used during start-up to the system, once, when the node first becomes idle.
  *
- * An idle node makes too little garbage for V8 to shrink its heap. A collection that also compacts the heap and frees
- * its pages returns over 20 MiB, for about 50 ms of processor time. It is not repeated: it also drops compiled code,
- * which the next burst of calls would have to make again.
+ * An idle node produces too little garbage for V8 to shrink its heap. A garbage collection that also compacts the heap
+ * and frees its pages returns over 20 MiB, for about 50 ms of processor time. It is not repeated, because it also drops
+ * compiled code, which the next burst of calls would have to compile again.
  */
 import { Session } from "node:inspector/promises";
 import { getHeapSpaceStatistics } from "node:v8";
@@ -11,13 +11,13 @@ import { getHeapSpaceStatistics } from "node:v8";
 export type Load = {
   /** Since the process started. */
   readonly cpuMs: number;
-  /** Without the young space, which is mostly garbage. */
+  /** Excludes the young generation, which is mostly garbage. */
   readonly heapBytes: number;
   /** null if it is not measured yet. */
   readonly loopDelayMs: number | null;
 };
 
-/** By then the threads that the start needed have ended. */
+/** By the first check, the threads used during start-up have exited. */
 const checkIntervalMs = 50_000;
 const idleCpuShareMax = 0.06;
 /** A larger heap, or a machine without a free core, would make the pause long enough to be noticed. */
@@ -25,15 +25,15 @@ const heapBytesMax = 96 * 2 ** 20;
 const loopDelayMsMax = 100;
 
 export function collectWhenFirstIdle(load: () => Load, collect = collectAll): void {
-  let before = load();
+  let previousLoad = load();
   const timer = setInterval(() => {
-    const now = load();
-    const isIdle = now.cpuMs - before.cpuMs <= idleCpuShareMax * checkIntervalMs;
-    before = now;
-    if (now.heapBytes > heapBytesMax) clearInterval(timer);
-    else if (isIdle && (now.loopDelayMs ?? 0) <= loopDelayMsMax) {
+    const currentLoad = load();
+    const isIdle = currentLoad.cpuMs - previousLoad.cpuMs <= idleCpuShareMax * checkIntervalMs;
+    previousLoad = currentLoad;
+    if (currentLoad.heapBytes > heapBytesMax) clearInterval(timer);
+    else if (isIdle && (currentLoad.loopDelayMs ?? 0) <= loopDelayMsMax) {
       clearInterval(timer);
-      // Without it the node only stays as large as it is.
+      // If the collection fails, the node merely keeps its current memory.
       collect().catch(() => undefined);
     }
   }, checkIntervalMs).unref();

@@ -1,8 +1,8 @@
 /**
  * A copy of the log in `LOG_DIR`: two files of bounded size, which only the node's user can read.
  *
- * Each line is written before the call returns, so the last ones of a node that ends are there. pino's rotating
- * transports write later, from a thread of their own.
+ * Each line is written before the call returns, so the last lines are not lost when a node exits. pino's rotating
+ * transports would write later, from a separate thread.
  */
 import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -13,7 +13,8 @@ const fileBytesMax = 10 * 1_024 * 1_024;
 /**
  * No file stays open, so other programs may move or delete the files at any time.
  *
- * @returns a function that appends a line. It returns a warning for the first of the lines that it loses in a row.
+ * @returns a function that appends a line. If consecutive lines cannot be written, it returns a warning only for the
+ * first of them.
  */
 export function createLogFileWriter(folder: string, bytesMax = fileBytesMax) {
   const file = join(folder, "node.log");
@@ -37,7 +38,7 @@ export function createLogFileWriter(folder: string, bytesMax = fileBytesMax) {
   };
 }
 
-/** Folder by folder, for the reason that `makeFolder` gives. */
+/** Creates one folder at a time, for the reason explained at `makeFolder`. */
 function makeFolderSync(folder: string): void {
   if (existsSync(folder)) return;
   makeFolderSync(dirname(folder));

@@ -7,13 +7,16 @@ export type LoggerOptions = {
   readonly level: "debug" | "info" | "warn" | "error" | "silent";
   /** Standard output by default. */
   readonly destination?: DestinationStream;
-  /** Gets every line as well. @returns a warning for the destination, or null */
+  /**
+   * Receives a copy of every line.
+   * @returns a warning to write to the destination, or null
+   */
   readonly copy?: ((line: string) => string | null) | undefined;
 };
 
 const retryMs = 500;
 
-/** These must never be logged. If one is logged by mistake, it is redacted here. */
+/** Fields that must never be logged. If such a field is logged by mistake, it is redacted here. */
 const secretFields = ["privateKey", "secret", "seed", "authorization", "quote", "signature"];
 
 /** Lines are written before the call returns, so that none is lost when the process ends. */
@@ -37,7 +40,7 @@ export function createLogger({ level, destination, copy }: LoggerOptions): Log {
   return wrapLogger(pino(options, { write }));
 }
 
-/** The output may be full for a while. Lines are lost then, but the node goes on. */
+/** Standard output may be full for a while. Lines are lost during that time, but the node keeps running. */
 function standardOutput(): DestinationStream {
   let output = openOutput();
   let failedMs: number | null = null;
@@ -54,7 +57,7 @@ function standardOutput(): DestinationStream {
     write(line) {
       if (failedMs !== null) {
         if (performance.now() - failedMs < retryMs) return;
-        // The failed output keeps its lines for ever, and accepts no more.
+        // Reopen it: a failed output keeps its buffered lines forever, and accepts no more lines.
         output = openOutput();
         failedMs = null;
       }

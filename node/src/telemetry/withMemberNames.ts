@@ -9,10 +9,10 @@ export type MemberDirectory = {
 };
 
 /**
- * Each line gets this node's name as `node`, and its `slot`. Beside each field that holds a member's wallet, such as
- * `leader`, it gets that member's name and slot: `leaderName` and `leaderSlot`.
+ * Each line gets this node's name as `node`, and its `slot`. For each field that holds a member's wallet, such as
+ * `leader`, the line also gets that member's name and slot: `leaderName` and `leaderSlot`.
  *
- * @param isDebug false: debug lines are dropped before any work is done for them
+ * @param isDebug if false, debug lines are dropped before any work is done for them
  */
 export function withMemberNames(log: Log, directory: MemberDirectory, isDebug = true): Log {
   const { ownWallet, findName: nameOf, findSlot: slotOf } = directory;
@@ -20,14 +20,19 @@ export function withMemberNames(log: Log, directory: MemberDirectory, isDebug = 
   function addNames(fields: object): object {
     const added = Object.entries(fields).flatMap(([field, value]) => {
       if (typeof value !== "string") return [];
-      const both = [
+      const nameAndSlot = [
         [`${field}Name`, nameOf(value)],
         [`${field}Slot`, slotOf(value)],
       ] as const;
-      return both.filter(([, known]) => known !== undefined);
+      return nameAndSlot.filter(([, fieldValue]) => fieldValue !== undefined);
     });
-    const own = ownWallet() ?? "";
-    return { node: nameOf(own), slot: slotOf(own), ...fields, ...Object.fromEntries(added) };
+    const ownWalletAddress = ownWallet() ?? "";
+    return {
+      node: nameOf(ownWalletAddress),
+      slot: slotOf(ownWalletAddress),
+      ...fields,
+      ...Object.fromEntries(added),
+    };
   }
 
   return {

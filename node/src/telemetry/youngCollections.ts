@@ -2,15 +2,18 @@
  * Collects the young generation early while many buffers are allocated.
  *
  * V8 starts a full collection whenever memory outside the heap has grown by 64 MiB, even if nearly all of that is in
- * young buffers that are no longer used. Large values and files pass through many such buffers, but make few objects, so
- * the young generation would not fill up in time. With a million keys, those full collections took most of a leader's
- * processor time. A young one takes a few milliseconds, and frees the same buffers.
+ * young buffers that are no longer used. Large values and files pass through many such buffers, but create few objects,
+ * so the young generation would not fill up in time. With a million keys, those full collections took most of a
+ * leader's processor time. A young-generation collection takes a few milliseconds, and frees the same buffers.
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 const growthBytesMax = 12 * 2 ** 20;
-/** The short interval applies for a while after each collection. An idle node is not woken so often. */
+/**
+ * The short interval (`busy`) applies for a while after each collection. Otherwise the long interval (`calm`) applies,
+ * so that an idle node is woken less often.
+ */
 const checkMs = { busy: 20, calm: 500 };
 const busyChecks = 100;
 
@@ -22,17 +25,20 @@ export type YoungCollectionOptions = {
 export function collectYoungBuffers(
   { readExternalBytes, collectYoung }: YoungCollectionOptions = connectToV8(),
 ): void {
-  /** The least since the last collection, which frees its buffers a moment later. */
-  let leastBytes = readExternalBytes();
+  /**
+   * The lowest external memory since the last collection. A collection frees its buffers only a moment after it has
+   * run.
+   */
+  let lowestBytes = readExternalBytes();
   let busyChecksLeft = 0;
 
   function check(): void {
     const bytes = readExternalBytes();
-    leastBytes = Math.min(leastBytes, bytes);
+    lowestBytes = Math.min(lowestBytes, bytes);
     busyChecksLeft = Math.max(0, busyChecksLeft - 1);
-    if (bytes - leastBytes > growthBytesMax) {
+    if (bytes - lowestBytes > growthBytesMax) {
       collectYoung();
-      leastBytes = bytes;
+      lowestBytes = bytes;
       busyChecksLeft = busyChecks;
     }
     setTimeout(check, busyChecksLeft > 0 ? checkMs.busy : checkMs.calm).unref();
@@ -54,7 +60,7 @@ function connectToV8(): YoungCollectionOptions {
   };
 }
 
-/** V8 gives the function only to a context that is created while its flag is set. */
+/** V8 exposes `gc` only in a context that is created while the flag is set. */
 function exposeCollector(): Collect {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as Collect;

@@ -15,11 +15,12 @@ import {
 import { isIP } from "node:net";
 
 /**
- * Makes a self-signed certificate. Whoever trusts it got its key by another way. Its name is unique to the key: OpenSSL
- * looks up trusted certificates by name, and tries only one of several.
+ * Creates a self-signed certificate. Anyone who trusts it has obtained its key in another way. Its name is unique to
+ * the key, because OpenSSL looks up trusted certificates by name, and tries only one certificate if several have the
+ * same name.
  *
  * @param keys a pair, Ed25519 or P-256
- * @param host the host in this node's URL, for clients that compare names; null if none do
+ * @param host the host in this node's URL, for clients that check host names; null if no client does
  * @returns PEM
  */
 export function createSelfSignedCertificate(
@@ -35,7 +36,7 @@ export function createSelfSignedCertificate(
   return signCertificate({ ...fields, subjectKey, extensions }, keys.privateKey);
 }
 
-/** The issuer of client certificates. By this name alone, clients know which certificate to show. */
+/** The issuer of client certificates. Clients choose which certificate to present by this name alone. */
 export const clientAuthorityName = "dstack-cluster workloads";
 
 export type ClientSubject = {
@@ -65,8 +66,8 @@ export function certifyClient(
 }
 
 /**
- * Makes a certificate with the authority's name, but with a key that nobody has. A server that lists it is shown that
- * authority's certificates, even if it does not know the authority's key yet.
+ * Creates a certificate with the authority's name, but with a key that nobody keeps. If a server lists it as an
+ * accepted CA, clients present that authority's certificates, even if the server does not know the authority's key yet.
  */
 export function certifyClientAuthority(): string {
   const { publicKey, privateKey } = generateKeyPairSync("ed25519");
@@ -91,11 +92,11 @@ function signCertificate(content: CertificateFields, key: KeyObject): string {
   const isEd25519 = key.asymmetricKeyType === "ed25519";
   const algorithm = isEd25519 ? ed25519 : ecdsaWithSha256;
   // The leading 1 keeps the number positive.
-  const number = der(0x02, Buffer.of(1), serial);
+  const serialNumber = der(0x02, Buffer.of(1), serial);
   const validity = der(0x30, unixEpoch, ends);
-  const parts = [number, algorithm, issuer, validity, subject, subjectKey];
-  const more = extensions.length === 0 ? [] : [der(0xa3, der(0x30, ...extensions))];
-  const body = der(0x30, version3, ...parts, ...more);
+  const requiredFields = [serialNumber, algorithm, issuer, validity, subject, subjectKey];
+  const extensionFields = extensions.length === 0 ? [] : [der(0xa3, der(0x30, ...extensions))];
+  const body = der(0x30, version3, ...requiredFields, ...extensionFields);
   const signature = sign(isEd25519 ? null : "sha256", body, key);
   return pem(der(0x30, body, algorithm, der(0x03, Buffer.of(0), signature)));
 }
@@ -113,8 +114,8 @@ const subjectKeyId = der(0x06, Buffer.from("551d0e", "hex"));
 const authorityKeyId = der(0x06, Buffer.from("551d23", "hex"));
 const keyIdBytes = 20;
 
-function encodeName(...parts: readonly (readonly [type: Buffer, text: string])[]): Buffer {
-  const sets = parts.map(([type, text]) =>
+function encodeName(...attributes: readonly (readonly [type: Buffer, text: string])[]): Buffer {
+  const sets = attributes.map(([type, text]) =>
     der(0x31, der(0x30, type, der(0x0c, Buffer.from(text)))),
   );
   return der(0x30, ...sets);
@@ -122,8 +123,10 @@ function encodeName(...parts: readonly (readonly [type: Buffer, text: string])[]
 
 function alternativeName(host: string): Buffer {
   const address = host.replace(/^\[|\]$/g, "");
-  const general = isIP(address) ? der(0x87, addressBytes(address)) : der(0x82, Buffer.from(host));
-  return extension(subjectAlternativeName, der(0x30, general));
+  const generalName = isIP(address)
+    ? der(0x87, addressBytes(address))
+    : der(0x82, Buffer.from(host));
+  return extension(subjectAlternativeName, der(0x30, generalName));
 }
 
 function extension(type: Buffer, value: Buffer): Buffer {
@@ -138,15 +141,15 @@ function computeKeyId(publicKey: KeyObject): Buffer {
 /** @param address as in a URL: an IPv6 address has only hex digits, and at most one `::` */
 function addressBytes(address: string): Buffer {
   if (isIP(address) === 4) return Buffer.from(address.split(".").map(Number));
-  const [before = [], after = []] = address
+  const [leadingGroups = [], trailingGroups = []] = address
     .split("::")
     .map((side) => side.split(":").filter((group) => group !== ""));
-  const gap = Array.from({ length: 8 - before.length - after.length }, () => "0");
-  const groups = [...before, ...gap, ...after];
+  const gap = Array.from({ length: 8 - leadingGroups.length - trailingGroups.length }, () => "0");
+  const groups = [...leadingGroups, ...gap, ...trailingGroups];
   return Buffer.from(groups.map((group) => group.padStart(4, "0")).join(""), "hex");
 }
 
-/** Encodes one DER value. None exceeds 65,535 bytes here, so three forms of length are enough. */
+/** Encodes one DER value. No value exceeds 65,535 bytes here, so three length encodings are enough. */
 function der(tag: number, ...content: readonly Uint8Array[]): Buffer {
   const body = Buffer.concat(content);
   const { length } = body;

@@ -16,7 +16,7 @@ export type Channel = {
   listen(onFrame: (body: Uint8Array) => Rejection | null): void;
   /** Never blocks. Returns `null`, or why the frame was dropped. */
   send(frame: Uint8Array): Drop | null;
-  /** Counts one more sweep in which nothing was heard. Returns how many there were in a row. */
+  /** Counts one more sweep in which nothing was received. Returns the number of consecutive silent sweeps. */
   countSilence(): number;
   reject(rejection: Rejection): void;
   /** Ends the connection once the buffer is sent, or after `closeMs`. */
@@ -54,14 +54,13 @@ export function openChannel(
 
   socket.on("data", (chunk: Uint8Array) => {
     silentSweeps = 0;
-    // These bytes were on their way when the channel was rejected. Ignore them.
+    // These bytes were in flight when the channel was rejected. Ignore them.
     if (socket.destroyed) return;
     const rejected = reader.push(chunk);
     if (rejected !== null) reject(rejected);
   });
-  // Most errors come from the other side or the network. But if bytes were changed on the way, TLS
-  // cannot read them, and Node.js leaves the connection open: it would stay mute until it timed
-  // out.
+  // Most errors come from the other side or the network. But if bytes were corrupted in transit, TLS cannot read them,
+  // and Node.js leaves the connection open: it would stay silent until it timed out.
   socket.on("error", (error) => {
     socket.destroy();
     const code = "code" in error ? String(error.code) : "";

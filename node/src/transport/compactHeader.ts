@@ -27,89 +27,93 @@ export function compactHeaderBytes({ kind }: CompactHeader): number {
   return layouts[kind].bytes;
 }
 
-/** @param at where the header begins in `to` */
-export function writeCompactHeader(header: CompactHeader, to: Buffer, at: number): void {
-  to[at] = layouts[header.kind].code;
+/** @param offset where the header begins in `target` */
+export function writeCompactHeader(header: CompactHeader, target: Buffer, offset: number): void {
+  target[offset] = layouts[header.kind].code;
   switch (header.kind) {
     case "append":
-      writeCount(to, at + 1, header.term);
-      writeCount(to, at + 7, header.mandate);
-      writeHash(to, at + 13, header.rosterHash);
-      writeHash(to, at + 45, header.beginning);
-      writeCount(to, at + 77, header.previous.index);
-      writeCount(to, at + 83, header.previous.term);
-      writeHash(to, at + 89, header.previous.hash);
-      writeCount(to, at + 121, header.commitIndex);
-      writeCount(to, at + 127, header.round);
-      to[at + 133] = Number(header.active);
+      writeCount(target, offset + 1, header.term);
+      writeCount(target, offset + 7, header.mandate);
+      writeHash(target, offset + 13, header.rosterHash);
+      writeHash(target, offset + 45, header.beginning);
+      writeCount(target, offset + 77, header.previous.index);
+      writeCount(target, offset + 83, header.previous.term);
+      writeHash(target, offset + 89, header.previous.hash);
+      writeCount(target, offset + 121, header.commitIndex);
+      writeCount(target, offset + 127, header.round);
+      target[offset + 133] = Number(header.active);
       return;
     case "ack":
-      writeCount(to, at + 1, header.term);
-      writeCount(to, at + 7, header.matchIndex);
-      writeHash(to, at + 13, header.matchHash);
-      writeCount(to, at + 45, header.round);
-      to[at + 51] = Number(header.status === "normal");
+      writeCount(target, offset + 1, header.term);
+      writeCount(target, offset + 7, header.matchIndex);
+      writeHash(target, offset + 13, header.matchHash);
+      writeCount(target, offset + 45, header.round);
+      target[offset + 51] = Number(header.status === "normal");
       return;
     case "request-read-index":
-      writeCount(to, at + 1, header.id);
-      writeCount(to, at + 7, header.confirmedTerm ?? 0);
-      to[at + 13] = Number(header.confirmedTerm !== undefined);
+      writeCount(target, offset + 1, header.id);
+      writeCount(target, offset + 7, header.confirmedTerm ?? 0);
+      target[offset + 13] = Number(header.confirmedTerm !== undefined);
       return;
     case "response-read-index":
-      writeCount(to, at + 1, header.id);
-      writeCount(to, at + 7, header.index);
-      writeCount(to, at + 13, header.term);
+      writeCount(target, offset + 1, header.id);
+      writeCount(target, offset + 7, header.index);
+      writeCount(target, offset + 13, header.term);
       return;
     default:
       header satisfies never;
   }
 }
 
-/** @returns null unless the bytes from `at` to `end` are exactly one compact header */
-export function readCompactHeader(from: Buffer, at: number, end: number): CompactHeader | null {
-  const code = from[at];
-  const bytes = end - at;
-  const flag = from[end - 1];
+/** @returns null unless the bytes from `offset` to `end` are exactly one compact header */
+export function readCompactHeader(
+  source: Buffer,
+  offset: number,
+  end: number,
+): CompactHeader | null {
+  const code = source[offset];
+  const bytes = end - offset;
+  const flag = source[end - 1];
   const hasFlag = flag === 0 || flag === 1;
   if (matches(layouts.append, code, bytes) && hasFlag) {
     return {
       kind: "append",
-      term: readCount(from, at + 1) as Term,
-      mandate: readCount(from, at + 7) as Mandate,
-      rosterHash: readHash(from, at + 13),
-      beginning: readHash(from, at + 45),
+      term: readCount(source, offset + 1) as Term,
+      mandate: readCount(source, offset + 7) as Mandate,
+      rosterHash: readHash(source, offset + 13),
+      beginning: readHash(source, offset + 45),
       previous: {
-        index: readCount(from, at + 77),
-        term: readCount(from, at + 83) as Term,
-        hash: readHash(from, at + 89),
+        index: readCount(source, offset + 77),
+        term: readCount(source, offset + 83) as Term,
+        hash: readHash(source, offset + 89),
       },
-      commitIndex: readCount(from, at + 121),
-      round: readCount(from, at + 127),
+      commitIndex: readCount(source, offset + 121),
+      round: readCount(source, offset + 127),
       active: flag === 1,
     };
   }
   if (matches(layouts.ack, code, bytes) && hasFlag) {
     return {
       kind: "ack",
-      term: readCount(from, at + 1) as Term,
+      term: readCount(source, offset + 1) as Term,
       status: flag === 1 ? "normal" : "recovering",
-      matchIndex: readCount(from, at + 7),
-      matchHash: readHash(from, at + 13),
-      round: readCount(from, at + 45),
+      matchIndex: readCount(source, offset + 7),
+      matchHash: readHash(source, offset + 13),
+      round: readCount(source, offset + 45),
     };
   }
   if (matches(layouts["request-read-index"], code, bytes) && hasFlag) {
-    const id = readCount(from, at + 1);
-    const confirmedTerm = readCount(from, at + 7) as Term;
+    const id = readCount(source, offset + 1);
+    const confirmedTerm = readCount(source, offset + 7) as Term;
     if (flag === 1) return { kind: "request-read-index", id, confirmedTerm };
     return confirmedTerm === 0 ? { kind: "request-read-index", id } : null;
   }
   if (!matches(layouts["response-read-index"], code, bytes)) return null;
   return {
     kind: "response-read-index",
-    id: readCount(from, at + 1),
-    index: readCount(from, at + 7),
-    term: readCount(from, at + 13) as Term,
+    id: readCount(source, offset + 1),
+    index: readCount(source, offset + 7),
+    term: readCount(source, offset + 13) as Term,
   };
 }
 
@@ -119,22 +123,25 @@ function matches(layout: Layout, code: number | undefined, bytes: number): boole
   return layout.code === code && layout.bytes === bytes;
 }
 
-function writeCount(to: Buffer, at: number, count: number): void {
-  to.writeUIntBE(count, at, 6);
+function writeCount(target: Buffer, offset: number, count: number): void {
+  target.writeUIntBE(count, offset, 6);
 }
 
-/** Small counts avoid the multiplication, after which V8 would keep them on the heap. */
-function readCount(from: Buffer, at: number): number {
-  const high = from.readUInt16BE(at);
-  const low = from.readUInt32BE(at + 2);
+/** Small counts skip the multiplication, because V8 would allocate its result on the heap. */
+function readCount(source: Buffer, offset: number): number {
+  const high = source.readUInt16BE(offset);
+  const low = source.readUInt32BE(offset + 2);
   return high === 0 ? low : high * 2 ** 32 + low;
 }
 
-/** @throws RangeError if it is not a hash, because the rest of its place would keep the memory's former content */
-function writeHash(to: Buffer, at: number, hash: Hash): void {
-  if (to.write(hash, at, 32, "hex") !== 32) throw new RangeError(`expected a hash, got ${hash}`);
+/**
+ * @throws RangeError if `hash` is not a hash, because the rest of the field would keep the memory's previous content
+ */
+function writeHash(target: Buffer, offset: number, hash: Hash): void {
+  if (target.write(hash, offset, 32, "hex") !== 32)
+    throw new RangeError(`expected a hash, got ${hash}`);
 }
 
-function readHash(from: Buffer, at: number): Hash {
-  return from.toString("hex", at, at + 32) as Hash;
+function readHash(source: Buffer, offset: number): Hash {
+  return source.toString("hex", offset, offset + 32) as Hash;
 }

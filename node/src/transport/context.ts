@@ -12,11 +12,11 @@ export type TransportContext = {
   readonly limits: Limits;
   readonly handshake: Handshake;
   readonly digest: Digest;
-  /** The member that this boot's own channel to that key leads to; null if there is none. */
+  /** The member that this boot's outbound channel to that key leads to; null if there is no such channel. */
   readonly findMemberByKey: (key: BootKey) => MemberId | null;
   readonly events: PeerEvents;
   readonly rejections: Rejections;
-  /** For members that are on the roster, or were. */
+  /** Returns the traffic counters for a current or former member of the roster. */
   readonly trafficWith: (member: MemberId) => Traffic;
 };
 

@@ -39,7 +39,7 @@ export function writeCompactFrame(
   return frame;
 }
 
-/** The whole frame except for the header, whose place the caller must fill. */
+/** Writes the whole frame except for the header, which the caller must fill in. */
 function layOutFrame(headerBytes: number, attachments: readonly Uint8Array[]): Buffer {
   let bytes = headerOffset + headerBytes;
   for (const { length } of attachments) bytes += 4 + length;
@@ -47,11 +47,11 @@ function layOutFrame(headerBytes: number, attachments: readonly Uint8Array[]): B
   const frame = Buffer.allocUnsafe(bytes);
   frame.writeUInt32BE(bytes - 4, 0);
   frame.writeUInt16BE(headerBytes, 4);
-  let at = headerOffset + headerBytes;
+  let position = headerOffset + headerBytes;
   for (const attachment of attachments) {
-    at = frame.writeUInt32BE(attachment.length, at);
-    frame.set(attachment, at);
-    at += attachment.length;
+    position = frame.writeUInt32BE(attachment.length, position);
+    frame.set(attachment, position);
+    position += attachment.length;
   }
   return frame;
 }
@@ -79,11 +79,11 @@ export function createFrameReader(
   let partialFilled = 0;
 
   function push(chunk: Uint8Array): Rejection | null {
-    let at = 0;
-    while (at < chunk.length) {
+    let position = 0;
+    while (position < chunk.length) {
       if (partial === null) {
-        for (; prefixFilled < 4 && at < chunk.length; at += 1) {
-          prefix[prefixFilled] = chunk[at] ?? 0;
+        for (; prefixFilled < 4 && position < chunk.length; position += 1) {
+          prefix[prefixFilled] = chunk[position] ?? 0;
           prefixFilled += 1;
         }
         if (prefixFilled < 4) return null;
@@ -95,19 +95,19 @@ export function createFrameReader(
             `a frame of ${length} bytes, at most ${bytesMax} are allowed`,
           );
         }
-        if (length <= chunk.length - at) {
-          const rejected = onFrame(chunk.subarray(at, at + length));
+        if (length <= chunk.length - position) {
+          const rejected = onFrame(chunk.subarray(position, position + length));
           if (rejected !== null) return rejected;
-          at += length;
+          position += length;
           continue;
         }
         partial = Buffer.allocUnsafeSlow(length);
         partialFilled = 0;
       }
-      const taken = Math.min(partial.length - partialFilled, chunk.length - at);
-      partial.set(chunk.subarray(at, at + taken), partialFilled);
-      partialFilled += taken;
-      at += taken;
+      const copiedBytes = Math.min(partial.length - partialFilled, chunk.length - position);
+      partial.set(chunk.subarray(position, position + copiedBytes), partialFilled);
+      partialFilled += copiedBytes;
+      position += copiedBytes;
       if (partialFilled < partial.length) return null;
       const body = partial;
       partial = null;
@@ -125,14 +125,17 @@ export function createFrameReader(
   };
 }
 
-/** A compact header is checked already, and one in JSON is not. */
+/** A compact header is already validated, whereas a JSON header is not. */
 export type FrameParts = { readonly attachments: Attachments } & (
   | { readonly isCompact: true; readonly header: CompactHeader }
   | { readonly isCompact: false; readonly header: unknown }
 );
-/** Read one by one, so that a frame of a million empty ones costs nothing before it is refused. */
+/**
+ * Attachments are read one at a time, so that a frame with a million empty attachments costs nothing before it is
+ * refused.
+ */
 export type Attachments = {
-  /** `null` if there is no further one, or if it claims more bytes than the frame has. */
+  /** `null` if there is no further attachment, or if the attachment claims more bytes than the frame has. */
   next(): Uint8Array | null;
   /** True once every byte of the frame was read. */
   ended(): boolean;
@@ -156,17 +159,17 @@ export function splitFrame(body: Uint8Array): FrameParts | Rejection {
 }
 
 function createAttachmentReader(bytes: Buffer, start: number): Attachments {
-  let at = start;
+  let position = start;
   return {
     next: () => {
-      if (bytes.length - at < 4) return null;
-      const length = bytes.readUInt32BE(at);
-      if (length > bytes.length - at - 4) return null;
-      const offset = bytes.byteOffset + at + 4;
-      at += 4 + length;
+      if (bytes.length - position < 4) return null;
+      const length = bytes.readUInt32BE(position);
+      if (length > bytes.length - position - 4) return null;
+      const offset = bytes.byteOffset + position + 4;
+      position += 4 + length;
       // A plain view, because a Buffer's `slice` does not copy, which would surprise callers.
       return new Uint8Array(bytes.buffer, offset, length);
     },
-    ended: () => at === bytes.length,
+    ended: () => position === bytes.length,
   };
 }

@@ -1,10 +1,9 @@
 /**
- * Authenticates peers: checks the other side's hello, and sends this boot's own.
+ * Authenticates peers: checks the other side's hello, and sends this boot's own hello.
  *
- * **Safety assumes** that TLS proved who holds the certificate's key, and that `verify` throws for every proof that
- * does not hold for its boot key. Then each message that passes carries the name of an attested boot, and no other
- * process can have sent it.
- * **Liveness assumes** that `prove` and `verify` return in time; the dialling side tries again.
+ * **Safety assumes** that TLS proved who holds the certificate's key, and that `verify` throws for every proof that is
+ * not valid for its boot key. Then each accepted message is attributed to an attested boot, and no other process can
+ * have sent it. **Liveness assumes** that `prove` and `verify` return in time; the dialling side retries.
  */
 import type { Boot, BootKey, Digest, MemberId } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
@@ -14,7 +13,7 @@ import { type Rejection, rejection } from "./rejection.ts";
 
 export type Cluster = { readonly chainId: number; readonly contract: string };
 export type Handshake = {
-  /** This boot's hello, ready to be sent. Rejects if there is no proof to be had. */
+  /** This boot's hello, ready to be sent. Rejects if no proof can be obtained. */
   hello(): Promise<Uint8Array>;
   /** The other side closed the channel after this boot's hello. The next hello gets a new proof. */
   onHelloRejected(): void;
@@ -66,10 +65,10 @@ export function createHandshake(options: {
     return frame;
   }
 
-  const turnedAway = () => {
+  const markHelloRejected = () => {
     wasRefused = true;
   };
-  return { hello, onHelloRejected: turnedAway, admit };
+  return { hello, onHelloRejected: markHelloRejected, admit };
 }
 
 /** The cheap checks, done before the proof is verified. */
@@ -84,8 +83,11 @@ function rejectHello(
 ): Rejection | null {
   const { cluster, key, dialled, isListed } = expected;
   if (chainId !== cluster.chainId || contract !== cluster.contract) {
-    const ours = `chain ${cluster.chainId}, contract ${cluster.contract}`;
-    return rejection("cluster", `chain ${chainId}, contract ${contract}; expected ${ours}`);
+    const expectedCluster = `chain ${cluster.chainId}, contract ${cluster.contract}`;
+    return rejection(
+      "cluster",
+      `chain ${chainId}, contract ${contract}; expected ${expectedCluster}`,
+    );
   }
   if (proof.bootKey !== key) {
     return rejection("replay", `a proof for key ${proof.bootKey} over a channel of key ${key}`);

@@ -1,13 +1,13 @@
 /**
  * Repeats a leader's heartbeats while its main thread is busy.
  *
- * A node does all its work on one thread, and some of it takes long: a large deletion, a garbage collection. The others
- * would take the leader for dead and vote it out. So a second thread keeps the leader's last heartbeats. When the main
- * thread is late, the second one sends them again over its own connections, until the main thread is back or
- * `repeatMsMax` have passed: a process that hangs for ever has to be replaced. So has one that stalls too often
- * (repeatBudget.ts).
+ * A node does all its work on one thread, and some work takes long, such as a large deletion or a garbage collection.
+ * The other members would consider the leader dead and vote it out. So a second thread keeps the leader's last
+ * heartbeats. When the main thread is late, the second thread resends them over its own connections, until the main
+ * thread is back or `repeatMsMax` has passed. A leader that hangs forever has to be replaced, and so does a leader that
+ * stalls too often (repeatBudget.ts).
  *
- * Safety assumes: a message may come twice, and late (the fault model in protocol.md).
+ * Safety assumes that a message may be duplicated and delayed (the fault model in protocol.md).
  */
 import { Worker } from "node:worker_threads";
 import type { Message } from "../consensus/message.ts";
@@ -23,7 +23,7 @@ import { createRepeatBudget } from "./repeatBudget.ts";
 export const heartbeatProtocol = "dstack-cluster-heartbeat";
 
 export type Repeater = {
-  /** Notes the last message to this boot, from which its heartbeat is made. */
+  /** Records the last message to this boot, from which its heartbeat is built. */
   record(to: Boot, peerEndpoint: string, message: Message): void;
   /** Call it on each turn of the main thread. @param leads whether heartbeats are repeated if the next turn is late */
   markAlive(leads: boolean): void;
@@ -54,35 +54,35 @@ export function createRepeater({
   let thread: Worker | null = null;
   const budget = createRepeatBudget(limits);
   /** When the main thread last had a turn; null if it did not lead then. */
-  let ledMs: number | null = null;
+  let lastLeaderTurnMs: number | null = null;
 
-  /** The thread starts with the first leadership, because it takes some 10 MB. */
+  /** The thread starts only when this node first leads, because it takes about 10 MB. */
   function start(): Worker {
     const { lateMs, repeatMs } = limits;
     const options = { ...tlsOptions(identity), ALPNProtocols: [heartbeatProtocol] };
     const workerData = { options, lateMs, repeatMs };
-    // Passed as text: to load a file of its own, the thread would need another 12 MB for TypeScript.
-    const started = new Worker(`(${repeat})()`, { eval: true, workerData });
-    started.on("message", ({ ms, heartbeats }: Repeated) => {
+    // The code is passed as text. To load it from a file, the thread would need another 12 MB for TypeScript.
+    const worker = new Worker(`(${repeat})()`, { eval: true, workerData });
+    worker.on("message", ({ ms, heartbeats }: Repeated) => {
       count("repeated_heartbeats_total", {}, heartbeats);
       log.warn({ ms, heartbeats }, "this leader was busy: its heartbeats were repeated meanwhile");
     });
-    started.on("error", (error) => {
+    worker.on("error", (error) => {
       thread = null;
       log.warn({ error: String(error) }, "heartbeats are not repeated for now");
     });
-    started.unref();
-    return started;
+    worker.unref();
+    return worker;
   }
 
   function heartbeats(): readonly Heartbeat[] {
-    // Boots that were sent nothing for longer are dropped.
+    // Forget boots that were sent nothing for longer than `repeatMsMax`.
     const sinceMs = performance.now() - limits.repeatMsMax;
     for (const [key, { atMs }] of lastAppends) if (atMs < sinceMs) lastAppends.delete(key);
     return [...lastAppends].flatMap(([key, { peerEndpoint, message }]) => {
       const target = parseTarget(peerEndpoint);
       const heartbeat = { ...message, entries: [] };
-      // A copy: with a view, the other thread would get the whole pool of buffers behind it each time.
+      // Copy the frame: with a view, the whole underlying buffer pool would be sent to the other thread each time.
       const frame = new Uint8Array(encodeFrame({ kind: "message", message: heartbeat }));
       return target === null ? [] : [{ key, target, frame }];
     });
@@ -94,10 +94,10 @@ export function createRepeater({
       lastAppends.set(to.bootKey, { peerEndpoint, message, atMs: performance.now() });
     },
     markAlive(leads) {
-      if (!leads && ledMs === null) return;
+      if (!leads && lastLeaderTurnMs === null) return;
       const nowMs = performance.now();
-      const allowedMs = budget.onTurn(nowMs, nowMs - (ledMs ?? nowMs));
-      ledMs = leads ? nowMs : null;
+      const allowedMs = budget.onTurn(nowMs, nowMs - (lastLeaderTurnMs ?? nowMs));
+      lastLeaderTurnMs = leads ? nowMs : null;
       if (!leads) lastAppends.clear();
       const next = heartbeats();
       if (next.length > 0) thread ??= start();
@@ -128,7 +128,7 @@ function repeat(): void {
   let heartbeats: readonly Heartbeat[] = [];
   let lastTurnMs = 0;
   let allowedMs = 0;
-  let sent = 0;
+  let sentCount = 0;
 
   function open({ key, target }: Heartbeat): void {
     if (links.has(key) || performance.now() < (notBeforeMs.get(key) ?? 0)) return;
@@ -142,8 +142,8 @@ function repeat(): void {
     socket.on("close", () => links.delete(key));
     socket.on("secureConnect", () => {
       const { x = "" } = socket.getPeerX509Certificate()?.publicKey.export({ format: "jwk" }) ?? {};
-      const isTheirs = Buffer.from(x, "base64url").toString("hex") === key;
-      link.isOpen = isTheirs && socket.alpnProtocol === options.ALPNProtocols[0];
+      const hasExpectedKey = Buffer.from(x, "base64url").toString("hex") === key;
+      link.isOpen = hasExpectedKey && socket.alpnProtocol === options.ALPNProtocols[0];
       if (!link.isOpen) socket.destroy();
     });
     socket.resume();
@@ -156,7 +156,7 @@ function repeat(): void {
       const link = links.get(key);
       if (link?.isOpen !== true || link.socket.writableLength > unsentBytesMax) continue;
       link.socket.write(frame);
-      sent += 1;
+      sentCount += 1;
     }
     repeatTimer = setTimeout(resendHeartbeats, repeatMs);
   }
@@ -164,15 +164,18 @@ function repeat(): void {
 
   parentPort?.on("message", (turn: Turn) => {
     clearTimeout(repeatTimer);
-    if (sent > 0) {
-      parentPort.postMessage({ ms: Math.round(performance.now() - lastTurnMs), heartbeats: sent });
+    if (sentCount > 0) {
+      parentPort.postMessage({
+        ms: Math.round(performance.now() - lastTurnMs),
+        heartbeats: sentCount,
+      });
     }
-    sent = 0;
+    sentCount = 0;
     lastTurnMs = performance.now();
     ({ heartbeats, allowedMs } = turn);
     const keys = new Set(heartbeats.map(({ key }) => String(key)));
     for (const [key, { socket }] of links) if (!keys.has(key)) socket.destroy();
-    for (const each of heartbeats) open(each);
+    for (const heartbeat of heartbeats) open(heartbeat);
     lateTimer.refresh();
   });
 }

@@ -1,11 +1,11 @@
 /**
- * The keys that a process creates at its start, holds in memory and never stores: the boot key,
- * which identifies it to peers, and the TLS key, by which clients know it.
+ * The keys that a process creates at its start, holds in memory and never stores: the boot key, which identifies it to
+ * peers, and the TLS key, which identifies it to clients.
  *
  * **Safety assumes** that the private keys never leave this process.
  *
- * TLS needs certificates, so each public key is sent in a self-signed one. Nothing in it but the
- * key is trusted.
+ * TLS needs certificates, so each public key is sent in a self-signed certificate. Only the key in that certificate is
+ * trusted.
  */
 import {
   constants,

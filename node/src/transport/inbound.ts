@@ -17,7 +17,7 @@ export type Inbound = {
   accept(boot: Boot, link: Link): void;
   /** Adds that boot's second connection, for repeated heartbeats. It ends with the boot's channel. */
   acceptRepeater(key: BootKey, socket: TLSSocket): void;
-  /** Ends the channels of all other boots. */
+  /** Closes the channels of all boots for which `shouldKeep` returns false. */
   keepOnly(shouldKeep: (boot: Boot) => boolean): void;
   sweep(): void;
   /** Closes all channels once their buffers are sent. */
@@ -33,13 +33,14 @@ export function createInbound(context: TransportContext): Inbound {
   const repeaters = new Map<BootKey, TLSSocket>();
 
   function accept(boot: Boot, link: Link): void {
-    // A boot dials only once: if it dials again, its former channel is dead.
+    // A boot has only one outbound channel to this node, so if it dials again, its previous channel is dead.
     channels.get(boot.bootKey)?.link.destroy();
     channels.delete(boot.bootKey);
-    const siblings = [...channels.values()].filter(
+    const sameMemberChannels = [...channels.values()].filter(
       (inbound) => inbound.boot.member === boot.member,
     );
-    if (siblings.length >= limits.bootsPerMemberMax) siblings[0]?.link.destroy();
+    if (sameMemberChannels.length >= limits.bootsPerMemberMax)
+      sameMemberChannels[0]?.link.destroy();
 
     const inbound = { boot, link };
     channels.set(boot.bootKey, inbound);
@@ -156,21 +157,24 @@ function refuseRequest(request: PeerRequest, { commandBytesMax }: Limits): Rejec
 
 /** Faults that clients know are passed on. For any other error the outcome is unknown. */
 function toFailedResponse(error: unknown): PeerResponse {
-  const known = faultSchema.safeParse(error instanceof ClusterError ? error.fault : null);
-  return { kind: "failed", fault: known.success ? known.data : { code: "leader.lost" } };
+  const parsedFault = faultSchema.safeParse(error instanceof ClusterError ? error.fault : null);
+  return {
+    kind: "failed",
+    fault: parsedFault.success ? parsedFault.data : { code: "leader.lost" },
+  };
 }
 
 /**
  * Receives the heartbeats that another thread repeats for a leader whose main thread is busy.
  *
- * @param socket its other end has proved to hold the key of an admitted boot
- * @param hear gets each heartbeat
- * @param reject gets the reason if the connection sent anything else, and was closed for it
+ * @param socket a connection whose other end has proved that it holds the key of an admitted boot
+ * @param onHeartbeat receives each heartbeat
+ * @param reject receives the reason if the connection was closed because it sent anything else
  */
 function receiveRepeatedHeartbeats(
   socket: TLSSocket,
   { limits, digest }: Pick<TransportContext, "limits" | "digest">,
-  hear: (heartbeat: Message) => void,
+  onHeartbeat: (heartbeat: Message) => void,
   reject: (why: Rejection) => void,
 ): void {
   const reader = createFrameReader(limits.helloBytesMax, (body) => {
@@ -181,7 +185,7 @@ function receiveRepeatedHeartbeats(
       frame.message.kind === "append" &&
       frame.message.entries.length === 0;
     if (!isHeartbeat) return rejection("garbage", `a ${frame.kind} where heartbeats are expected`);
-    hear(frame.message);
+    onHeartbeat(frame.message);
     return null;
   });
   socket.on("data", (chunk: Uint8Array) => {

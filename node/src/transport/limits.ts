@@ -1,36 +1,46 @@
 import { commandBytesMax, entryBytesMax } from "../stateMachine/limits.ts";
 
-/** Bounds on what peers and strangers (connections that are not verified yet) may cost. Tests can override each of them. */
+/**
+ * Limits on the resources that peers and strangers (connections that are not verified yet) may use. Tests can override
+ * each limit.
+ */
 export type Limits = {
   /**
-   * Largest frame between verified peers: the largest entry, with room. Usual writes and chunks of a snapshot are far
+   * Largest frame between verified peers: the largest entry, plus headroom. Usual writes and snapshot chunks are far
    * smaller, because long frames take long to read.
    */
   readonly frameBytesMax: number;
-  /** Largest command that a member forwards: a client's, with its service's name and idempotency key. */
+  /**
+   * Largest command that a member forwards: a client's largest command, plus its service's name and idempotency key.
+   */
   readonly commandBytesMax: number;
-  /** Largest first frame: a stranger may send no more. */
+  /** Largest first frame, which is all that an unverified connection may send. */
   readonly helloBytesMax: number;
   /** Time to connect to a peer. If a packet was lost, we dial again sooner than TCP would. */
   readonly connectMs: number;
-  /** Time for a stranger's TLS handshake, and again for its hello. */
+  /** Timeout for the TLS handshake of an unverified connection. The same timeout then applies to its hello. */
   readonly helloMs: number;
   /** Time to verify the attestation in a hello. */
   readonly verifyMs: number;
-  /** Connections that are not verified yet. */
+  /** Maximum number of connections that are not verified yet. */
   readonly strangersMax: number;
-  /** Verified inbound channels of one member, because its host may run any number of clones. */
+  /** Maximum number of verified inbound channels from one member, because its host may run any number of clones. */
   readonly bootsPerMemberMax: number;
   /** Unsent bytes of one channel. */
   readonly bufferBytesMax: number;
-  /** A channel is closed if nothing was heard over it for so long. */
+  /** A channel is closed if nothing was received over it for this long. */
   readonly silenceMs: number;
   /** A leader's heartbeats are repeated once its main thread was busy for `lateMs`, then every `repeatMs`. */
   readonly lateMs: number;
   readonly repeatMs: number;
-  /** Repeating ends after this time: then the main thread hangs, and the others need another leader. */
+  /**
+   * Repeating ends after this time. The main thread is then considered hung, and the other members need a new leader.
+   */
   readonly repeatMsMax: number;
-  /** The total time of repeating in a minute. Stalls of at most `freeStallMs` depose no leader, and do not count. */
+  /**
+   * The total time per minute for which heartbeats may be repeated. Stalls of at most `freeStallMs` are too short to
+   * depose a leader, and do not count.
+   */
   readonly repeatMsPerMinute: number;
   readonly freeStallMs: number;
   /** Requests in flight of one channel, in each direction. */
@@ -39,13 +49,21 @@ export type Limits = {
   readonly redialMsMax: number;
   /** Time to send what is buffered when closing. */
   readonly closeMs: number;
-  /** Streams of one name that enter at a member, and again those that come out there. */
+  /**
+   * Maximum number of streams with one name that enter at a member. The same limit applies separately to streams that
+   * exit there.
+   */
   readonly streamsMax: number;
-  /** TLS handshakes for streams to one member at once. There they count among `strangersMax`. */
+  /**
+   * Maximum number of concurrent TLS handshakes for streams to one member. At that member they count towards
+   * `strangersMax`.
+   */
   readonly streamDialsMax: number;
   /** How often open streams are checked. */
   readonly streamSweepMs: number;
-  /** Streams end once their member has had no channel for so long. A short loss should not end a long copy. */
+  /**
+   * Streams end once their member has had no channel for this long. A short outage should not abort a long transfer.
+   */
   readonly streamSilenceMs: number;
 };
 
@@ -62,7 +80,8 @@ export const defaultLimits: Limits = {
   strangersMax: 64,
   bootsPerMemberMax: 8,
   bufferBytesMax: 16 * mebibyte,
-  // Channels are pinged several times meanwhile. After a network cut, TCP resends only after about as long again.
+  // Channels are pinged several times within this time. After a network outage, TCP retransmits only after a further
+  // delay about as long as the outage.
   silenceMs: 3_000,
   lateMs: 250,
   repeatMs: 150,

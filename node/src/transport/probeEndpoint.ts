@@ -16,13 +16,14 @@ export function createEndpointProbe(ownPort: number): ProbeEndpoint {
       const request = (url.protocol === "https:" ? requestHttps : requestHttp)(url, {
         agent: false,
         headers: { "x-request-id": requestId },
-        // Most members make their own certificates. The probe carries no secret, and decides only who is voted for.
+        // Most members use self-signed certificates. The probe carries no secret, and affects only how this member
+        // votes.
         rejectUnauthorized: false,
       });
       const timer = setTimeout(() => request.destroy(), timeoutMs).unref();
       request.on("socket", (socket) => socket.unref());
       request.on("response", ({ statusCode, headers }) => {
-        // A gateway whose node is unreachable responds with an error of its own. A node repeats the request's id.
+        // A gateway whose node is unreachable responds with its own error. A node echoes the request's id.
         const isGatewayError = statusCode === 502 || statusCode === 504;
         resolve(headers["x-request-id"] === requestId && !isGatewayError);
         request.destroy();

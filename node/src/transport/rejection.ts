@@ -2,19 +2,19 @@ import type { MemberId } from "../consensus/state/ids.ts";
 
 /** Why a connection is rejected. The reason is also the label of the metric. */
 export type RejectionReason =
-  /** Not a frame, not a message, or not one that belongs on this channel. */
+  /** Not a valid frame or message, or a message that does not belong on this channel. */
   | "garbage"
   | "oversized"
   /** No certificate, or one whose key is not Ed25519. */
   | "certificate"
   /** A hello for another chain or contract. */
   | "cluster"
-  /** A hello that names another key than the channel's, so it is somebody else's. */
+  /** A hello that names a different key than the channel's key, so it was copied from another boot. */
   | "replay"
   | "not-a-member"
   /** A member, but not the one that was dialled. */
   | "wrong-member"
-  /** The attestation does not hold for the key. */
+  /** The attestation is not valid for the key. */
   | "proof"
   | "protocol-version"
   /** No handshake or hello in time. */

@@ -1,17 +1,20 @@
 /**
  * Counts and logs rejected connections and repeated failures.
  *
- * Everything is counted, but the log is bounded: otherwise anybody who reaches the port could fill
- * the disk. The first failure of a kind is logged, and repetitions ever more rarely. At most
- * `kindsMax` kinds are told apart at a time.
+ * Everything is counted, but the log is rate-limited: otherwise anybody who reaches the port could fill the disk. The
+ * first failure of a kind is logged, and repetitions are logged at growing intervals. At most `kindsMax` kinds are
+ * tracked at a time.
  */
 import type { Count, Log } from "../runtime/ports.ts";
 import type { Rejection } from "./rejection.ts";
 
 export type Rejections = {
-  /** @param address the other side's, without its port: an attacker has plenty of ports */
+  /** @param address the other side's address, without its port, because an attacker can use many ports */
   reject(address: string, rejection: Rejection): void;
-  /** For something that is retried again and again, such as a dial. @param member the other side's wallet, if known */
+  /**
+   * Logs the failure of an operation that is retried repeatedly, such as a dial.
+   * @param member the other side's wallet, if known
+   */
   failed(what: string, address: string, reason: string, member?: string): void;
   /**
    * The protocol version that a peer of another release announced recently; null if none did. The claim is not
@@ -23,7 +26,7 @@ export type Rejections = {
 type LogThrottle = { quietUntilMs: number; quietMs: number; suppressed: number };
 
 const kindsMax = 256;
-/** Members dial again at least this often. */
+/** How long another protocol version is reported. Members redial at least this often. */
 const versionShownMs = 60_000;
 const quietMsMin = 1_000;
 const quietMsMax = 300_000;
@@ -32,12 +35,12 @@ export function createRejections(log: Log, count: Count, nowMs: () => number): R
   const kinds = new Map<string, LogThrottle>();
   let otherVersion: { readonly detail: string; readonly atMs: number } | null = null;
 
-  /** How many were suppressed since the last line, or `null` if this one is suppressed too. */
+  /** Returns how many lines were suppressed since the last logged line, or `null` if this line is suppressed too. */
   function mayLog(name: string): number | null {
     const now = nowMs();
     const kind = kinds.get(name);
     if (kind === undefined) {
-      if (kinds.size >= kindsMax) forget(now);
+      if (kinds.size >= kindsMax) dropExpiredThrottles(now);
       if (kinds.size >= kindsMax) return null;
       kinds.set(name, { quietUntilMs: now + quietMsMin, quietMs: quietMsMin, suppressed: 0 });
       return 0;
@@ -47,14 +50,14 @@ export function createRejections(log: Log, count: Count, nowMs: () => number): R
       return null;
     }
     const { suppressed } = kind;
-    const calmedDown = now > kind.quietUntilMs + quietMsMax;
-    kind.quietMs = calmedDown ? quietMsMin : Math.min(kind.quietMs * 2, quietMsMax);
+    const wasQuietForLong = now > kind.quietUntilMs + quietMsMax;
+    kind.quietMs = wasQuietForLong ? quietMsMin : Math.min(kind.quietMs * 2, quietMsMax);
     kind.quietUntilMs = now + kind.quietMs;
     kind.suppressed = 0;
     return suppressed;
   }
 
-  function forget(now: number): void {
+  function dropExpiredThrottles(now: number): void {
     for (const [name, { quietUntilMs }] of kinds) if (now >= quietUntilMs) kinds.delete(name);
   }
 
@@ -79,7 +82,10 @@ export function createRejections(log: Log, count: Count, nowMs: () => number): R
   };
 }
 
-/** The failed check of a proof, so that behind one gateway one attack does not hide another. */
+/**
+ * Names the failed check of a proof. It is part of the rate-limiting key, so that one attack does not hide another
+ * attack that comes through the same gateway.
+ */
 function describeFailedCheck(fault: unknown): string {
   const { code = "", check = "" } = (fault ?? {}) as { code?: unknown; check?: unknown };
   return `${code} ${check}`;

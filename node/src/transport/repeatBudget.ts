@@ -1,8 +1,8 @@
 /**
  * Limits how long a leader's heartbeats are repeated in a minute.
  *
- * Repeating hides a stall of the main thread from the other members, but writes stand still meanwhile. That is better
- * than an election if stalls are rare. A leader that stalls again and again uses up its budget, and is replaced.
+ * Repeating hides a stall of the main thread from the other members, but writes are blocked meanwhile. That is better
+ * than an election if stalls are rare. A leader that stalls repeatedly uses up its budget, and is replaced.
  */
 import type { Limits } from "./limits.ts";
 
@@ -23,15 +23,15 @@ export function createRepeatBudget({
   repeatMsPerMinute,
   freeStallMs,
 }: Pick<Limits, "repeatMsMax" | "repeatMsPerMinute" | "freeStallMs">): RepeatBudget {
-  let leftMs = repeatMsPerMinute;
+  let remainingMs = repeatMsPerMinute;
   let lastMs = 0;
   return {
     onTurn(nowMs, stalledMs) {
-      const spentMs = stalledMs > freeStallMs ? Math.min(stalledMs, repeatMsMax, leftMs) : 0;
+      const spentMs = stalledMs > freeStallMs ? Math.min(stalledMs, repeatMsMax, remainingMs) : 0;
       const earnedMs = ((nowMs - lastMs) * repeatMsPerMinute) / minuteMs;
-      leftMs = Math.min(leftMs + earnedMs, repeatMsPerMinute) - spentMs;
+      remainingMs = Math.min(remainingMs + earnedMs, repeatMsPerMinute) - spentMs;
       lastMs = nowMs;
-      return Math.min(leftMs, repeatMsMax);
+      return Math.min(remainingMs, repeatMsMax);
     },
   };
 }

@@ -1,8 +1,9 @@
 /**
- * Revisions add fields to the messages of one version, so that members can be upgraded one by one.
+ * Revisions add fields to the messages of one protocol version, so that members can be upgraded one by one.
  *
- * A member closes a channel on any unknown field or version, even in a hello. But it reads JSON that ends in white
- * space. So a hello's header ends in one space for each revision, and a peer is sent only the fields that it knows.
+ * A member closes a channel on any unknown field or version, even in a hello. But it accepts JSON that ends in
+ * whitespace. So a hello's header ends in one space for each revision, and a peer is sent only the fields that it
+ * knows.
  *
  * Revision 1 of version 6 adds `damageId` and `superseded`. Revision 2 adds compact headers (compactHeader.ts), and
  * `confirmedTerm` in a request for a read index.
@@ -26,8 +27,8 @@ export function readRevision(hello: Uint8Array): number {
 export function forRevision(message: Message, revision: number): Message {
   if (revision >= 1) return message;
   if (message.kind === "report" || message.kind === "promise") {
-    const { damageId: _, superseded: __, ...known } = message;
-    return known;
+    const { damageId: _, superseded: __, ...supportedFields } = message;
+    return supportedFields;
   }
   if (message.kind !== "snapshot-chunk") return message;
   const { superseded: _, ...membership } = message.membership;

@@ -1,10 +1,10 @@
 /**
- * The end of a whole check: how long its steps and slowest tests took, which steps failed, and as the
- * last line `N passed, N failed`.
+ * Prints the summary of a CI run: how long its steps and slowest tests took, which steps failed, and as the last line
+ * `N passed, N failed`.
  *
- * Argument: the folder that `.ci/run` fills: `output` has all that the steps printed, `steps` a line
- * for each, `tests` Vitest's reports in JSON.
- * Exit codes: 0 when tests ran and all passed, else 1.
+ * The argument is the folder that `.ci/run` fills. In it, `output` holds everything that the steps printed, `steps` has
+ * one line per step, and `tests` holds Vitest's JSON reports. The exit code is 0 if tests ran and all passed, and 1
+ * otherwise.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,15 +22,17 @@ if (slowest.length > 0) console.log(["", "The slowest tests:", ...slowest].join(
 const failedSteps = steps.filter(({ status }) => status !== 0);
 for (const { command } of failedSteps) console.log(`failed: ${command}`);
 const { passed, failed: failedTests } = countTests(readFileSync(join(folder, "output"), "utf8"));
-// A step may fail without a failed test: by a wrong type, say, or because no test could be loaded.
+// A step can fail without a failed test, for example on a type error, or because no test could be loaded.
 const failed = Math.max(failedTests, failedSteps.length);
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
 
 /** The folder is missing if no test was started. */
-function readReports(reports: string): readonly string[] {
+function readReports(reportsFolder: string): readonly string[] {
   try {
-    return readdirSync(reports).map((name) => readFileSync(join(reports, name), "utf8"));
+    return readdirSync(reportsFolder).map((name) =>
+      readFileSync(join(reportsFolder, name), "utf8"),
+    );
   } catch {
     return [];
   }

@@ -1,9 +1,12 @@
-/** Counts tests in what vitest and forge print. */
+/** Counts passed and failed tests in the output of Vitest and forge. */
 import { stripVTControlCharacters } from "node:util";
 
 export type Tally = { readonly passed: number; readonly failed: number };
 
-/** Sums the totals that each run prints last: `Tests  1 failed | 11 passed (12)`, or forge's. */
+/**
+ * Sums the totals lines that the test runs print at their end: Vitest's `Tests  1 failed | 11 passed (12)`, or forge's
+ * equivalent.
+ */
 export function countTests(output: string): Tally {
   const tallies = stripVTControlCharacters(output)
     .split("\n")

@@ -1,15 +1,15 @@
-/** How long the steps of a whole check took, and its slowest tests. */
+/** Reports how long each step of a CI run took, and which tests were slowest. */
 import { relative } from "node:path";
 
 export type Step = {
   readonly status: number;
   readonly seconds: number;
-  /** Processor time on all cores, of the processes that the step has waited for. */
+  /** CPU time, summed over all cores, of the child processes that the step waited for. */
   readonly coreSeconds: number;
   readonly command: string;
 };
 
-/** The part of Vitest's report in JSON that is read here. */
+/** The fields of Vitest's JSON report that this file reads. */
 type Report = {
   readonly testResults: readonly {
     readonly name: string;
@@ -17,7 +17,7 @@ type Report = {
   }[];
 };
 
-/** @param lines each with exit status; real, user and system seconds; and the command */
+/** @param lines one line per step, with the exit status, the real, user and system seconds, and the command */
 export function parseSteps(lines: string): readonly Step[] {
   return lines
     .split("\n")

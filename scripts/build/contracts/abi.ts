@@ -1,8 +1,8 @@
 /**
- * Generates TypeScript modules from the contracts' compiled artefacts: the typed ABI for the node,
- * and the bytecode for deployment, which then needs no compiler.
+ * Generates TypeScript modules from the contracts' compiled artefacts: the typed ABI for the node, and the bytecode, so
+ * that deployment needs no compiler.
  *
- * `--check` writes nothing, and fails if a committed module differs from what the sources give.
+ * `--check` writes nothing, and fails if a committed module differs from what would be generated now.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -20,14 +20,14 @@ const kmsSource = "contracts/test/support/DevelopmentKms.sol";
 
 function main(): void {
   const { values } = parseArgs({ options: { check: { type: "boolean", default: false } } });
-  // Leaves out the tests, which compile only once they agree with a changed contract.
+  // Skips the Solidity tests: after a contract changes, they may not compile until they are updated.
   execFileSync(foundryProgram("forge"), ["build", "contracts/src", kmsSource], {
     cwd: root,
     stdio: ["ignore", "ignore", "inherit"],
   });
 
   for (const [path, text] of generateModules()) {
-    if (values.check) requireCurrent(path, text);
+    if (values.check) checkUpToDate(path, text);
     else writeFileSync(join(root, path), text);
   }
 }
@@ -97,13 +97,16 @@ function readArtefact(contract: string): Artefact {
   return JSON.parse(readFileSync(path, "utf8")) as Artefact;
 }
 
-/** One item a line. Signatures would read better, but parsing their types costs the type checker 20 s. */
+/**
+ * Writes one ABI item per line. Human-readable signatures would be nicer, but parsing their types costs the type
+ * checker 20 s.
+ */
 function formatAbi(name: string, { abi }: Artefact): string {
   const items = abi.map((item) => `  ${formatLiteral(item)},\n`);
   return `// biome-ignore format: one item a line\nexport const ${name}Abi = [\n${items.join("")}] as const;`;
 }
 
-/** Leaves out the names of Solidity types, which nobody reads. */
+/** Omits the `internalType` fields, which nothing uses. */
 function formatLiteral(item: object): string {
   const json = JSON.stringify(item, (key, value) => (key === "internalType" ? undefined : value));
   return json
@@ -130,12 +133,12 @@ function formatModule(path: string, declaration: string): readonly [path: string
   return [path, text];
 }
 
-function requireCurrent(path: string, expected: string): void {
+function checkUpToDate(path: string, expected: string): void {
   let actual = "";
   try {
     actual = readFileSync(join(root, path), "utf8");
   } catch {
-    // A missing module counts as stale: the remedy is the same.
+    // A missing module is reported as out of date, because the fix is the same.
   }
   if (actual === expected) return;
   console.error(`${path} is not what contracts/src compiles to: run \`npm run contracts:abi\``);

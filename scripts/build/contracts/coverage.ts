@@ -1,7 +1,7 @@
 /**
- * Measures which lines and branches of the contract its tests reach, and fails if one is missed.
+ * Measures the line and branch coverage of the contracts, and fails unless it is 100%.
  *
- * Compiles without the optimizer, so that every branch of the source is one of the code.
+ * Compiles without the optimizer, so that every branch in the source is also a branch in the bytecode.
  */
 import { spawnSync } from "node:child_process";
 import { foundryProgram } from "../../lib/foundry.ts";

@@ -14,7 +14,7 @@ export function parseFailures(output: string): readonly Failure[] {
   return suites.flatMap((suite) => {
     const [location = ""] = suite.split("\n");
     const contract = location.split(":").at(-1);
-    // The calls that broke an invariant stand between the reason and the name.
+    // For a broken invariant, forge prints the call sequence between the reason and the test's name.
     const tests = suite.matchAll(
       /^\[FAIL:? ?(.*?)(?:\]|\]?\n[\s\S]*?^) (\w+)\(.*\) \((?:gas|runs): /gm,
     );

@@ -14,12 +14,12 @@ import { root } from "./tools.ts";
 type Step = { readonly title: string; readonly command: string; readonly options: string[] };
 
 // Snapshots are compared and never written here: a higher gas cost must be accepted deliberately.
-const comparedGas = ["--gas-snapshot-check=true", "--gas-snapshot-emit=false"];
+const gasSnapshotOptions = ["--gas-snapshot-check=true", "--gas-snapshot-emit=false"];
 
-const tests = forge("tests", ["test", ...comparedGas, ...process.argv.slice(2)]);
+const tests = createForgeStep("tests", ["test", ...gasSnapshotOptions, ...process.argv.slice(2)]);
 
 const steps: readonly Step[] = [
-  forge("build and lint", ["build"]),
+  createForgeStep("build and lint", ["build"]),
   {
     title: "generated modules",
     command: process.execPath,
@@ -60,7 +60,7 @@ function reportFailure(output: string): void {
   }
 }
 
-function forge(title: string, options: string[]): Step {
+function createForgeStep(title: string, options: string[]): Step {
   return { title, command: foundryProgram("forge"), options };
 }
 

@@ -38,7 +38,7 @@ export function describeSummary(
   const tests = passed + failed === 0 ? "" : `: ${passed} tests passed, ${failed} failed`;
   const passedCount = results.length - failedSteps.length;
   return [
-    ...failedSteps.flatMap(repeatFailures),
+    ...failedSteps.flatMap(summarizeFailures),
     "",
     `${passedCount} of ${scripts.length} scripts passed in ${Math.round(seconds)} s${tests}`,
     ...(notRun.length === 0 ? [] : [`not run: ${notRun.join(", ")}`]),
@@ -46,7 +46,7 @@ export function describeSummary(
   ].join("\n");
 }
 
-function repeatFailures({ script, ending, lines, failures }: StepResult): readonly string[] {
+function summarizeFailures({ script, ending, lines, failures }: StepResult): readonly string[] {
   const listed = failures
     .slice(0, failuresMax)
     .flatMap(({ name, reason, command }) => [
@@ -61,17 +61,17 @@ function repeatFailures({ script, ending, lines, failures }: StepResult): readon
   return ["", `FAIL  ${script} (${ending})`, ...details];
 }
 
-/** For a script that failed without naming a test: its first errors, or else its last lines. */
+/** Picks the lines to show for a script that failed without naming a test: its first errors, or else its last lines. */
 function excerpt(lines: readonly string[]): readonly string[] {
   // npm starts each script with two lines that begin with ">".
-  const printed = lines
+  const outputLines = lines
     .filter((line) => !isTotalsLine(line))
     .map(stripFormatting)
     .filter((line) => line !== "" && !line.startsWith("> "));
-  const first = printed.findIndex((line) => errorLine.test(line));
-  return first === -1
-    ? printed.slice(-excerptLinesMax)
-    : printed.slice(first, first + excerptLinesMax);
+  const firstErrorIndex = outputLines.findIndex((line) => errorLine.test(line));
+  return firstErrorIndex === -1
+    ? outputLines.slice(-excerptLinesMax)
+    : outputLines.slice(firstErrorIndex, firstErrorIndex + excerptLinesMax);
 }
 
 function stripFormatting(line: string): string {

@@ -1,13 +1,16 @@
-/** What a running script reports to `together.ts`: marked lines of JSON among its other output. */
+/**
+ * The events that a running script reports to `together.ts`. Each is a line of JSON with a marker prefix, mixed into
+ * the script's other output.
+ */
 
-/** Set for a script that should report events. */
+/** The environment variable that tells a script to report events. */
 export const eventsVariable = "TEST_STEP_EVENTS";
 
 export type Failure = {
   readonly name: string;
-  /** One line. */
+  /** The error message, as a single line. */
   readonly reason: string;
-  /** The shell command that repeats it alone. */
+  /** The shell command that reruns just this test or its file. */
   readonly command: string;
 };
 

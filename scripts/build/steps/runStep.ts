@@ -7,8 +7,10 @@ import { createInterface } from "node:readline";
 import { eventsVariable, type Failure, parseEvent, type StepEvent } from "./events.ts";
 
 /**
- * Linux shares the processor among sessions first (sched(7), autogroups), and each node is a session. So a script gives
- * way to nodes only if it is `idle`, which gives it a session with a low priority.
+ * The CPU priority of a script: `first` is normal, `behind` is lower and `idle` is the lowest.
+ *
+ * Linux divides CPU time among sessions first (see autogroups in sched(7)), and each node has its own session. So a
+ * script yields to nodes only if it is `idle`, which runs it in a separate session with a low priority.
  */
 export type Priority = "first" | "behind" | "idle";
 
@@ -26,13 +28,17 @@ export type StepResult = {
 };
 
 const niceness = {
-  // Not the lowest: beside one busy program that would get a seventieth of a core, and tests would time out.
+  // Not the lowest priority: next to one busy program, the script would then get 1/70 of a core, and tests would time
+  // out.
   behind: 5,
   idle: constants.priority.PRIORITY_LOW,
 };
-/** A tenth of a node's share. With less, Vitest might not start a worker in the time that it allows. */
+/** Gives the session a tenth of a node's CPU share. With less, Vitest might time out while starting a worker. */
 const idleSessionNiceness = "10";
-/** How long output is read after a script has ended. Programs that it left behind may hold its pipes open for ever. */
+/**
+ * How long output is still read after a script has exited. Processes that it left behind may hold its pipes open
+ * forever.
+ */
 const drainMsMax = 5_000;
 
 export async function runStep(
@@ -82,7 +88,7 @@ function lowerPriority(child: ChildProcess, priority: Priority): void {
   if (priority !== "idle") return;
   // Without autogroups there is no such file, and the priority of the process is enough.
   writeFile(`/proc/${pid}/autogroup`, idleSessionNiceness).catch(() => undefined);
-  // No terminal sends signals to another session.
+  // The script runs in a separate session, which gets no signals from the terminal, so forward them.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => {
       if (child.exitCode === null && child.signalCode === null) process.kill(-pid, signal);

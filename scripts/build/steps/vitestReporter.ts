@@ -16,7 +16,7 @@ export function createStepReporter(): Reporter {
       const file = test.module.relativeModuleId;
       if (state === "failed") emitFailure(`${file} > ${test.fullName}`, errors[0], file);
     },
-    /** A file that cannot be loaded, or whose hooks fail, has no failed test. */
+    /** Reports a file that cannot be loaded or whose hooks fail, since no single test fails in that case. */
     onTestModuleEnd(module: TestModule): void {
       const file = module.relativeModuleId;
       const suites = [module, ...module.children.allSuites()];
@@ -43,7 +43,7 @@ export function createStepReporter(): Reporter {
   };
 }
 
-/** The command runs the whole file, because many tests build on those before them. */
+/** The rerun command runs the whole file, because many tests depend on the tests before them. */
 function emitFailure(name: string, error: ReportedError | undefined, file: string): void {
   const { FUZZ_SEED: seed } = process.env;
   const [reason = ""] = stripVTControlCharacters(error?.message ?? "no error message").split("\n");

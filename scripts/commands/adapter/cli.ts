@@ -11,7 +11,7 @@ export type AdapterOptions = SigningJobsOptions &
   Program & {
     readonly port: number;
     readonly origin: readonly string[];
-    /** In wei. */
+    /** The maximum to spend on jobs, in wei. */
     readonly budget?: bigint;
   };
 
@@ -78,7 +78,7 @@ function parseModuleCid(text: string): string {
   throw new InvalidArgumentError("Expected a CID, as returned by POST /api/v1/content.");
 }
 
-function collectOrigins(text: string, before: readonly string[]): readonly string[] {
-  if (/^https?:/.test(text) && URL.parse(text)?.origin === text) return [...before, text];
+function collectOrigins(text: string, previous: readonly string[]): readonly string[] {
+  if (/^https?:/.test(text) && URL.parse(text)?.origin === text) return [...previous, text];
   throw new InvalidArgumentError("Expected an origin such as http://localhost:3000.");
 }

@@ -23,10 +23,10 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 export async function openAdapter(options: AdapterOptions, say: (sentence: string) => void) {
-  const opened = await openJobs(options);
+  const jobContext = await openJobs(options);
   const [stopping, ending] = [new AbortController(), new AbortController()];
-  const account = withBudget(opened.account, options.budget ?? 0n, stopping.signal);
-  const parts = { ...opened, account };
+  const account = withBudget(jobContext.account, options.budget ?? 0n, stopping.signal);
+  const parts = { ...jobContext, account };
   const payments = createPayments(account, say);
   const leases = createLeaseRenewer(parts.market, say, ending.signal);
   const server = createServer({
@@ -46,7 +46,7 @@ export async function openAdapter(options: AdapterOptions, say: (sentence: strin
     async close(): Promise<void> {
       stopping.abort();
       await payments.finish();
-      // Let their responses go out before the connections are closed.
+      // Let the responses to the finished payments go out before the connections are closed.
       await nextTurn();
       ending.abort();
       await settling;

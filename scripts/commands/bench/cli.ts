@@ -17,13 +17,13 @@ export type BenchOptions = {
   /** Permissions are enabled, and clients send a token. */
   readonly token: boolean;
   readonly vsEtcd: boolean;
-  /** Runs only the overload test, at this multiple of the cluster's capacity; null: disabled. */
+  /** If set, only the overload test runs, at this multiple of the cluster's capacity. */
   readonly overload: number | null;
-  /** Runs only the recovery test, with this many leader failures of each kind; null: disabled. */
+  /** If set, only the recovery test runs, with this many leader failures of each kind. */
   readonly recovery: number | null;
-  /** Runs only these large-store tests; null: disabled. */
+  /** If set, only these large-store tests run. */
   readonly scale: readonly Part[] | null;
-  /** The factor for all sizes of `scale`. */
+  /** Multiplies the numbers of keys, watchers and leases in the `scale` tests. */
   readonly size: number;
 };
 

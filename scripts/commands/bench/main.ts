@@ -39,13 +39,13 @@ import { type BenchOptions, parseBenchOptions } from "./cli.ts";
 import { type Failovers, type Figures, formatReport, type MemberUsage } from "./report.ts";
 
 const outputDir = resolve(".bench");
-/** Wait after the start, before a member counts as idle. */
+/** How long to wait after the start before a member counts as idle. */
 const settleMs = 5_000;
 const idleMs = 5_000;
 
 type BenchSetup = {
   readonly options: BenchOptions;
-  /** null: this cluster is measured alone. */
+  /** The etcd to compare with, or null if only dstack-cluster is measured. */
   readonly etcd: { readonly program: string; readonly version: string } | null;
   readonly dataDir: string;
 };
@@ -53,7 +53,7 @@ type BenchSetup = {
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseBenchOptions(args);
   const dataDir = join(outputDir, `data-${process.pid}`);
-  const subjects: BenchSystem[] = [];
+  const systems: BenchSystem[] = [];
   const interrupted = createInterruptSignal();
   try {
     const program = findEtcdProgram(options);
@@ -62,32 +62,32 @@ export async function main(args: readonly string[]): Promise<Result> {
     const setup = { options, etcd, dataDir };
     // This mode starts many clusters, and stops each one itself.
     if (options.scale !== null) return await scale(setup, options.scale, interrupted);
-    return await Promise.race([run(setup, subjects), rejectOnAbort(interrupted)]);
+    return await Promise.race([run(setup, systems), rejectOnAbort(interrupted)]);
   } finally {
-    await Promise.all(subjects.map((subject) => subject.stop()));
+    await Promise.all(systems.map((subject) => subject.stop()));
     rmSync(dataDir, { recursive: true, force: true });
   }
 }
 
-/** @returns the etcd to compare with; null: none */
+/** @returns the path of the etcd program to compare with, or null if there is no comparison */
 function findEtcdProgram({ vsEtcd, scale }: BenchOptions): string | null {
   const { PATH: path } = process.env;
   if (vsEtcd) return findEtcd(path);
   return scale === null ? null : findEtcdOnPath(path);
 }
 
-/** @param subjects collects the started clusters, which the caller must stop */
-async function run(setup: BenchSetup, subjects: BenchSystem[]): Promise<Result> {
+/** @param systems collects the started clusters, which the caller must stop */
+async function run(setup: BenchSetup, systems: BenchSystem[]): Promise<Result> {
   const { options, etcd, dataDir } = setup;
   await makeFolder(dataDir);
   const inPath = options.recovery !== null;
   const { tls } = options;
-  subjects.push(await startDstackCluster(join(dataDir, "ours"), { inPath, tls }));
-  if (options.overload !== null) return await runOverload(subjects[0], setup);
+  systems.push(await startDstackCluster(join(dataDir, "ours"), { inPath, tls }));
+  if (options.overload !== null) return await runOverload(systems[0], setup);
   if (etcd !== null)
-    subjects.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { inPath, tls }));
-  if (options.recovery !== null) return await runRecovery(subjects, options.recovery, setup);
-  const measured = options.token ? await Promise.all(subjects.map(withToken)) : subjects;
+    systems.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { inPath, tls }));
+  if (options.recovery !== null) return await runRecovery(systems, options.recovery, setup);
+  const measured = options.token ? await Promise.all(systems.map(withToken)) : systems;
   const figures = await measureAll(measured, options);
   return saveResults(figures, setup, formatReport(figures));
 }
@@ -97,33 +97,35 @@ async function withToken(subject: BenchSystem): Promise<BenchSystem> {
 }
 
 async function measureAll(
-  subjects: readonly BenchSystem[],
+  systems: readonly BenchSystem[],
   options: BenchOptions,
 ): Promise<Figures> {
   await delay(settleMs);
-  const before = subjects.map(readUsages);
+  const initialUsages = systems.map(readUsages);
   await delay(idleMs);
-  const idle = subjects.map(readUsages);
-  await warmUp(subjects, options.warmUp);
+  const idleUsages = systems.map(readUsages);
+  await warmUp(systems, options.warmUp);
   const measurements: Measurement[] = [];
   for (const step of planSteps(options))
-    measurements.push(...(await measureAlternately(subjects, step)));
-  const loaded = subjects.map(readUsages);
-  const members = subjects.flatMap((subject, subjectIndex) =>
+    measurements.push(...(await measureAlternately(systems, step)));
+  const loadedUsages = systems.map(readUsages);
+  const members = systems.flatMap((subject, subjectIndex) =>
     subject.members.map(({ name }, position): MemberUsage => {
-      const at = (usages: typeof idle) => usages[subjectIndex]?.[position];
-      const idleSeconds = (at(idle)?.cpuSeconds ?? Number.NaN) - (at(before)?.cpuSeconds ?? 0);
+      const memberUsage = (usages: typeof idleUsages) => usages[subjectIndex]?.[position];
+      const idleSeconds =
+        (memberUsage(idleUsages)?.cpuSeconds ?? Number.NaN) -
+        (memberUsage(initialUsages)?.cpuSeconds ?? 0);
       return {
         subject: subject.name,
         member: name,
         idleCpuPercent: (100_000 * idleSeconds) / idleMs,
-        idleMiB: at(idle)?.rssMiB ?? Number.NaN,
-        loadedMiB: at(loaded)?.rssMiB ?? Number.NaN,
+        idleMiB: memberUsage(idleUsages)?.rssMiB ?? Number.NaN,
+        loadedMiB: memberUsage(loadedUsages)?.rssMiB ?? Number.NaN,
       };
     }),
   );
   const failovers = await measureFailovers(
-    subjects,
+    systems,
     options.tls || options.token ? 0 : options.failovers,
   );
   return { measurements, failovers, members };
@@ -136,17 +138,17 @@ function planSteps({ loads, connections, seconds }: BenchOptions): readonly Step
 }
 
 async function measureFailovers(
-  subjects: readonly BenchSystem[],
+  systems: readonly BenchSystem[],
   count: number,
 ): Promise<readonly Failovers[]> {
   const failovers: Failovers[] = [];
-  for (const subject of subjects) {
+  for (const subject of systems) {
     const milliseconds: number[] = [];
     for (let each = 0; each < count; each++) {
       milliseconds.push((await measureRecovery(subject, kill)).unavailableMs);
     }
-    const list = milliseconds.map((each) => each.toFixed(0)).join(", ");
-    if (count > 0) printError(`${subject.name}, failover: ${list} ms`);
+    const formattedTimes = milliseconds.map((each) => each.toFixed(0)).join(", ");
+    if (count > 0) printError(`${subject.name}, failover: ${formattedTimes} ms`);
     failovers.push({ subject: subject.name, milliseconds });
   }
   return failovers;
@@ -161,13 +163,13 @@ async function runOverload(subject: BenchSystem | undefined, setup: BenchSetup):
 }
 
 async function runRecovery(
-  subjects: readonly BenchSystem[],
+  systems: readonly BenchSystem[],
   times: number,
   setup: BenchSetup,
 ): Promise<Result> {
   await delay(settleMs);
-  await warmUp(subjects, setup.options.warmUp);
-  const figures = { times, measured: await measureRecoveries(subjects, times, printError) };
+  await warmUp(systems, setup.options.warmUp);
+  const figures = { times, measured: await measureRecoveries(systems, times, printError) };
   return saveResults({ recovery: figures }, setup, formatRecovery(figures));
 }
 

@@ -1,4 +1,4 @@
-/** Formats the figures for people. */
+/** Formats the benchmark results as human-readable tables. */
 
 import type { Measurement } from "../../lab/bench/throughput.ts";
 import { columns } from "../../lib/columns.ts";
@@ -20,7 +20,7 @@ export type Figures = {
   readonly members: readonly MemberUsage[];
 };
 
-/** The subject that the others are compared with comes first. */
+/** The first system in the measurements is the one that is compared with the other systems. */
 export function formatReport({ measurements, failovers, members }: Figures): string {
   return [
     "load",
@@ -33,7 +33,7 @@ export function formatReport({ measurements, failovers, members }: Figures): str
     ...formatComparison(measurements),
     "",
     "failover: kill -9 of the leader to the next acknowledged write, ms",
-    ...columns([["subject", "median", "worst", "all"], ...failovers.map(failoverRow)]),
+    ...columns([["subject", "median", "worst", "all"], ...failovers.map(toFailoverRow)]),
     "",
     "members: processor time of a core while idle, resident memory in MiB",
     ...columns([
@@ -41,9 +41,9 @@ export function formatReport({ measurements, failovers, members }: Figures): str
       ...members.map((row) => [
         row.subject,
         row.member,
-        fixed(row.idleCpuPercent, 1),
-        fixed(row.idleMiB),
-        fixed(row.loadedMiB),
+        formatNumber(row.idleCpuPercent, 1),
+        formatNumber(row.idleMiB),
+        formatNumber(row.loadedMiB),
       ]),
     ]),
   ].join("\n");
@@ -55,12 +55,12 @@ function toRow(measurement: Measurement): readonly string[] {
     workload,
     String(connections),
     subject,
-    fixed(perSecond),
-    fixed(latencyMs.p50, 2),
-    fixed(latencyMs.p99, 2),
+    formatNumber(perSecond),
+    formatNumber(latencyMs.p50, 2),
+    formatNumber(latencyMs.p99, 2),
     String(failed),
-    fixed(measurement.cpuMicros.leader),
-    fixed(measurement.cpuMicros.all),
+    formatNumber(measurement.cpuMicros.leader),
+    formatNumber(measurement.cpuMicros.all),
   ];
 }
 
@@ -72,7 +72,7 @@ function formatComparison(measurements: readonly Measurement[]): readonly string
         subject !== our.subject && workload === our.workload && connections === our.connections,
     );
     if (their === undefined) return [];
-    const ratio = (our: number, their: number) => `${fixed(our / their, 2)}×`;
+    const ratio = (our: number, their: number) => `${formatNumber(our / their, 2)}×`;
     return [
       [
         our.workload,
@@ -89,16 +89,16 @@ function formatComparison(measurements: readonly Measurement[]): readonly string
   return ["", title, ...columns([["", "conn.", "req/s", "p50", "p99", "CPU"], ...rows])];
 }
 
-function failoverRow({ subject, milliseconds }: Failovers): readonly string[] {
+function toFailoverRow({ subject, milliseconds }: Failovers): readonly string[] {
   const ascending = [...milliseconds].sort((a, b) => a - b);
   return [
     subject,
-    fixed(percentile(ascending, 0.5)),
-    fixed(ascending.at(-1) ?? Number.NaN),
-    milliseconds.map((each) => fixed(each)).join(" "),
+    formatNumber(percentile(ascending, 0.5)),
+    formatNumber(ascending.at(-1) ?? Number.NaN),
+    milliseconds.map((each) => formatNumber(each)).join(" "),
   ];
 }
 
-function fixed(value: number, digits = 0): string {
+function formatNumber(value: number, digits = 0): string {
   return Number.isFinite(value) ? value.toFixed(digits) : "-";
 }

@@ -33,8 +33,8 @@ const seedMax = 2 ** 32 - 1;
 export function parseChaosOptions(args: readonly string[]): ChaosOptions {
   const parsed = command().parse(args, { from: "user" });
   const { beyond, ...options } = parsed.opts<ChaosOptions & { readonly beyond: boolean }>();
-  const further = beyond ? allFaults.filter((fault) => fault.beyond === true) : [];
-  return { ...options, faults: [...new Set([...options.faults, ...further])] };
+  const untoleratedFaults = beyond ? allFaults.filter((fault) => fault.beyond === true) : [];
+  return { ...options, faults: [...new Set([...options.faults, ...untoleratedFaults])] };
 }
 
 export function command(): Command {
@@ -109,7 +109,7 @@ function formatFaultList(): string {
   return allFaults
     .map(({ name, about, beyond, needs }) => {
       const remark = beyond === true ? " (beyond the fault model)" : "";
-      const limit = needs.some((ability) => unsupportedInContainers.has(ability))
+      const limit = needs.some((capability) => unsupportedInContainers.has(capability))
         ? " (not --docker)"
         : "";
       return `  ${name.padEnd(16)} ${about}${remark}${limit}`;

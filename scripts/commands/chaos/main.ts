@@ -26,7 +26,7 @@ type Backend = {
     options: ClusterUnderTestOptions,
     signal: AbortSignal,
   ) => Promise<ClusterUnderTest>;
-  /** The abilities that this kind of subject lacks, and why. Schedules leave out faults that need them. */
+  /** The capabilities that this backend lacks, each with the reason. Schedules leave out the faults that need them. */
   readonly lacks: ReadonlyMap<Capability, string>;
 };
 
@@ -38,7 +38,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { seed, nodes: nodeCount, seconds, each } = options;
   const { lacks } = selectBackend(options);
   const supported = options.faults.filter(
-    ({ needs }) => !needs.some((ability) => lacks.has(ability)),
+    ({ needs }) => !needs.some((capability) => lacks.has(capability)),
   );
   if (supported.length === 0) {
     const names = options.faults.map(({ name }) => name).join(", ");
@@ -71,9 +71,9 @@ async function runSchedule(
 ): Promise<Result> {
   const { seed, nodes: nodeCount, clients, pause, seconds, each } = options;
   const folder = await createRunFolder(options);
-  const interrupt = interruption();
+  const interrupt = createInterruptSignal();
   const notes: string[] = [];
-  const line = createProgressLine(humanStream());
+  const progressLine = createProgressLine(humanStream());
   const subject = await selectBackend(options).start(
     {
       dataDir: folder,
@@ -86,20 +86,21 @@ async function runSchedule(
   );
   let keepDisks = options.keepDisks;
   try {
-    for (const [ability, why] of subject.unsupported) printLine(`no faults of ${ability}: ${why}`);
-    const done = await run({
+    for (const [capability, reason] of subject.unsupported)
+      printLine(`no faults of ${capability}: ${reason}`);
+    const runResult = await run({
       subject,
       schedule,
       seed,
       clientCount: clients,
       pauseMs: pause,
       durationMs: each ? 0 : seconds * 1_000,
-      onProgress: line.show,
+      onProgress: progressLine.show,
       signal: interrupt,
     });
-    line.clear();
-    const judgement = judge(done.evidence);
-    const report = { ...done, judgement, seed, nodes: subject.nodes, notes, schedule };
+    progressLine.clear();
+    const judgement = judge(runResult.evidence);
+    const report = { ...runResult, judgement, seed, nodes: subject.nodes, notes, schedule };
     const document = { folder, ...writeReport(folder, report) };
     const verdict = decideVerdict(judgement);
     keepDisks ||= verdict !== "passed";
@@ -107,7 +108,7 @@ async function runSchedule(
     const text = `${formatSummary(report, humanStream().columns ?? 100)}\nkept in ${folder}`;
     return { exitCode, document, text };
   } finally {
-    line.clear();
+    progressLine.clear();
     await subject.stop(keepDisks);
     closeConnections();
   }
@@ -120,14 +121,14 @@ const exitCodeByVerdict = {
 } as const;
 
 async function createRunFolder({ out, seed }: ChaosOptions): Promise<string> {
-  const at = new Date().toISOString().slice(0, 19).replaceAll(":", "-");
-  const folder = join(resolve(out), `${at}-seed-${seed}`);
+  const timestamp = new Date().toISOString().slice(0, 19).replaceAll(":", "-");
+  const folder = join(resolve(out), `${timestamp}-seed-${seed}`);
   await makeFolder(folder);
   return folder;
 }
 
-/** The first Ctrl-C stops the run, and the history so far is checked. The second aborts that too. */
-function interruption(): AbortSignal {
+/** The first Ctrl-C stops the run, and the history so far is checked. A second Ctrl-C aborts that check too. */
+function createInterruptSignal(): AbortSignal {
   const abort = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => abort.abort());
@@ -135,7 +136,10 @@ function interruption(): AbortSignal {
   return abort.signal;
 }
 
-/** Settings of the nodes under test: everything that a run should see happens within a minute. */
+/**
+ * Settings of the nodes under test. The intervals are short, so that everything a run should exercise happens within a
+ * minute.
+ */
 export const chaosEnvironment = {
   CALL_MS_MAX: "2000",
   CHAIN_POLL_MS: "250",

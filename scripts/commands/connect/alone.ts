@@ -1,4 +1,4 @@
-/** The standalone entry point of `connect`, for its image. */
+/** The standalone entry point of `connect`, which its container image runs. */
 import { runAndReport } from "../../lib/command.ts";
 import { flushed } from "../../lib/terminal.ts";
 import { main } from "./main.ts";

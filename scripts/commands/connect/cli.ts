@@ -1,4 +1,4 @@
-/** The options of `connect`: those of `verify`, and where to listen. */
+/** The options of `connect`: all options of `verify`, plus the port to listen on. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
@@ -14,7 +14,7 @@ type ParsedOptions = Partial<IdentityFiles> & {
   readonly secretsDir: string;
 };
 
-/** etcd's own port. */
+/** etcd's default client port. */
 const etcdPort = 2_379;
 
 const notes = `
@@ -55,27 +55,27 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     connect.error("error: expected --cert and --key together");
   }
   const identity = cert === undefined || key === undefined ? null : { cert, key };
-  // One member that is down must not cut clients off from the others.
+  // A quorum is enough: one member that is down must not cut clients off from the other members.
   return { ...readVerifyOptions(connect), port, identity, own, quorum: true, verbose: false };
 }
 
 function rejectMixedOptions(connect: Command, isOwn: boolean): void {
-  const stray = connect.options.find((option) => {
+  const misplacedOption = connect.options.find((option) => {
     const name = option.attributeName();
     const isGiven = connect.getOptionValueSource(name) === "cli";
     return isGiven && name !== "port" && name !== "json" && ownOptionNames.includes(name) !== isOwn;
   });
-  const named = stray?.long ?? (isOwn ? connect.args[0] : undefined);
-  if (named === undefined) return;
+  const misplacedArgument = misplacedOption?.long ?? (isOwn ? connect.args[0] : undefined);
+  if (misplacedArgument === undefined) return;
   connect.error(
     isOwn
-      ? `error: --own forwards to the node on this machine, and verifies nothing: expected it without ${named}`
-      : `error: ${named} is for a member's own CVM: expected --own as well`,
+      ? `error: --own forwards to the node on this machine, and verifies nothing: expected it without ${misplacedArgument}`
+      : `error: ${misplacedArgument} is for a member's own CVM: expected --own as well`,
   );
 }
 
-function collectSecretNames(text: string, before: readonly string[]): readonly string[] {
-  if (/^[a-z][a-z0-9_-]{0,62}$/.test(text)) return [...before, text];
+function collectSecretNames(text: string, previous: readonly string[]): readonly string[] {
+  if (/^[a-z][a-z0-9_-]{0,62}$/.test(text)) return [...previous, text];
   throw new InvalidArgumentError(
     "Expected a name such as postgres: up to 63 lower-case letters, digits, - and _.",
   );

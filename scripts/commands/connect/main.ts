@@ -8,18 +8,19 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseConnectOptions(args);
   const { port, own } = options;
   const url = `http://${host}:${port}`;
-  const done = (text: string) => ({
+  const buildResult = (text: string) => ({
     exitCode: exitCodes.done,
     document: { url },
     text,
     rest: stopRequested(),
   });
-  // Each is loaded only when it is needed: the verifier would take memory in every member's CVM.
+  // Each mode's module is imported only when it is needed. Otherwise the verifier would take up memory in every
+  // member's CVM.
   if (own === null) {
     const { connectToVerified } = await import("../../operations/connect/verified.ts");
-    return done(`${await connectToVerified(options)}\n${url} leads to them, until Ctrl-C.`);
+    return buildResult(`${await connectToVerified(options)}\n${url} leads to them, until Ctrl-C.`);
   }
   const { connectToOwn } = await import("../../operations/connect/ownNode.ts");
   await connectToOwn(port, own);
-  return done(`${url} leads to the node at port ${own.nodePort}.`);
+  return buildResult(`${url} leads to the node at port ${own.nodePort}.`);
 }

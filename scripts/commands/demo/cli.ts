@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { newCommand } from "../../lib/command.ts";
 
 export type DemoOptions = {
-  /** As for `job post`. Without an image, the job is a WebAssembly module. */
+  /** The same as `--image` of `job post`. Without an image, the job is a WebAssembly module. */
   readonly image?: string;
 };
 

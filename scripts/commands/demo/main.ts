@@ -1,4 +1,4 @@
-/** `demo work`: takes a job all the way from the reward in a contract to the worker's account. */
+/** `demo work`: runs one job end to end, from depositing its reward in a contract to paying the worker. */
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -24,8 +24,8 @@ import { get } from "../../target/request.ts";
 import { command, type DemoOptions } from "./cli.ts";
 
 const module = fileURLToPath(new URL("./words.wasm", import.meta.url));
-const book = "It was the best of times, it was the worst of times.\n".repeat(10_000);
-const words = 120_000;
+const inputText = "It was the best of times, it was the worst of times.\n".repeat(10_000);
+const expectedWordCount = 120_000;
 const reward = Value.fromEther("1.5");
 const nodeCount = 3;
 const serveTimeoutMs = 60_000;
@@ -63,11 +63,11 @@ async function runScenario(
   { folder, image, tell: log }: ScenarioOptions,
 ): Promise<object> {
   const { rpcUrl, nodes } = cluster;
-  const where = { cluster: nodes.map(({ url }) => url), rpc: rpcUrl, dataDir: folder };
-  const creator = await openJobs({ ...where, key: join(folder, "creator.key") });
-  const worker = await openJobs({ ...where, key: join(folder, "worker.key") });
+  const clusterOptions = { cluster: nodes.map(({ url }) => url), rpc: rpcUrl, dataDir: folder };
+  const creator = await openJobs({ ...clusterOptions, key: join(folder, "creator.key") });
+  const worker = await openJobs({ ...clusterOptions, key: join(folder, "worker.key") });
   const input = join(folder, "book.txt");
-  await writeFile(input, book);
+  await writeFile(input, inputText);
   const program =
     image === undefined
       ? { module, command: [] }
@@ -88,9 +88,9 @@ async function runScenario(
   };
   const { id } = await postJob(creator, jobSpec, log);
 
-  const before = await worker.account.balance();
-  const leaving = new AbortController();
-  const working = runWorker({
+  const balanceBefore = await worker.account.balance();
+  const workerAbort = new AbortController();
+  const workerFinished = runWorker({
     market: worker.market,
     content: worker.content,
     contact: null,
@@ -98,8 +98,8 @@ async function runScenario(
     policy: null,
     say: log,
     jobsMax: 1,
-    finishing: leaving.signal,
-    leaving: leaving.signal,
+    finishing: workerAbort.signal,
+    leaving: workerAbort.signal,
     capabilities: {
       cpu: 1,
       memoryMb: 512,
@@ -115,26 +115,26 @@ async function runScenario(
     },
   });
   await killLeader(cluster, log);
-  await working;
+  await workerFinished;
   const { result } = await creator.market.ask<{ readonly result: readonly [string] }>(
     "GET /api/v1/jobs/:id",
     { params: { id } },
   );
-  const counted = Buffer.from(
+  const reportedCount = Buffer.from(
     await creator.content.fetch(result[0], AbortSignal.timeout(requestTimeoutMs)),
   ).toString("utf8");
-  if (Number(counted) !== words)
-    throw new Error(`expected ${words} words, the worker says ${counted}`);
+  if (Number(reportedCount) !== expectedWordCount)
+    throw new Error(`expected ${expectedWordCount} words, the worker says ${reportedCount}`);
   await creator.market.signedCall("POST /api/v1/jobs/:id/confirm", { quality: 100 }, { id });
-  log(`${id}: its creator confirms that the book has ${words} words`);
+  log(`${id}: its creator confirms that the book has ${expectedWordCount} words`);
   await killLeader(cluster, log);
   const { paid } = await settleJob(creator, id);
-  const after = await createAccount(
+  const balanceAfter = await createAccount(
     await loadOrCreateKey(join(folder, "worker.key")),
     createRpcEndpoint(rpcUrl, 0, requestTimeoutMs),
   ).balance();
-  if (after - before !== reward)
-    throw new Error(`the worker got ${after - before} wei, not ${reward}`);
+  if (balanceAfter - balanceBefore !== reward)
+    throw new Error(`the worker got ${balanceAfter - balanceBefore} wei, not ${reward}`);
   log(`the contract has paid ${Value.formatEther(reward)} ether to ${paid}, to the wei`);
   return { id, worker: paid, reward: reward.toString(), result };
 }

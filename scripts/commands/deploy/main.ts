@@ -49,14 +49,14 @@ export async function main(args: readonly string[]): Promise<Result> {
 /** Locks the folder: two concurrent runs would send everything twice, and overwrite each other's records. */
 async function deployWithLock(options: DeployOptions): Promise<Result> {
   if (options.dryRun) return await deploy(options);
-  const [made] = await makeFolder(options.dir);
+  const [createdFolder] = await makeFolder(options.dir);
   const lock = lockDirectory(options.dir);
   try {
     return await deploy(options);
   } finally {
     lock.release();
     const isSaved = existsSync(join(options.dir, fileNames.deployment));
-    if (made !== undefined && !isSaved) await rm(made, { recursive: true });
+    if (createdFolder !== undefined && !isSaved) await rm(createdFolder, { recursive: true });
   }
 }
 
@@ -66,25 +66,30 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const gasPrice = await viemAt(rpc).getGasPrice();
   // Twice the current price, so that a rising price does not stall transactions.
   const price = 2n * gasPrice;
-  // This must come before reading the chain: see Signer.
+  // The signer must be opened before the chain is read. See `Signer` for the reason.
   const signer = await openSigner(options, { rpc, priceMax: price });
-  const decided = await resolveOptions(rpc, options, signer?.address ?? null);
-  const { appCompose, isDeployed, unknown } = decided;
-  const deployment = await locateContracts(rpc, decided.deployment);
-  const settled = { ...decided, deployment };
+  const resolved = await resolveOptions(rpc, options, signer?.address ?? null);
+  const { appCompose, isDeployed, unknown } = resolved;
+  const deployment = await locateContracts(rpc, resolved.deployment);
+  const resolvedWithContracts = { ...resolved, deployment };
 
   requireAffordable(price, deployment.values);
   const funds = options.fund ?? defaultFunds(deployment.values, gasPrice);
   const composeHashes = [appCompose.hash, ...options.composeHash];
-  const wanted = { deployment, composeHashes, prune, despiteSilence, funds };
-  const found = await readChain(rpc, wanted, { isDeployed, owner: deployment.creation?.owner });
-  const { owner } = found.membership;
+  const desiredState = { deployment, composeHashes, prune, despiteSilence, funds };
+  const chainState = await readChain(rpc, desiredState, {
+    isDeployed,
+    owner: deployment.creation?.owner,
+  });
+  const { owner } = chainState.membership;
   if (options.owner !== undefined && options.owner !== owner) {
     throw new UsageError(`the contract is there already, and its owner is ${owner}, not --owner`);
   }
-  const { steps, refusals, later, ...planned } = planDeployment(wanted, found);
-  const silent = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
-  const problems = [...planned.problems, ...silent];
+  const { steps, refusals, later, ...planned } = planDeployment(desiredState, chainState);
+  const unreachableMembers = Object.keys(deployment.instances).map(
+    (name) => `${name}: ${unknown[name]}`,
+  );
+  const problems = [...planned.problems, ...unreachableMembers];
   const { contract, devices } = deployment;
   const { receiptVerifier, jobBook } = deployment.contracts;
   const jobAddresses = deployment.jobBook ? { receiptVerifier, jobBook } : {};
@@ -110,46 +115,60 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const { forVotes, others, proposal } = splitStepsBySender(voter, steps);
   const planSummary = formatPlan(steps, price);
   if (dryRun) {
-    const more = deployment.creation === undefined ? proposal : [addressText];
-    return { exitCode, document: plan, text: [planSummary, ...later, ...more].join("\n") };
+    const extraLines = deployment.creation === undefined ? proposal : [addressText];
+    return { exitCode, document: plan, text: [planSummary, ...later, ...extraLines].join("\n") };
   }
   printLine(planSummary);
-  const own = filterSendable(steps, signer);
-  if (own.length > 0 && !options.yes) {
-    const question = `Send ${own.length} of these ${steps.length}, for at most ${formatEther(totalCost(own, price))}?`;
+  const sendableSteps = filterSendable(steps, signer);
+  if (sendableSteps.length > 0 && !options.yes) {
+    const question = `Send ${sendableSteps.length} of these ${steps.length}, for at most ${formatEther(totalCost(sendableSteps, price))}?`;
     const text = "Nothing was sent.";
     if (!(await confirm(question))) return { exitCode: exitCodes.notDone, document: plan, text };
   }
 
-  // Written before anything is sent: after an interruption, this file leads back to the contract.
-  await saveDeployment(dir, settled);
+  // Save the deployment before anything is sent, so that a run after an interruption finds the same contract.
+  await saveDeployment(dir, resolvedWithContracts);
   const app = toApp(deployment, contract, composeHashes);
   // The blocks of a development chain become final only if somebody mines more.
-  const waits = options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
-  const viewBefore = waits ? await readKmsView(rpc, app, "latest") : null;
-  const left = [...(await sendSteps(rpc, others, { signer, log: printLine })), ...forVotes];
+  const waitsForFinality =
+    options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
+  const viewBefore = waitsForFinality ? await readKmsView(rpc, app, "latest") : null;
+  const remainingSteps = [
+    ...(await sendSteps(rpc, others, { signer, log: printLine })),
+    ...forVotes,
+  ];
   const contractExists = isDeployed || signer !== null;
-  // It is created once: even if an endpoint does not show it one day, it must not be created again.
+  // Drop the creation arguments. The contract must not be created again, even if an RPC endpoint later fails to show
+  // it.
   if (contractExists) await writeDeployment(dir, { ...deployment, creation: undefined });
-  const afterSending = (error: unknown): never => {
-    const done = `${own.length} transactions for ${contract} are mined, and then: ${describeError(error)}`;
-    throw new Error(`${done}; run the same command to continue; it sends nothing twice`, {
+  const rethrowAfterSending = (error: unknown): never => {
+    const summary = `${sendableSteps.length} transactions for ${contract} are mined, and then: ${describeError(error)}`;
+    throw new Error(`${summary}; run the same command to continue; it sends nothing twice`, {
       cause: error,
     });
   };
-  const isFinal = !waits || (await waitUntilFinal(rpc, app, viewBefore).catch(afterSending));
-  const { membership } = await readChain(rpc, wanted, { isDeployed: contractExists, owner }).catch(
-    afterSending,
-  );
-  const after = { ...voter, dir, deployment, unknown, membership };
+  const isFinal =
+    !waitsForFinality || (await waitUntilFinal(rpc, app, viewBefore).catch(rethrowAfterSending));
+  const { membership } = await readChain(rpc, desiredState, {
+    isDeployed: contractExists,
+    owner,
+  }).catch(rethrowAfterSending);
+  const nextStepsContext = { ...voter, dir, deployment, unknown, membership };
   return {
-    exitCode: left.length === 0 && isFinal ? exitCode : exitCodes.notDone,
-    document: { ...plan, left: stepsToJson(left, price), members: membersToJson(after) },
-    text: [formatNextSteps(after), ...later, ...proposal].join("\n"),
+    exitCode: remainingSteps.length === 0 && isFinal ? exitCode : exitCodes.notDone,
+    document: {
+      ...plan,
+      left: stepsToJson(remainingSteps, price),
+      members: membersToJson(nextStepsContext),
+    },
+    text: [formatNextSteps(nextStepsContext), ...later, ...proposal].join("\n"),
   };
 }
 
-/** Waits for what this run has changed, and for earlier changes unless the endpoint shows that they are final. */
+/**
+ * Waits until this run's changes are final. It also waits for earlier changes, unless the endpoint shows that they are
+ * final already.
+ */
 async function waitUntilFinal(
   rpc: Endpoint,
   app: App,
@@ -157,12 +176,12 @@ async function waitUntilFinal(
 ): Promise<boolean> {
   const view = await readKmsView(rpc, app, "latest");
   if (view === viewBefore) {
-    const final = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
+    const finalizedView = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
       printLine(
         `${rpc.name} cannot tell whether earlier changes are final: ${describeError(error)}`,
       );
     });
-    if (final === view) return true;
+    if (finalizedView === view) return true;
   }
   printLine("All is sent. Ctrl-C does no harm now, and --no-wait skips what follows.");
   const problem = await awaitFinality(rpc, app, { log: printLine });
@@ -170,7 +189,7 @@ async function waitUntilFinal(
   return problem === null;
 }
 
-/** @returns how the founder signs; null: unknown */
+/** @returns the options with which the founder signs, or null if they are unknown */
 async function findFounderSigner(
   rpc: Endpoint,
   founder: Address | null,
@@ -178,9 +197,9 @@ async function findFounderSigner(
 ): Promise<Partial<SignerOptions> | null> {
   if (founder === null) return null;
   if (signer === founder) return options;
-  // This holds in a rehearsal, where nobody has keystores.
-  const isHeld = options.unlocked !== undefined && (await isUnlocked(rpc, founder));
-  return isHeld ? { unlocked: founder } : null;
+  // The founder's account is unlocked in a rehearsal, where there are no keystores.
+  const isFounderUnlocked = options.unlocked !== undefined && (await isUnlocked(rpc, founder));
+  return isFounderUnlocked ? { unlocked: founder } : null;
 }
 
 async function saveDeployment(
@@ -193,16 +212,17 @@ async function saveDeployment(
 }
 
 /**
- * Wei for each node's wallet. The default is capped at a node's maximum cost per transaction; --fund can exceed that.
+ * The default amount for each node's wallet, in wei. It is capped at a node's maximum cost per transaction; --fund can
+ * exceed that cap.
  */
 function defaultFunds(values: ClusterValues, gasPrice: bigint): bigint {
   const { ANCHOR_EVERY_MS = "" } = values;
-  const enough = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null);
-  const most = transactionCostMax(values);
-  if (enough <= most) return enough;
-  const [capped, wanted] = [formatEther(most), formatEther(enough)];
+  const requiredFunds = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null);
+  const fundsMax = transactionCostMax(values);
+  if (requiredFunds <= fundsMax) return requiredFunds;
+  const [capped, wanted] = [formatEther(fundsMax), formatEther(requiredFunds)];
   printError(
     `warning: wallets get ${capped}; ${fundedDays} days take ${wanted}: set the amount with --fund`,
   );
-  return most;
+  return fundsMax;
 }

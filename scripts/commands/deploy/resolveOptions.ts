@@ -23,14 +23,14 @@ export type ResolvedOptions = {
   readonly appCompose: AppCompose;
   /** Whether the contract exists already. */
   readonly isDeployed: boolean;
-  /** null: the folder had no deployment. */
+  /** The deployment that was saved in the folder before this run, or null if there was none. */
   readonly before: Deployment | null;
   /** Why a member's wallet could not be fetched, by member name. */
   readonly unknown: Readonly<Record<string, string>>;
 };
 
 /**
- * @param payer owns a new contract unless another owner was named; null: nobody signs
+ * @param payer the signer, or null if there is none. It owns a new contract unless another owner was named.
  * @throws UsageError, RecordError, ChainError
  */
 export async function resolveOptions(
@@ -41,23 +41,23 @@ export async function resolveOptions(
   const { dir, record, composeHash, member } = options;
   const chainId = await viemAt(rpc).getChainId();
   const before = await readDeployment(dir);
-  const decided = chooseDeployment(before, options, chainId);
-  const { isDeployed, ...location } = await locateContract(rpc, decided, options, payer);
-  const known =
+  const chosenDeployment = chooseDeployment(before, options, chainId);
+  const { isDeployed, ...location } = await locateContract(rpc, chosenDeployment, options, payer);
+  const knownMembers =
     before === null && isDeployed
-      ? await fetchRegisteredMembers(rpc, location.contract, decided.members)
-      : decided.members;
-  const recorded = { ...decided, ...location, members: known };
-  const wanted = { ...recorded.instances, ...member };
-  const { members, unknown } = await findWallets(dir, recorded, wanted);
-  const unreachable = Object.entries(wanted).filter(([name]) => name in unknown);
+      ? await fetchRegisteredMembers(rpc, location.contract, chosenDeployment.members)
+      : chosenDeployment.members;
+  const recorded = { ...chosenDeployment, ...location, members: knownMembers };
+  const memberIdentifiers = { ...recorded.instances, ...member };
+  const { members, unknown } = await findWallets(dir, recorded, memberIdentifiers);
+  const unreachable = Object.entries(memberIdentifiers).filter(([name]) => name in unknown);
   const appCompose = await buildAppCompose(record, recorded);
   const deployment = {
     ...recorded,
     members,
     lost: findLostWallets(recorded, members),
     instances: Object.fromEntries(unreachable),
-    composeHashes: union(decided.composeHashes, [appCompose.hash, ...composeHash]),
+    composeHashes: union(chosenDeployment.composeHashes, [appCompose.hash, ...composeHash]),
   };
   return { deployment, appCompose, isDeployed, before, unknown };
 }
@@ -65,7 +65,10 @@ export async function resolveOptions(
 type ContractLocation = Pick<ResolvedOptions, "isDeployed"> &
   Pick<ResolvedOptions["deployment"], "contract" | "creation">;
 
-/** The address of the contract, even before it exists: it follows from the arguments of its creation. */
+/**
+ * Finds the contract's address. The address is known even before the contract exists, because it is derived from the
+ * creation arguments.
+ */
 async function locateContract(
   rpc: Endpoint,
   { contract, creation, kms, members }: Deployment,
@@ -93,19 +96,26 @@ async function locateContract(
   if (!(await hasCode(rpc, factory))) {
     throw new Error(`this chain has no contract at ${factory}: expected the CREATE2 factory there`);
   }
-  const made = { salt: creation?.salt ?? Hex.random(32), owner };
+  const newCreation = { salt: creation?.salt ?? Hex.random(32), owner };
   const [kmsRoot, genesisSize] = [await kmsReader(rpc, kms).root(), Object.keys(members).length];
-  const next = encodeMembershipCreation({ ...made, kmsRoot, genesisSize }).contract;
-  return { contract: next, creation: made, isDeployed: false };
+  const predictedAddress = encodeMembershipCreation({
+    ...newCreation,
+    kmsRoot,
+    genesisSize,
+  }).contract;
+  return { contract: predictedAddress, creation: newCreation, isDeployed: false };
 }
 
-/** A member whose wallet changed has lost the disk with the old wallet, which still counts as a member. */
+/**
+ * If a member's wallet has changed, the member has lost the disk that held its old wallet. The old wallet still counts
+ * as a member.
+ */
 function findLostWallets(
   { members: before, lost }: Deployment,
-  now: Deployment["members"],
+  currentMembers: Deployment["members"],
 ): Address[] {
   const replaced = Object.entries(before).flatMap(([name, wallet]) =>
-    wallet === null || wallet === now[name] ? [] : [wallet],
+    wallet === null || wallet === currentMembers[name] ? [] : [wallet],
   );
-  return union(lost, replaced).filter((wallet) => !Object.values(now).includes(wallet));
+  return union(lost, replaced).filter((wallet) => !Object.values(currentMembers).includes(wallet));
 }

@@ -1,4 +1,4 @@
-/** Defines and checks the options of `deployment`, and those of `run IMAGE`. */
+/** Defines and checks the options of `deployment` and of `run IMAGE`. */
 import type { Command } from "commander";
 import { address, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
@@ -54,14 +54,14 @@ export function parseDeploymentOptions(
   return { ...deployment.opts<OpenClusterOptions>(), task };
 }
 
-const noExec =
+const noExecMessage =
   "There is no `exec`, on purpose: a shell in a replica could read its secrets and change what `evidence` vouches for. " +
   "Use `logs` and `stats`, or run a task with `run --restart never`.";
 
 const notes = `
 \`run IMAGE\` starts a deployment. It runs until it is removed, whichever members fail.
 
-${noExec}
+${noExecMessage}
 
 With permissions on, pass the --token that \`login\` prints. Reach members that use TLS through \`connect\`.
 `;
@@ -89,21 +89,24 @@ const usage = {
 
 type OnTask = (task: Task) => void;
 
-function addNamedCommand(deployment: Command, verb: string, about: string): Command {
-  return deployment.command(verb).description(about).argument("<name>", "the deployment's name");
+function addNamedCommand(deployment: Command, verb: string, description: string): Command {
+  return deployment
+    .command(verb)
+    .description(description)
+    .argument("<name>", "the deployment's name");
 }
 
 function addReadCommands(deployment: Command, onTask: OnTask): void {
-  const table = (kind: "list" | "members" | "volumes", about: string) =>
+  const addListCommand = (kind: "list" | "members" | "volumes", description: string) =>
     deployment
       .command(kind)
-      .description(about)
+      .description(description)
       .action(() => onTask({ kind }));
-  table("list", "list deployments and their health");
-  table("members", "list members with their free capacity and their containers");
-  table("volumes", "list volumes, also those of removed deployments");
-  const addReadCommand = (kind: "show" | "events" | "versions" | "stats", about: string) =>
-    addNamedCommand(deployment, kind, about).action((name: string) => onTask({ kind, name }));
+  addListCommand("list", "list deployments and their health");
+  addListCommand("members", "list members with their free capacity and their containers");
+  addListCommand("volumes", "list volumes, also those of removed deployments");
+  const addReadCommand = (kind: "show" | "events" | "versions" | "stats", description: string) =>
+    addNamedCommand(deployment, kind, description).action((name: string) => onTask({ kind, name }));
   addReadCommand("show", "show the replicas, where they run, and their state");
   addReadCommand("events", "show a deployment's history");
   addReadCommand("versions", "list its last ten healthy versions, and what each changed");
@@ -122,18 +125,18 @@ function addReadCommands(deployment: Command, onTask: OnTask): void {
     );
   deployment
     .command("exec", { hidden: true })
-    .description(noExec)
+    .description(noExecMessage)
     .argument("[anything...]", "ignored")
     .allowUnknownOption()
     .action(() => {
-      throw new UsageError(noExec);
+      throw new UsageError(noExecMessage);
     });
 }
 
 function addWriteCommands(deployment: Command, onTask: OnTask): void {
   type Timeout = { readonly timeout: number };
-  const addWaitingCommand = (verb: string, about: string) =>
-    withTimeout(addNamedCommand(deployment, verb, about));
+  const addWaitingCommand = (verb: string, description: string) =>
+    withTimeout(addNamedCommand(deployment, verb, description));
   addWaitingCommand(
     "rollback",
     "restore the previous healthy version; fronts added since then stay",
@@ -159,14 +162,14 @@ function addWriteCommands(deployment: Command, onTask: OnTask): void {
     .action((name: string, replicas: number, { timeout }: Timeout) =>
       onTask({ kind: "scale", name, replicas, timeout }),
     );
-  const dryRun = (kind: "plan" | "diff", about: string) =>
+  const addDryRunCommand = (kind: "plan" | "diff", description: string) =>
     addSpecOptions(deployment.command(kind))
-      .description(about)
+      .description(description)
       .action((image: string | undefined, options: SpecOptions) =>
         onTask({ kind, given: options, ...(image !== undefined && { image }) }),
       );
-  dryRun("diff", "show which settings `run` with the same options would change");
-  dryRun("plan", "show what `run` with the same options would start and stop");
+  addDryRunCommand("diff", "show which settings `run` with the same options would change");
+  addDryRunCommand("plan", "show what `run` with the same options would start and stop");
 }
 
 export function command(onTask: OnTask = () => undefined): Command {
@@ -221,7 +224,7 @@ refused by name. Unlike under Compose, the root file system is read-only, and li
 Services do not find each other by their Compose names. Services deleted from the file keep running until
 you remove them.`;
 
-/** `run IMAGE` */
+/** Defines the command `run IMAGE`. */
 export function imageCommand(): Command {
   const deploy = newCommand({
     name: "run",

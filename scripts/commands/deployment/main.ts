@@ -1,4 +1,4 @@
-/** `deployment`: shows and changes what runs on a cluster's members. `run IMAGE` starts it. */
+/** `deployment`: shows and changes the containers that run on a cluster's members. `run IMAGE` starts a deployment. */
 import { RefusedError } from "../../../node/client/index.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
@@ -54,11 +54,11 @@ import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
 type CommandOutput = Pick<Result, "document" | "text" | "rest"> & { readonly exitCode?: number };
 
 export async function main(args: readonly string[]): Promise<Result> {
-  const { task, ...where } = parseDeploymentOptions(args);
-  return { exitCode: exitCodes.done, ...(await withPlainErrors(runTask(where, task))) };
+  const { task, ...clusterOptions } = parseDeploymentOptions(args);
+  return { exitCode: exitCodes.done, ...(await withPlainErrors(runTask(clusterOptions, task))) };
 }
 
-/** `run IMAGE` */
+/** Executes the command `run IMAGE`. */
 export async function deployImage(args: readonly string[]): Promise<Result> {
   const options = parseImageOptions(args);
   const {
@@ -73,22 +73,32 @@ export async function deployImage(args: readonly string[]): Promise<Result> {
     compose,
     ...given
   } = options;
-  const wanted = await parseDeploymentRequests(image, given);
+  const deployments = await parseDeploymentRequests(image, given);
   const cluster = await openCluster(options);
-  return { exitCode: exitCodes.done, ...(await withPlainErrors(deploy(cluster, wanted, timeout))) };
+  return {
+    exitCode: exitCodes.done,
+    ...(await withPlainErrors(deploy(cluster, deployments, timeout))),
+  };
 }
 
 /** Validates all deployments before any is changed. */
-function buildRequests(cluster: Cluster, all: readonly DeploymentRequest[]) {
+function buildRequests(cluster: Cluster, deployments: readonly DeploymentRequest[]) {
   return Promise.all(
-    all.map(async (wanted) => ({ ...wanted, ...(await buildRequest(cluster, wanted)) })),
+    deployments.map(async (deployment) => ({
+      ...deployment,
+      ...(await buildRequest(cluster, deployment)),
+    })),
   );
 }
 
-/** Deploys one at a time, and stops at the first that does not become healthy. */
-async function deploy(cluster: Cluster, all: readonly DeploymentRequest[], timeout: number) {
+/** Applies the deployments one at a time, and stops at the first one that does not become healthy. */
+async function deploy(
+  cluster: Cluster,
+  deployments: readonly DeploymentRequest[],
+  timeout: number,
+) {
   const outputs: CommandOutput[] = [];
-  const requests = await buildRequests(cluster, all);
+  const requests = await buildRequests(cluster, deployments);
   if (requests.length > 1) await requireAccepted(cluster, requests);
   for (const line of findHostNameWarnings(requests)) printError(line);
   for (const { name, body, whole, kept, changes, isWhole } of requests) {
@@ -100,20 +110,20 @@ async function deploy(cluster: Cluster, all: readonly DeploymentRequest[], timeo
     const output = await waitForDeployment(cluster, name, timeout);
     outputs.push(output);
     if (output.exitCode === undefined) continue;
-    const left = all.slice(outputs.length).map((each) => each.name);
-    if (left.length > 0) printError(`Left as they were: ${left.join(", ")}.`);
-    return { ...output, text: mergeOutputs(all, outputs).text ?? "" };
+    const skippedNames = deployments.slice(outputs.length).map((each) => each.name);
+    if (skippedNames.length > 0) printError(`Left as they were: ${skippedNames.join(", ")}.`);
+    return { ...output, text: mergeOutputs(deployments, outputs).text ?? "" };
   }
-  return mergeOutputs(all, outputs);
+  return mergeOutputs(deployments, outputs);
 }
 
-/** A Compose project's document is always a list, however many services it has. */
+/** For a Compose project the JSON output is always a list, even if the project has only one service. */
 function mergeOutputs(
-  all: readonly DeploymentRequest[],
+  deployments: readonly DeploymentRequest[],
   outputs: readonly CommandOutput[],
 ): CommandOutput {
   const [first] = outputs;
-  if (first !== undefined && all[0]?.isWhole !== true) return first;
+  if (first !== undefined && deployments[0]?.isWhole !== true) return first;
   return {
     document: { deployments: outputs.map(({ document }) => document) },
     text: outputs.map(({ text }) => text).join("\n\n"),
@@ -136,10 +146,10 @@ async function dryRun(cluster: Cluster, task: Extract<Task, { given: unknown }>)
         params: { name },
         body,
       });
-      const head = requests.length > 1 ? `${name}\n` : "";
+      const heading = requests.length > 1 ? `${name}\n` : "";
       outputs.push({
         document: plan,
-        text: head + formatPlacementPlan(plan, await cluster.names()),
+        text: heading + formatPlacementPlan(plan, await cluster.names()),
       });
     }
   }
@@ -159,7 +169,7 @@ async function showLogs(
   const query = new URLSearchParams({ tail: `${tail}`, ...(replica && { replica }) });
   const path = `/api/v1/deployments/${encodeURIComponent(name)}`;
   if (task.follow === true) {
-    // The member refuses an unknown replica, which would otherwise look like one that has ended.
+    // This request fails if the replica is unknown. Without it, an unknown replica would look like one that has exited.
     if (replica !== undefined) await cluster.text(`${path}/output?${query}`);
     const following = follow(cluster, { ...task, say: printLine, complain: printError });
     return { document: { name }, rest: Promise.race([following, stopRequested()]) };
@@ -181,16 +191,16 @@ function reportKeptSettings(name: string, kept: readonly string[]): void {
 }
 
 /** Rethrows a refusal with only its human-readable detail. */
-function withPlainErrors<Done>(work: Promise<Done>): Promise<Done> {
+function withPlainErrors<Value>(work: Promise<Value>): Promise<Value> {
   return work.catch((error: unknown) => {
     if (!(error instanceof RefusedError)) throw error;
     throw new Error(error.problem.detail ?? error.message, { cause: error });
   });
 }
 
-async function runTask(where: OpenClusterOptions, task: Task): Promise<CommandOutput> {
-  if (task.kind === "book") return followBook(where, task);
-  const cluster = await openCluster(where);
+async function runTask(clusterOptions: OpenClusterOptions, task: Task): Promise<CommandOutput> {
+  if (task.kind === "book") return followBook(clusterOptions, task);
+  const cluster = await openCluster(clusterOptions);
   const { call } = cluster;
   switch (task.kind) {
     case "list": {
@@ -233,7 +243,7 @@ async function runTask(where: OpenClusterOptions, task: Task): Promise<CommandOu
       return removeVolumes(cluster, task);
     case "evidence":
       await requireDeployment(cluster, task.name);
-      return showEvidence(cluster, where, task);
+      return showEvidence(cluster, clusterOptions, task);
     default:
       return task satisfies never;
   }
@@ -244,8 +254,8 @@ async function waitForDeployment(
   name: string,
   timeout: number,
 ): Promise<CommandOutput> {
-  const given = { timeoutMs: timeout * 1_000, say: printError };
-  const { shown, problem } = await waitUntilHealthy(cluster, name, given);
+  const waitOptions = { timeoutMs: timeout * 1_000, say: printError };
+  const { shown, problem } = await waitUntilHealthy(cluster, name, waitOptions);
   const text = formatDeployment(shown, await cluster.names());
   if (problem === null) return { document: shown, text };
   const error = `${name}: ${problem}\n${formatAdvice(shown)}`;
@@ -258,11 +268,11 @@ async function waitForDeployment(
 
 async function showEvidence(
   cluster: Cluster,
-  where: OpenClusterOptions,
+  clusterOptions: OpenClusterOptions,
   { name, standards }: Extract<Task, { kind: "evidence" }>,
 ): Promise<CommandOutput> {
-  const { rpc, contract, dataDir, compose } = where;
-  const members = namedMembers(where);
+  const { rpc, contract, dataDir, compose } = clusterOptions;
+  const members = namedMembers(clusterOptions);
   const options = await resolveTarget({
     ...standards,
     rpc: rpc === undefined ? [] : [rpc],
@@ -273,20 +283,20 @@ async function showEvidence(
     ...(members !== undefined && { cluster: members }),
     ...(contract !== undefined && { contract }),
   });
-  const composed = await findComposeTarget(options);
-  const location = await resolveVerifyTarget(options, composed);
+  const composeTarget = await findComposeTarget(options);
+  const location = await resolveVerifyTarget(options, composeTarget);
   if (!location.pinned) {
     const advice = `expected --contract; the node names ${location.contract}, as whoever is in between can`;
     throw new UsageError(advice);
   }
   const [chain] = location.endpoints;
   if (chain === undefined) throw new UsageError("expected --rpc, where the contract is");
-  const [held, roster] = await Promise.all([
-    loadAttestationPolicy(options, location, loadTrust(options, composed)),
+  const [policy, roster] = await Promise.all([
+    loadAttestationPolicy(options, location, loadTrust(options, composeTarget)),
     readRoster(chain, location.contract),
   ]);
-  const names = await readMemberNames(chain, location.contract, held.cluster);
-  const steps = await verifyDeployment(cluster, name, { ...held, roster, names });
+  const names = await readMemberNames(chain, location.contract, policy.cluster);
+  const steps = await verifyDeployment(cluster, name, { ...policy, roster, names });
   const holds = steps.every(({ result }) => result !== "failed");
   const verdict = holds
     ? `As many containers of ${name} run as are wanted, with the image and the settings that are wanted.`

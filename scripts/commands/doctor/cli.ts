@@ -9,12 +9,12 @@ import { withLocalOptions } from "../../target/options.ts";
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseDoctorOptions(args: readonly string[]): DoctorOptions {
   const doctor = command().parse(args, { from: "user" });
-  const given = (["dir", "dataDir", "compose"] as const).filter(
+  const explicitTargets = (["dir", "dataDir", "compose"] as const).filter(
     (name) => doctor.getOptionValueSource(name) === "cli",
   );
-  if (given.length > 1)
+  if (explicitTargets.length > 1)
     throw new UsageError("--dir, --data-dir and --compose: expected one of them");
-  return { ...doctor.opts<DoctorOptions>(), named: given[0] ?? null };
+  return { ...doctor.opts<DoctorOptions>(), named: explicitTargets[0] ?? null };
 }
 
 export function command(): Command {

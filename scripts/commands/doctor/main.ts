@@ -1,4 +1,4 @@
-/** Checks all that a cluster depends on, and reports what fails and how to fix it. */
+/** Checks everything that a cluster depends on, and reports each failure and how to fix it. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -46,14 +46,15 @@ export async function main(args: readonly string[]): Promise<Result> {
 function diagnose(target: Target, options: DoctorOptions): Promise<readonly Diagnosis[]> {
   if ("compose" in target) return checkCompose(target.compose, options.timeout * 1_000);
   return "local" in target
-    ? examineLocal(target.local, options)
+    ? checkLocalTarget(target.local, options)
     : checkDstackCluster(target, options);
 }
 
 /**
- * `start` passes its variables to the nodes without recording them, so this checks the database of the current shell.
+ * `start` passes its environment variables to the nodes without recording them, so this checks the database that
+ * DATABASE_URL names in the current shell.
  */
-async function examineLocal(
+async function checkLocalTarget(
   layout: Layout,
   { timeout }: DoctorOptions,
 ): Promise<readonly Diagnosis[]> {
@@ -77,7 +78,7 @@ async function checkDstackCluster(
   const { rpcUrls, rpcQuorum, anchorEveryMs, dstackEndpoint, databaseUrl, dockerSocket } = config;
   const timeoutMs = timeout * 1_000;
   const contract = config.contractAddress as Address;
-  const endpoints = rpcUrls.map((url, at) => createRpcEndpoint(url, at, timeoutMs));
+  const endpoints = rpcUrls.map((url, index) => createRpcEndpoint(url, index, timeoutMs));
   const composeHash = deployment === null ? null : await readComposeHash(dir);
   const rpc = withRateLimitRetries(await findResponsiveEndpoint(endpoints), timeoutMs);
   const isInCvm = deployment === null;
@@ -104,7 +105,7 @@ async function checkDstackCluster(
           ),
         ]
       : []),
-    // From elsewhere the socket's path would mean this machine's engine.
+    // Outside the CVM, the socket's path would refer to this machine's container engine instead of the node's.
     ...(isInCvm && dockerSocket !== null ? [checkEngine(dockerSocket)] : []),
     ...(databaseUrl === null
       ? []
@@ -123,7 +124,10 @@ async function checkDstackCluster(
   return (await Promise.all(checks)).flat();
 }
 
-/** If none responds, returns the first; the endpoint check reports the failure. */
+/**
+ * Returns the endpoint that responds first. If none responds, it returns the first in the list, and the endpoint check
+ * reports the failure.
+ */
 async function findResponsiveEndpoint(endpoints: readonly Endpoint[]): Promise<Endpoint> {
   const responses = endpoints.map(async (endpoint) => {
     await endpoint.call("eth_chainId", []);
@@ -134,7 +138,7 @@ async function findResponsiveEndpoint(endpoints: readonly Endpoint[]): Promise<E
   return await Promise.any(responses).catch(() => first);
 }
 
-/** null: the folder has no such file, at least not yet. */
+/** @returns null if the folder has no app-compose.json yet */
 async function readComposeHash(folder: string): Promise<Bytes32 | null> {
   return await readFile(join(folder, fileNames.appCompose)).then(
     (bytes): Bytes32 => `0x${computeComposeHash(bytes)}`,

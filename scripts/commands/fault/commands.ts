@@ -1,4 +1,4 @@
-/** The subcommands of `fault`, and the action that each requests. */
+/** The subcommands of `fault`, and the action that each subcommand requests. */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import type {
   EnvironmentFault,
@@ -17,7 +17,7 @@ type OnAction = (action: FaultAction) => void;
 const blocksMax = 200;
 const blockTimeSecondsMax = 3_600;
 
-const nodeActs: readonly (readonly [act: NodeFault, about: string])[] = [
+const nodeFaults: readonly (readonly [act: NodeFault, about: string])[] = [
   ["kill", "kill a node with SIGKILL; it stays down until it is restarted"],
   ["pause", "freeze a node with SIGSTOP"],
   ["resume", "unfreeze a node with SIGCONT (default: all that are paused)"],
@@ -29,11 +29,11 @@ const nodeActs: readonly (readonly [act: NodeFault, about: string])[] = [
 ];
 
 export function addNodeCommands(command: Command, onAction: OnAction): void {
-  for (const [act, about] of nodeActs) {
+  for (const [act, description] of nodeFaults) {
     const isTargetOptional = act === "resume";
     command
       .command(act)
-      .description(about)
+      .description(description)
       .addArgument(targetsArgument(isTargetOptional))
       .action((targets: readonly Target[]) => onAction({ kind: "nodes", act, targets }));
   }
@@ -84,7 +84,7 @@ export function addInjectionCommands(command: Command, onAction: OnAction): void
 
 type PartitionOptions = Partial<Pick<Partition, "from" | "oneWay" | "stay">>;
 
-const lies = ["mandate", "leader", "roster"] as const;
+const falsifiableData = ["mandate", "leader", "roster"] as const;
 const rpcBehaviours = [
   "true",
   "away",
@@ -103,8 +103,10 @@ function addRpcCommands(
     .command("lies")
     .description("make a node's RPC endpoint return false data")
     .argument("<target>", "a node", parseTarget)
-    .addArgument(new Argument("[about]", "the data to falsify").choices(lies).default("mandate"))
-    .action((target: Target, about: (typeof lies)[number]) =>
+    .addArgument(
+      new Argument("[about]", "the data to falsify").choices(falsifiableData).default("mandate"),
+    )
+    .action((target: Target, about: (typeof falsifiableData)[number]) =>
       inject(target, {
         kind: "rpc",
         behaviour: about === "leader" ? "lies-successor" : `lies-${about}`,
@@ -126,9 +128,9 @@ function targetsArgument(optional: boolean): Argument {
   return new Argument(optional ? "[targets...]" : "<targets...>").argParser(collectTargets);
 }
 
-/** @param earlier the targets so far; undefined, commander's default, at the first word */
-function collectTargets(text: string, earlier: readonly Target[] | undefined): readonly Target[] {
-  return [...(earlier ?? []), parseTarget(text)];
+/** @param previous the targets parsed so far; for the first argument commander passes undefined */
+function collectTargets(text: string, previous: readonly Target[] | undefined): readonly Target[] {
+  return [...(previous ?? []), parseTarget(text)];
 }
 
 export function addChainCommands(command: Command, onAction: OnAction): void {
@@ -153,13 +155,13 @@ export function addChainCommands(command: Command, onAction: OnAction): void {
     .action((seconds: number) =>
       onAction({ kind: "block-time", seconds: seconds === 0 ? null : seconds }),
     );
-  for (const [how, about] of [
+  for (const [how, description] of [
     ["reorg", "replace the last blocks with empty ones"],
     ["rollback", "remove the last blocks"],
   ] as const) {
     chain
       .command(how)
-      .description(`${about}; never blocks that registered members or recorded a cold start`)
+      .description(`${description}; never blocks that registered members or recorded a cold start`)
       .argument("<blocks>", "the number of blocks", (text) => wholeNumber(text, 1, blocksMax))
       .action((blocks: number) => onAction({ kind: "take-back", how, blocks }));
   }

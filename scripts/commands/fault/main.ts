@@ -25,10 +25,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   const steps: string[] = [];
   // All printed times count from the start of the fault.
   let faultMs = Date.now();
-  const timed = (line: string) => `${elapsed(Date.now() - faultMs)} ${line}`;
+  const withTimestamp = (line: string) => `${elapsed(Date.now() - faultMs)} ${line}`;
   const logStep = (line: string) => {
     steps.push(line);
-    printLine(timed(line));
+    printLine(withTimestamp(line));
   };
   const cluster = await openCluster(options, logStep);
   // `heal` expects a broken cluster, and should not wait for it to recover.
@@ -38,7 +38,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   faultMs = Date.now();
   const expected = await executeFault(action, { cluster, before, log: logStep });
   const { note } = expected;
-  if (note !== null) printLine(timed(note));
+  if (note !== null) printLine(withTimestamp(note));
   const fault = { fault: action, steps, note, before };
   if (!wait) {
     const after = await cluster.observe();
@@ -46,13 +46,13 @@ export async function main(args: readonly string[]): Promise<Result> {
     return { exitCode: exitCodes.done, document: { ...fault, after }, text };
   }
 
-  const watching = new AbortController();
-  const newLeader = watchForNewLeader(before, faultMs, watching.signal);
+  const watchAbort = new AbortController();
+  const newLeader = watchForNewLeader(before, faultMs, watchAbort.signal);
   const { after, missing } = await waitForReaction(
     cluster.observe,
-    (observation) => findMissing(observation, { action, expected, cluster }),
+    (observation) => findUnmetCondition(observation, { action, expected, cluster }),
     timeout * 1_000,
-  ).finally(() => watching.abort());
+  ).finally(() => watchAbort.abort());
   const settledMs = Date.now() - faultMs;
   const serving = await newLeader;
   const election = await collectElection(after, faultMs, serving);
@@ -64,23 +64,23 @@ export async function main(args: readonly string[]): Promise<Result> {
     const error = `the cluster has not settled after ${timeout} s: ${missing}`;
     return { exitCode: exitCodes.notDone, document: { ...document, error }, text };
   }
-  const settled = `settled ${(settledMs / 1_000).toFixed(1)} s after the command`;
+  const settledLine = `settled ${(settledMs / 1_000).toFixed(1)} s after the command`;
   return {
     exitCode: exitCodes.done,
     document: { ...document, settledMs },
-    text: `${text}\n${settled}`,
+    text: `${text}\n${settledLine}`,
   };
 }
 
-type Goal = {
+type ReactionGoal = {
   readonly action: FaultAction;
   readonly expected: ExpectedState;
   readonly cluster: FaultInjector;
 };
 
-async function findMissing(
+async function findUnmetCondition(
   observation: Observation,
-  { action, expected, cluster }: Goal,
+  { action, expected, cluster }: ReactionGoal,
 ): Promise<string | null> {
   const missing = findUnmetExpectation(observation, expected);
   if (missing !== null || action.kind !== "take-back") return missing;
@@ -88,27 +88,28 @@ async function findMissing(
 }
 
 /**
- * Inspecting containers starts four programs. Between inspections only the nodes are polled, until they seem settled.
+ * Inspecting the containers spawns four processes, so it is done only at this interval, or when the nodes seem settled.
+ * In between, only the nodes are polled.
  */
 const inspectIntervalMs = 1_000;
 
-/** @returns the last observation, and what was still missing from it */
+/** @returns the last observation, and the expectation that it did not meet (null if it met all of them) */
 async function waitForReaction(
   observe: () => Promise<Observation>,
-  missingFrom: (observation: Observation) => Promise<string | null>,
+  checkObservation: (observation: Observation) => Promise<string | null>,
   timeoutMs: number,
 ) {
   let after = await observe();
-  let missing = await missingFrom(after);
+  let missing = await checkObservation(after);
   let inspectedAtMs = performance.now();
   await pollUntil(async () => {
     if (performance.now() - inspectedAtMs < inspectIntervalMs) {
       const nodes = await Promise.all(after.nodes.map(observeNode));
-      if ((await missingFrom({ ...after, nodes })) !== null) return false;
+      if ((await checkObservation({ ...after, nodes })) !== null) return false;
     }
     after = await observe();
     inspectedAtMs = performance.now();
-    missing = await missingFrom(after);
+    missing = await checkObservation(after);
     return missing === null;
   }, timeoutMs);
   return { after, missing };

@@ -36,7 +36,7 @@ export function parseGovernanceOptions(
 }
 
 export function command(onTask: (task: Task) => void = () => undefined): Command {
-  const unnamed = newCommand({
+  const baseCommand = newCommand({
     name: "governance",
     description:
       "Connects a cluster to its token governance contracts. Their parameters apply from " +
@@ -55,7 +55,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
     ],
     exitMeanings: ["done", "it failed, or another account has to send the transaction"],
   });
-  const governance = withCluster(unnamed)
+  const governance = withCluster(baseCommand)
     .argument("[address]", "the ClusterGovernance contract (default: the local cluster's)", address)
     .option("--replace", "replace the current governance without asking for confirmation", false)
     .action((governance: string | undefined, { replace }: Pick<FollowOptions, "replace">) =>
@@ -66,9 +66,10 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
       }),
     );
   addReadCommands(governance, onTask);
-  const act = (name: string, about: string) => addSigningCommand(governance, name, about);
-  addStakes(act, onTask);
-  addVotes(act, onTask);
+  const addCommand = (name: string, description: string) =>
+    addSigningCommand(governance, name, description);
+  addStakingCommands(addCommand, onTask);
+  addVotingCommands(addCommand, onTask);
   return governance;
 }
 
@@ -100,20 +101,20 @@ function addReadCommands(governance: Command, onTask: (task: Task) => void): voi
     );
 }
 
-function addSigningCommand(governance: Command, name: string, about: string): Command {
-  return withSigner(governance.command(name).description(about))
+function addSigningCommand(governance: Command, name: string, description: string): Command {
+  return withSigner(governance.command(name).description(description))
     .option("--calldata", "print the calls instead of sending them, for a multisig", false)
     .option(...governanceOption, address)
     .option("--yes", "send without asking for confirmation", false);
 }
-type AddCommand = (name: string, about: string) => Command;
+type AddCommand = (name: string, description: string) => Command;
 
-function addStakes(addCommand: AddCommand, onTask: (task: Task) => void): void {
-  for (const [kind, about] of [
+function addStakingCommands(addCommand: AddCommand, onTask: (task: Task) => void): void {
+  for (const [kind, description] of [
     ["stake", "stake tokens to vote and earn rewards"],
     ["unstake", "unstake tokens, to withdraw them after the cool-down"],
   ] as const) {
-    addCommand(kind, about)
+    addCommand(kind, description)
       .argument("<tokens>", "such as 1000", wei)
       .action((amount: bigint, signing: SigningOptions) =>
         onTask({ kind: "act", act: { kind, amount }, signing }),
@@ -129,7 +130,7 @@ function addStakes(addCommand: AddCommand, onTask: (task: Task) => void): void {
     );
 }
 
-function addVotes(addCommand: AddCommand, onTask: (task: Task) => void): void {
+function addVotingCommands(addCommand: AddCommand, onTask: (task: Task) => void): void {
   addCommand("propose", "propose parameter changes or contract calls")
     .argument("[NAME=value...]", "such as SUSPECT_AFTER_MS=3000", collectParameter)
     .option(
@@ -148,8 +149,12 @@ function addVotes(addCommand: AddCommand, onTask: (task: Task) => void): void {
         options: SigningOptions & Omit<ProposalOptions, "values">,
       ) => {
         const { why, proposer, call = [], ...signing } = options;
-        const by = proposer !== undefined && { proposer };
-        onTask({ kind: "act", act: { kind: "propose", values, call, why, ...by }, signing });
+        const proposerField = proposer !== undefined && { proposer };
+        onTask({
+          kind: "act",
+          act: { kind: "propose", values, call, why, ...proposerField },
+          signing,
+        });
       },
     );
   const proposalIdHelp = "a proposal's id, or a unique prefix of it";
@@ -177,14 +182,14 @@ function addVotes(addCommand: AddCommand, onTask: (task: Task) => void): void {
 
 function collectParameter(
   text: string,
-  before: Readonly<Record<string, bigint>> = {},
+  previous: Readonly<Record<string, bigint>> = {},
 ): Readonly<Record<string, bigint>> {
   const [, name, value] = /^([A-Z][A-Z0-9_]*)=(\d{1,19})$/.exec(text) ?? [];
-  if (name !== undefined && value !== undefined) return { ...before, [name]: BigInt(value) };
+  if (name !== undefined && value !== undefined) return { ...previous, [name]: BigInt(value) };
   throw new InvalidArgumentError("Expected a name and a whole number, as SUSPECT_AFTER_MS=3000.");
 }
 
-/** Lists and documents end a shortened id with three dots. */
+/** Accepts a trailing ellipsis, because lists and documents print a shortened id with one. */
 function parseProposalId(text: string): string {
   const [, digits = ""] = /^([1-9]\d{0,77})(?:…|\.{3})?$/.exec(text) ?? [];
   if (digits !== "" && BigInt(digits) < 2n ** 256n) return digits;
@@ -196,7 +201,7 @@ function parseIdOrAddress(text: string): string {
 }
 
 function side(text: string): Side {
-  const chosen = sides.find((one) => one === text);
+  const chosen = sides.find((candidate) => candidate === text);
   if (chosen !== undefined) return chosen;
   throw new InvalidArgumentError(`Expected one of ${sides.join(", ")}.`);
 }

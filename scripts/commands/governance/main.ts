@@ -6,7 +6,7 @@ import { parseGovernanceOptions } from "./cli.ts";
 import { showGovernance } from "./show.ts";
 
 export function main(args: readonly string[]): Promise<Result> {
-  const { task, ...where } = parseGovernanceOptions(args);
-  if (task.kind === "follow") return followGovernance(where, task);
-  return task.kind === "look" ? showGovernance(where, task) : act(where, task);
+  const { task, ...clusterOptions } = parseGovernanceOptions(args);
+  if (task.kind === "follow") return followGovernance(clusterOptions, task);
+  return task.kind === "look" ? showGovernance(clusterOptions, task) : act(clusterOptions, task);
 }

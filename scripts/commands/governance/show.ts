@@ -44,36 +44,36 @@ const views = {
   rewardOf: AbiFunction.fromAbi(clusterStakingAbi, "rewardOf"),
   votesOf: AbiFunction.fromAbi(clusterStakingAbi, "getVotes"),
 };
-/** The functions that proposals mostly call. */
-const callable = [
+/** The functions that proposals usually call. Calls to them are shown decoded. */
+const knownFunctions = [
   ...[...clusterParamsAbi, ...clusterStakingAbi, ...clusterGovernorAbi],
   ...[...membershipAbi, ...legacyMembershipAbi, ...jobBookAbi],
 ].filter((item) => item.type === "function");
-/** Digits of an id in a list: nearly always enough to be unique. */
+/** How many digits of a proposal's id a list shows. This is nearly always enough to be unique. */
 const idDigits = 12;
 
-/** @throws UsageError, ChangeError; Error if there is no such thing */
+/** @throws UsageError, ChangeError; Error if the requested item does not exist */
 export async function showGovernance(
-  where: JobsOptions,
+  clusterOptions: JobsOptions,
   { look, governance }: { readonly look: GovernanceQuery; readonly governance?: string },
 ): Promise<Result> {
-  const { rpc, address } = await resolveGovernance(where, governance);
-  if (where.rpc === undefined) await mine(rpc);
-  const at = { rpc, parts: await readGovernanceAddresses(rpc, address) };
-  if (look.kind === "list") return await showOverview(at);
+  const { rpc, address } = await resolveGovernance(clusterOptions, governance);
+  if (clusterOptions.rpc === undefined) await mine(rpc);
+  const context = { rpc, parts: await readGovernanceAddresses(rpc, address) };
+  if (look.kind === "list") return await showOverview(context);
   const { what } = look;
-  if (what.startsWith("0x")) return await showAccount(what as Address, at);
-  return await showProposal(await findProposalByPrefix(what, at), at);
+  if (what.startsWith("0x")) return await showAccount(what as Address, context);
+  return await showProposal(await findProposalByPrefix(what, context), context);
 }
 
-async function showOverview(at: GovernanceContext): Promise<Result> {
-  const { rpc, parts } = at;
+async function showOverview(context: GovernanceContext): Promise<Result> {
+  const { rpc, parts } = context;
   const now = await readChainTime(rpc);
   const proposals = await Promise.all(
-    (await listProposals(at)).map((one) => readProposalStatus(one, at)),
+    (await listProposals(context)).map((proposal) => readProposalStatus(proposal, context)),
   );
-  const named = await readView(rpc, parts.clusterparams, views.parameters);
-  const parameters = named.map(({ name, its: bounded }) => ({ name, ...bounded }));
+  const rawParameters = await readView(rpc, parts.clusterparams, views.parameters);
+  const parameters = rawParameters.map(({ name, its: bounded }) => ({ name, ...bounded }));
   const supply = await readView(rpc, parts.clustertoken, views.supply);
   const staked = await readView(rpc, parts.staking, views.staked);
   const rows = proposals.map((proposal) => [
@@ -82,7 +82,7 @@ async function showOverview(at: GovernanceContext): Promise<Result> {
     formatVotes(proposal),
     printable(proposal.description),
   ]);
-  const numbers = parameters.map(({ name, value, least, most }) => [
+  const parameterRows = parameters.map(({ name, value, least, most }) => [
     `  ${name}`,
     ...[`${value}`, `from ${least} to ${most}`],
   ]);
@@ -90,18 +90,19 @@ async function showOverview(at: GovernanceContext): Promise<Result> {
     rows.length === 0 ? "Nothing was proposed within a month." : "Proposals of the last month:",
     ...columns(rows),
     "Parameters:",
-    ...columns(numbers),
+    ...columns(parameterRows),
     `${formatTokens(staked)} of ${formatTokens(supply)} tokens are staked.`,
   ].join("\n");
   return { exitCode: exitCodes.done, document: { proposals, parameters, staked, supply }, text };
 }
 
-async function showProposal(proposal: Proposal, at: GovernanceContext): Promise<Result> {
-  const status = await readProposalStatus(proposal, at);
+async function showProposal(proposal: Proposal, context: GovernanceContext): Promise<Result> {
+  const status = await readProposalStatus(proposal, context);
   const calls = proposal.calls.map(formatCall);
   const text = [
-    `Proposal ${status.id}, by ${status.proposer}: ${status.phase}${formatTime(status, await readChainTime(at.rpc))}`,
-    // Each takes one line, whatever was written, so that no text can pass for a call.
+    `Proposal ${status.id}, by ${status.proposer}: ${status.phase}${formatTime(status, await readChainTime(context.rpc))}`,
+    // The description and each call take exactly one line, whatever they contain, so that a description cannot be
+    // mistaken for a call.
     printable(status.description),
     ...calls.map((call) => `  ${printable(call)}`),
     formatVotes(status),
@@ -114,8 +115,8 @@ async function showAccount(account: Address, { rpc, parts }: GovernanceContext):
   const { staked, cooling, readyAt } = await readView(rpc, parts.staking, views.stakeOf, account);
   const votes = await readView(rpc, parts.staking, views.votesOf, account);
   const rewardWei = await readView(rpc, parts.staking, views.rewardOf, account);
-  const left = Number(readyAt) - (await readChainTime(rpc));
-  const when = left > 0 ? `in ${formatDuration(left)}` : "now";
+  const secondsLeft = Number(readyAt) - (await readChainTime(rpc));
+  const when = secondsLeft > 0 ? `in ${formatDuration(secondsLeft)}` : "now";
   const rows = [
     ["tokens", formatTokens(balance)],
     ["staked", formatTokens(staked)],
@@ -129,13 +130,15 @@ async function showAccount(account: Address, { rpc, parts }: GovernanceContext):
 
 type ProposalStatus = Awaited<ReturnType<typeof readProposalStatus>>;
 
-async function readProposalStatus({ id, ...rest }: Proposal, at: GovernanceContext) {
-  const { rpc, parts } = at;
-  const phase = await readPhase(id, at);
+async function readProposalStatus({ id, ...rest }: Proposal, context: GovernanceContext) {
+  const { rpc, parts } = context;
+  const phase = await readPhase(id, context);
   const [against, supporting, abstain] = await readView(rpc, parts.governor, views.votes, id);
-  // The quorum depends on the stakes when the vote began. Until then the contract has no answer.
-  const hasBegun = rest.startsAt < (await readChainTime(rpc));
-  const quorum = hasBegun ? await readView(rpc, parts.governor, views.quorum, rest.startsAt) : null;
+  // The quorum depends on the stakes at the start of the vote, so the contract cannot report it earlier.
+  const hasVoteStarted = rest.startsAt < (await readChainTime(rpc));
+  const quorum = hasVoteStarted
+    ? await readView(rpc, parts.governor, views.quorum, rest.startsAt)
+    : null;
   const votes = { for: supporting, against, abstain };
   return { id: `${id}`, ...rest, phase, votes, quorum };
 }
@@ -150,11 +153,13 @@ function formatVotes({ votes, quorum }: ProposalStatus): string {
   return `${sides.join(", ")}${quorum === null ? "" : `; the quorum is ${formatTokens(quorum)}`}`;
 }
 
-/** Such as "0x… setFee(100, 0x…)". An unknown call is shown as it is. */
+/** Formats a call, for example as "0x… setFee(100, 0x…)". A call to an unknown function is shown as raw calldata. */
 function formatCall({ to, value, data }: Call): string {
-  const known = callable.find((item) => AbiFunction.getSelector(item) === data.slice(0, 10));
-  const paid = value === 0n ? "" : `, with ${formatEther(value)}`;
-  if (known === undefined) return `${to} ${data}${paid}`;
-  const values = known.inputs.length === 0 ? [] : AbiFunction.decodeData(known, data);
-  return `${to} ${known.name}(${[values].flat().map(String).join(", ")})${paid}`;
+  const abiFunction = knownFunctions.find(
+    (item) => AbiFunction.getSelector(item) === data.slice(0, 10),
+  );
+  const valueSuffix = value === 0n ? "" : `, with ${formatEther(value)}`;
+  if (abiFunction === undefined) return `${to} ${data}${valueSuffix}`;
+  const values = abiFunction.inputs.length === 0 ? [] : AbiFunction.decodeData(abiFunction, data);
+  return `${to} ${abiFunction.name}(${[values].flat().map(String).join(", ")})${valueSuffix}`;
 }

@@ -54,7 +54,7 @@ export function parseJobOptions(args: readonly string[]): JobOptions {
 }
 
 export function command(onTask: (task: Task) => void = () => undefined): Command {
-  const bare = newCommand({
+  const baseCommand = newCommand({
     name: "job",
     description:
       "Posts and manages jobs on a cluster's market. Workers are paid against a proof from the cluster.",
@@ -87,10 +87,10 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
     ],
     exitMeanings: ["done", "it failed; the output shows the completed steps"],
   });
-  const job = withMarket(bare);
-  addPost(job, onTask);
+  const job = withMarket(baseCommand);
+  addPostCommand(job, onTask);
   addReviewCommands(job, onTask);
-  addSchedules(job, onTask);
+  addScheduleCommands(job, onTask);
   job
     .command("settle")
     .description("submit the members' proof to the contract, which then pays or refunds")
@@ -108,7 +108,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
   return job;
 }
 
-/** The options for a cluster, and for the account that pays on its chain. @see SigningJobsOptions */
+/** Adds the options that select a cluster, and the account that pays on the cluster's chain. @see SigningJobsOptions */
 export function withMarket(command: Command): Command {
   return withCluster(command).option(
     "--key <file>",
@@ -119,11 +119,11 @@ export function withMarket(command: Command): Command {
 
 /** The commands with which a creator inspects, confirms or disputes a job. */
 function addReviewCommands(job: Command, onTask: (task: Task) => void): void {
-  const about = "the job's id, as printed by `post`";
+  const jobIdHelp = "the job's id, as printed by `post`";
   job
     .command("show")
     .description("show a job's state, worker and output, and the deadline for checking its result")
-    .argument("<id>", about, parseJobId)
+    .argument("<id>", jobIdHelp, parseJobId)
     .option(
       "--dir <folder>",
       "where to write the result files; never overwrites other files",
@@ -138,13 +138,13 @@ function addReviewCommands(job: Command, onTask: (task: Task) => void): void {
     .description(
       "show a job's output; for a paid job only when it ends, unless its worker streams it",
     )
-    .argument("<id>", about, parseJobId)
+    .argument("<id>", jobIdHelp, parseJobId)
     .option("-f, --follow", "stream output until the job has a result or ends", false)
     .action((id: string, { follow }: { follow: boolean }) => onTask({ kind: "logs", id, follow }));
   job
     .command("confirm")
     .description("accept the result, so that the worker can be paid")
-    .argument("<id>", about, parseJobId)
+    .argument("<id>", jobIdHelp, parseJobId)
     .option("--quality <percent>", "a rating for the worker's reputation", percent, 100)
     .action((id: string, { quality }: { quality: number }) =>
       onTask({ kind: "confirm", id, quality }),
@@ -152,7 +152,7 @@ function addReviewCommands(job: Command, onTask: (task: Task) => void): void {
   job
     .command("dispute")
     .description("reject the result, and let an arbiter decide")
-    .argument("<id>", about, parseJobId)
+    .argument("<id>", jobIdHelp, parseJobId)
     .requiredOption(
       "--reason <text>",
       "the reason, visible to the arbiter and anyone who views the job",
@@ -163,17 +163,17 @@ function addReviewCommands(job: Command, onTask: (task: Task) => void): void {
   job
     .command("cancel")
     .description("cancel a job that has no result yet")
-    .argument("<id>", about, parseJobId)
+    .argument("<id>", jobIdHelp, parseJobId)
     .action((id: string) => onTask({ kind: "cancel", id }));
 }
 
-function addPost(job: Command, onTask: (task: Task) => void): void {
-  withWork(job.command("post").description("fund a job and offer it to workers"))
+function addPostCommand(job: Command, onTask: (task: Task) => void): void {
+  withJobSpecOptions(job.command("post").description("fund a job and offer it to workers"))
     .requiredOption("--reward <coins>", "the reward in the chain's native coin, such as 0.5", wei)
     .option(
       "--after <id>",
       "a job of yours to wait for; its result files are in /inputs/ID; repeatable",
-      (text: string, before: readonly string[] = []) => [...before, parseJobId(text)],
+      (text: string, previous: readonly string[] = []) => [...previous, parseJobId(text)],
     )
     .addOption(
       new Option(
@@ -194,7 +194,7 @@ function addPost(job: Command, onTask: (task: Task) => void): void {
       (text) => wholeNumber(text, 1, 100),
     )
     .action(({ every, timeZone, times, ...options }: AsOptions<JobRequest> & Partial<Series>) => {
-      const wanted = toWork(job, options);
+      const wanted = toJobSpec(job, options);
       if (every === undefined && times === undefined && timeZone === undefined) {
         onTask({ kind: "post", wanted });
       } else if (every === undefined || times === undefined) {
@@ -202,12 +202,12 @@ function addPost(job: Command, onTask: (task: Task) => void): void {
           "error: expected --every and --times together; `job schedule` has no end, and pays nothing",
         );
       } else {
-        onTask({ kind: "series", wanted, every, times, timeZone: timeZone ?? localZone() });
+        onTask({ kind: "series", wanted, every, times, timeZone: timeZone ?? localTimeZone() });
       }
     });
 }
 
-function addSchedules(job: Command, onTask: (task: Task) => void): void {
+function addScheduleCommands(job: Command, onTask: (task: Task) => void): void {
   const schedule = job
     .command("schedule")
     .description("schedule a recurring unpaid job; requires permission")
@@ -215,13 +215,13 @@ function addSchedules(job: Command, onTask: (task: Task) => void): void {
       "<name>",
       "lower-case letters, digits and hyphens; replaces the schedule of that name",
     );
-  withWork(schedule)
+  withJobSpecOptions(schedule)
     .addOption(everyOption().makeOptionMandatory())
     .addOption(timeZoneOption())
     .action(
       (name: string, options: AsOptions<JobSpec> & Pick<Series, "every"> & Partial<Series>) => {
-        const { every, timeZone = localZone(), ...work } = options;
-        onTask({ kind: "schedule", name, every, timeZone, work: toWork(job, work) });
+        const { every, timeZone = localTimeZone(), ...work } = options;
+        onTask({ kind: "schedule", name, every, timeZone, work: toJobSpec(job, work) });
       },
     );
   job
@@ -235,7 +235,7 @@ function addSchedules(job: Command, onTask: (task: Task) => void): void {
     .action((name: string) => onTask({ kind: "unschedule", name }));
 }
 
-function withWork(command: Command): Command {
+function withJobSpecOptions(command: Command): Command {
   return command
     .option("--module <file>", "the WebAssembly (WASI) module to run")
     .option(
@@ -297,13 +297,13 @@ function withWork(command: Command): Command {
     );
 }
 
-/** The fields under their option names. */
-type AsOptions<Of extends JobSpec> = Omit<Of, "inputs" | "memoryMb"> & {
+/** A job specification whose fields have the names of their command-line options. */
+type AsOptions<Spec extends JobSpec> = Omit<Spec, "inputs" | "memoryMb"> & {
   readonly input: readonly string[];
   readonly memory: number;
 };
 
-function toWork<Options extends AsOptions<JobSpec>>(
+function toJobSpec<Options extends AsOptions<JobSpec>>(
   job: Command,
   { input, memory, ...rest }: Options,
 ) {
@@ -314,8 +314,9 @@ function toWork<Options extends AsOptions<JobSpec>>(
 }
 
 function everyOption(): Option {
-  const about = 'such as night (03:00), "15 minutes", "monday at 08:30", or cron: "0 3 * * *"';
-  return new Option("--every <when>", about).argParser((text) => {
+  const description =
+    'such as night (03:00), "15 minutes", "monday at 08:30", or cron: "0 3 * * *"';
+  return new Option("--every <when>", description).argParser((text) => {
     if (parseCalendar(text) !== null) return text;
     throw new InvalidArgumentError(`${calendarExpected.replace("expected", "Expected")}.`);
   });
@@ -331,7 +332,7 @@ function timeZoneOption(): Option {
   });
 }
 
-const localZone = (): string => new Intl.DateTimeFormat().resolvedOptions().timeZone ?? "UTC";
+const localTimeZone = (): string => new Intl.DateTimeFormat().resolvedOptions().timeZone ?? "UTC";
 
 function parseFutureTime(text: string): number {
   const ms = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
@@ -339,7 +340,10 @@ function parseFutureTime(text: string): number {
   throw new InvalidArgumentError("Expected a time in the future, such as 2030-01-31T22:00Z.");
 }
 
-const collect = (text: string, before: readonly string[]): readonly string[] => [...before, text];
+const collect = (text: string, previous: readonly string[]): readonly string[] => [
+  ...previous,
+  text,
+];
 
 function parseJobId(text: string): string {
   if (/^[cj][1-9]\d{0,15}$/.test(text)) return text;

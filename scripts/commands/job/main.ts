@@ -27,52 +27,52 @@ import { parseJobOptions, type Task } from "./cli.ts";
 type TaskOutput = Pick<Result, "document" | "text">;
 
 export async function main(args: readonly string[]): Promise<Result> {
-  const { task, ...where } = parseJobOptions(args);
-  return { exitCode: exitCodes.done, ...(await runTask(where, task)) };
+  const { task, ...options } = parseJobOptions(args);
+  return { exitCode: exitCodes.done, ...(await runTask(options, task)) };
 }
 
 /** No key file is created for a task that signs nothing, or for a job that fails validation here. */
-async function runTask(where: SigningJobsOptions, task: Task): Promise<TaskOutput> {
+async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOutput> {
   switch (task.kind) {
     case "show": {
-      const job = await inspectJob(await openReadOnly(where), task);
+      const job = await inspectJob(await openReadOnly(options), task);
       return { document: job, text: formatJob(job) };
     }
     case "logs": {
-      const { market } = await openReadOnly(where);
+      const { market } = await openReadOnly(options);
       return { document: await showLog(market, task, { print: printLine, remark: printError }) };
     }
     case "schedules":
-      return listSchedules((await openReadOnly(where)).market);
+      return listSchedules((await openReadOnly(options)).market);
     case "unschedule":
-      return unschedule((await openReadOnly(where)).market, task.name);
+      return unschedule((await openReadOnly(options)).market, task.name);
     case "schedule":
       await readJobFiles(task.work);
-      return schedule(await openToSign(where), task);
+      return schedule(await openToSign(options), task);
     case "post": {
       const { wanted } = task;
       await readJobFiles(wanted);
       if (wanted.notBefore !== undefined) requireFilesKept(wanted, wanted.notBefore);
-      const posted = await postJob(await openJobs(where), wanted, printLine);
-      const awaited =
+      const posted = await postJob(await openJobs(options), wanted, printLine);
+      const waitsFor =
         wanted.after || wanted.notBefore ? "its turn, and then for a worker" : "a worker";
       const text =
-        `${posted.id} waits for ${awaited}. Once its result is there, you can look at it for ${wanted.review} h: ` +
+        `${posted.id} waits for ${waitsFor}. Once its result is there, you can look at it for ${wanted.review} h: ` +
         "after that it is paid, unless you have disputed it.";
       return { document: posted, text };
     }
     case "series": {
-      const starts = computeStartTimes(task, task.wanted);
+      const startTimes = computeStartTimes(task, task.wanted);
       await readJobFiles(task.wanted);
-      return postSeries(await openJobs(where), task.wanted, starts, printLine);
+      return postSeries(await openJobs(options), task.wanted, startTimes, printLine);
     }
     case "confirm":
     case "dispute":
-      return reviewResult((await openToSign(where)).market, task);
+      return reviewResult((await openToSign(options)).market, task);
     case "cancel":
     case "settle":
     case "reputation":
-      return runChainTask(await openJobs(where), task);
+      return runChainTask(await openJobs(options), task);
     default:
       return task satisfies never;
   }
@@ -96,19 +96,19 @@ async function reviewResult(
 
 type ChainTask = Extract<Task, { kind: "cancel" | "settle" | "reputation" }>;
 
-async function runChainTask(parts: JobContext, task: ChainTask): Promise<TaskOutput> {
+async function runChainTask(context: JobContext, task: ChainTask): Promise<TaskOutput> {
   switch (task.kind) {
     case "cancel":
-      return { document: { id: task.id }, text: await cancelJob(parts, task.id) };
+      return { document: { id: task.id }, text: await cancelJob(context, task.id) };
     case "settle": {
-      const settled = await settleJob(parts, task.id);
+      const settled = await settleJob(context, task.id);
       const share =
         settled.outcome === "halved" ? "half of the money, its creator the rest" : "the money";
       const text = `${task.id} is ${settled.outcome}: ${settled.paid} has ${share}.`;
       return { document: settled, text };
     }
     case "reputation": {
-      const created = await createReputationBook(parts, task.owner);
+      const created = await createReputationBook(context, task.owner);
       const text =
         `REPUTATION_BOOK=${created.book} has the nodes write there, with REPUTATION_RPC_URLS where chain ` +
         `${created.chainId} is not their own. They pay with the coins of ${created.writer}.`;

@@ -1,4 +1,4 @@
-/** The common parts of `join` and `leave`: options, progress, result. */
+/** The code that `join` and `leave` share: options, progress output and the result. */
 
 import { type Command, Option } from "commander";
 import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
@@ -18,8 +18,8 @@ type ParsedOptions = {
   readonly timeout?: number;
 };
 
-export function changeCommand(about: Omit<CommandHelp, "exitMeanings">): Command {
-  return newCommand({ ...about, exitMeanings: ["done", "refused or timed out"] })
+export function changeCommand(help: Omit<CommandHelp, "exitMeanings">): Command {
+  return newCommand({ ...help, exitMeanings: ["done", "refused or timed out"] })
     .addOption(dataDirOption("the cluster's data directory"))
     .addOption(
       new Option(

@@ -1,9 +1,10 @@
 /**
  * Moves a cluster's data to the cluster of a new membership contract.
  *
- * Each run compares the two clusters and writes only what is missing, so an interrupted one can be repeated. The copy is
- * complete if the old cluster has not changed during it. The new cluster then gets a record of that, and later runs
- * write nothing: they would bring back keys and rights that its clients have removed since.
+ * Each run compares the two clusters and writes only what is missing, so an interrupted run can be repeated. The copy
+ * is complete if the old cluster has not changed during the copy. A record of the completed copy is then stored in the
+ * new cluster, and later runs write nothing: otherwise they would restore keys and permissions that the new cluster's
+ * clients have removed since.
  */
 import { z } from "zod";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
@@ -33,17 +34,17 @@ import { buildReport, findBlockers, type MoveFindings } from "./report.ts";
 type ClusterContent = {
   readonly keys: KeyInventory;
   readonly access: Access;
-  /** A hash of everything that is carried over. */
+  /** A hash of everything that is copied. */
   readonly digest: string;
 };
 
-/** The value of `recordKey`. */
+/** The value that is stored under `recordKey`. */
 const recordSchema = z.object({
   format: z.literal(1),
   /** The old cluster's chain id and contract. */
   from: z.string(),
   digest: z.string(),
-  /** The old store's revision at the copy. */
+  /** The old store's revision at the time of the copy. */
   revision: z.string(),
   guarded: z.array(z.string()).readonly(),
   namesakes: z.array(z.string()).readonly(),
@@ -52,21 +53,22 @@ type MoveRecord = z.output<typeof recordSchema>;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseMoveOptions(args);
-  const opened: Cluster[] = [];
+  const openClusters: Cluster[] = [];
   try {
-    for (const side of ["from", "to"] as const) opened.push(await openCluster(options[side], side));
-    const [old, next] = opened as [Cluster, Cluster];
+    for (const side of ["from", "to"] as const)
+      openClusters.push(await openCluster(options[side], side));
+    const [old, next] = openClusters as [Cluster, Cluster];
     const { text, ...document } = buildReport(await move(old, next, options), options);
     const isDone = document.toDo.length === 0;
     return { exitCode: isDone ? exitCodes.done : exitCodes.notDone, document, text };
   } finally {
-    for (const { etcd } of opened) etcd.close();
+    for (const { etcd } of openClusters) etcd.close();
   }
 }
 
 /**
  * @returns the record of an earlier run that has copied everything, or null
- * @throws UsageError if the one cluster cannot move to the other
+ * @throws UsageError if the old cluster cannot be moved to the new one
  */
 async function validateClusters(
   old: Cluster,
@@ -98,8 +100,9 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
   const unsettled = await findUnsettled(old);
   const { governance, missing } = await planGovernance(old, next, sharesChain);
   const [sourceContent, targetContent] = await Promise.all([readContent(old), readContent(next)]);
-  const atTarget = record === null ? findAffectedKeys(targetContent.keys, sourceContent.keys) : [];
-  const found = {
+  const affectedKeys =
+    record === null ? findAffectedKeys(targetContent.keys, sourceContent.keys) : [];
+  const findings = {
     old,
     next,
     unsettled,
@@ -108,7 +111,7 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
     unknownTimelock: governance === null ? await findOwningTimelock(old) : null,
     keys: sourceContent.keys,
     access: sourceContent.access,
-    losses: findLosses(atTarget, sourceContent.keys.carried),
+    losses: findLosses(affectedKeys, sourceContent.keys.carried),
     lateKeys: [],
     extraGrants: missingGrants(targetContent.access, sourceContent.access),
     namesakes:
@@ -117,33 +120,41 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
     guarded: record?.guarded ?? [],
   };
   if (record !== null) {
-    if (record.digest === sourceContent.digest) return { ...found, state: "copied" };
-    // If the old store has dropped that revision, the new cluster is what is left of it.
+    if (record.digest === sourceContent.digest) return { ...findings, state: "copied" };
+    // If the old store no longer has that revision, compare with the new cluster, which holds the only copy of it.
     const copied = await readCarriedAt(old.etcd, record.revision).catch(() => targetContent.keys);
     return {
-      ...found,
+      ...findings,
       state: "changedAfterCopy",
       lateKeys: changedKeys(copied, sourceContent.keys),
     };
   }
   requireKeysAtSource(sourceContent.keys, targetContent.keys);
-  if (findBlockers(found, options).length > 0) return { ...found, state: "blocked" };
-  if (options.dryRun) return { ...found, state: "ready" };
+  if (findBlockers(findings, options).length > 0) return { ...findings, state: "blocked" };
+  if (options.dryRun) return { ...findings, state: "ready" };
 
   printProgress("Copying.");
   for (const { path, body } of missingGrants(sourceContent.access, targetContent.access)) {
     await next.etcd.ask(path, body);
   }
-  const guarded = await copyKeys(next.etcd, { etcd: old.etcd, keys: sourceContent.keys }, atTarget);
+  const guarded = await copyKeys(
+    next.etcd,
+    { etcd: old.etcd, keys: sourceContent.keys },
+    affectedKeys,
+  );
   for (const [name, source] of missing) await next.put(`/api/v1/events/sources/${name}`, source);
-  const losses = findLosses(atTarget, sourceContent.keys.carried, guarded);
-  const done = { ...found, guarded, losses, isFollowed: true };
+  const losses = findLosses(affectedKeys, sourceContent.keys.carried, guarded);
+  const findingsAfterCopy = { ...findings, guarded, losses, isFollowed: true };
 
   const { digest, keys } = await readContent(old);
   if (digest !== sourceContent.digest) {
-    return { ...done, state: "changedDuringCopy", lateKeys: changedKeys(sourceContent.keys, keys) };
+    return {
+      ...findingsAfterCopy,
+      state: "changedDuringCopy",
+      lateKeys: changedKeys(sourceContent.keys, keys),
+    };
   }
-  const { namesakes } = found;
+  const { namesakes } = findings;
   await writeRecord(next, {
     from: clusterId(old),
     digest,
@@ -151,7 +162,7 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
     guarded,
     namesakes,
   });
-  return { ...done, state: "copied" };
+  return { ...findingsAfterCopy, state: "copied" };
 }
 
 function clusterId({ chainId, contract }: Cluster): string {

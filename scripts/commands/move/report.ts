@@ -16,9 +16,9 @@ export type MoveFindings = {
   readonly next: Cluster;
   readonly unsettled: Unsettled;
   readonly governance: Governance | null;
-  /** Whether the new members follow all its contracts that they are to take over. */
+  /** Whether the new members follow all the governance contracts that they should take over. */
   readonly isFollowed: boolean;
-  /** The timelock of a governance that the old members do not follow. */
+  /** The address of a timelock whose governance contracts the old members do not follow. */
   readonly unknownTimelock: string | null;
   /** The old cluster's content. */
   readonly keys: KeyInventory;
@@ -27,9 +27,9 @@ export type MoveFindings = {
   readonly losses: Losses;
   /** Keys that have changed in the old cluster since they were copied. */
   readonly lateKeys: readonly string[];
-  /** Users that both clusters had before the run that copies. */
+  /** Users that existed in both clusters before the copy. */
   readonly namesakes: readonly string[];
-  /** Users and rights that only the new cluster has. */
+  /** Users and permissions that only the new cluster has. */
   readonly extraGrants: readonly Grant[];
   /** Tables that could not be copied. */
   readonly guarded: readonly string[];
@@ -37,8 +37,8 @@ export type MoveFindings = {
 
 const listedNamesMax = 10;
 
-/** By service. The others have nothing that an operator would miss. */
-const leftByService: Readonly<Record<string, string>> = {
+/** The data that is not copied, by service. Services that are not listed have no data that an operator would miss. */
+const uncopiedDataByService: Readonly<Record<string, string>> = {
   jobs: "The history of jobs.",
   workers: "Workers and their reputations: they register again, with no reputation.",
   content: "Files: download those that you need, and upload them to the new cluster.",
@@ -66,13 +66,13 @@ export function buildReport(findings: MoveFindings, options: MoveOptions) {
     : `The old cluster has ${content}.`;
   const lines = [
     `From ${old.contract} to ${next.contract}. ${state === "copied" ? `Copied: ${content}.` : verdict}`,
-    ...section(
+    ...formatSection(
       isUncopied ? "In the new cluster, --overwrite would:" : "In the new cluster, this run has:",
       formatLosses(losses, isUncopied),
     ),
-    ...section("Do this, then run the command again:", toDo),
-    ...section("Note:", notes),
-    ...section("This stays with the old cluster:", left),
+    ...formatSection("Do this, then run the command again:", toDo),
+    ...formatSection("Note:", notes),
+    ...formatSection("This stays with the old cluster:", left),
   ];
   if (state === "copied" && toDo.length === 0) {
     lines.push(
@@ -85,11 +85,11 @@ export function buildReport(findings: MoveFindings, options: MoveOptions) {
 }
 
 function formatLosses({ deleted, replaced }: Losses, isUncopied: boolean): readonly string[] {
-  const line = (verb: string, names: readonly string[]) =>
+  const formatLine = (verb: string, names: readonly string[]) =>
     names.length === 0
       ? []
       : [`${verb}${isUncopied ? "" : "d"} ${names.length} of its keys: ${formatList(names)}`];
-  return [...line("delete", deleted), ...line("replace", replaced)];
+  return [...formatLine("delete", deleted), ...formatLine("replace", replaced)];
 }
 
 /** The reasons why nothing may be copied yet. */
@@ -130,16 +130,16 @@ function unsettledSteps(
 
 function stepsAfterCopy(findings: MoveFindings, options: MoveOptions): readonly string[] {
   const { state, old, next, governance, isFollowed, lateKeys } = findings;
-  const late = lateKeys.length > 0 ? `keys: ${formatList(lateKeys)}` : "users or roles";
+  const lateChanges = lateKeys.length > 0 ? `keys: ${formatList(lateKeys)}` : "users or roles";
   const steps = [...unsettledSteps(findings, options)];
   if (state === "changedDuringCopy") {
     steps.push(
-      `The old cluster was written to during the copy (${late}). Stop its clients, and add --overwrite.`,
+      `The old cluster was written to during the copy (${lateChanges}). Stop its clients, and add --overwrite.`,
     );
   }
   if (state === "changedAfterCopy") {
     steps.push(
-      `The old cluster was written to after the copy (${late}), and the new one lacks these writes. Stop its clients. If the new one has no clients yet, delete its key ${recordKey} and add --overwrite. Otherwise copy the keys by \`store save --prefix\` and \`store restore\`.`,
+      `The old cluster was written to after the copy (${lateChanges}), and the new one lacks these writes. Stop its clients. If the new one has no clients yet, delete its key ${recordKey} and add --overwrite. Otherwise copy the keys by \`store save --prefix\` and \`store restore\`.`,
     );
   }
   if (governance !== null && !isFollowed) {
@@ -206,15 +206,16 @@ function listLeftBehind({ keys, guarded }: MoveFindings): readonly string[] {
     ...(guarded.length > 0
       ? [`Guarded tables, which only their service can write: ${guarded.join(", ")}.`]
       : []),
-    ...[...keys.services].flatMap((service) => leftByService[service] ?? []),
+    ...[...keys.services].flatMap((service) => uncopiedDataByService[service] ?? []),
   ];
 }
 
-function section(heading: string, items: readonly string[]): readonly string[] {
+function formatSection(heading: string, items: readonly string[]): readonly string[] {
   return items.length === 0 ? [] : ["", heading, ...items.map((item) => `  - ${item}`)];
 }
 
 function formatList(names: readonly string[]): string {
-  const more = names.length > listedNamesMax ? ` and ${names.length - listedNamesMax} more` : "";
-  return `${names.slice(0, listedNamesMax).join(", ")}${more}`;
+  const remainder =
+    names.length > listedNamesMax ? ` and ${names.length - listedNamesMax} more` : "";
+  return `${names.slice(0, listedNamesMax).join(", ")}${remainder}`;
 }

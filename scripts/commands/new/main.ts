@@ -1,4 +1,4 @@
-/** Makes a repository for a service from the files in `template/`. */
+/** Creates a repository for a service from the files in `template/`. */
 import { lstat, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
@@ -60,15 +60,15 @@ async function requireEmpty(folder: string): Promise<void> {
       `${folder} cannot be used (${describeError(error)}); expected a new folder`,
     );
   });
-  const other = names.find((name) => name !== ".git");
-  if (other !== undefined) {
-    throw new UsageError(`${folder} has ${other} in it; expected a new or empty folder`);
+  const existingName = names.find((name) => name !== ".git");
+  if (existingName !== undefined) {
+    throw new UsageError(`${folder} has ${existingName} in it; expected a new or empty folder`);
   }
 }
 
 async function writeTemplate(folder: string, name: string): Promise<void> {
-  const packed = await packOwnPackage(folder);
-  const manifest = JSON.stringify(await buildManifest(name, packed), null, 2);
+  const tarballName = await packOwnPackage(folder);
+  const manifest = JSON.stringify(await buildManifest(name, tarballName), null, 2);
   await writeFile(join(folder, "package.json"), `${manifest}\n`);
   for (const file of await readdir(template)) {
     const text = await readFile(join(template, file), "utf8");
@@ -78,7 +78,7 @@ async function writeTemplate(folder: string, name: string): Promise<void> {
   }
 }
 
-async function buildManifest(name: string, packed: string): Promise<object> {
+async function buildManifest(name: string, tarballName: string): Promise<object> {
   const { engines, devDependencies } = await readOwnManifest();
   return {
     name,
@@ -86,12 +86,13 @@ async function buildManifest(name: string, packed: string): Promise<object> {
     type: "module",
     engines,
     scripts: {
-      // Compiled, because Node.js 20 runs no TypeScript. Nodes load the source.
+      // The tests are compiled first, because Node.js 20 cannot run TypeScript. The cluster's nodes load the source
+      // directly.
       test: "tsc && cd build && node --test",
       start: "SERVICES=service.ts dstack-cluster start",
       stop: "dstack-cluster stop",
     },
-    dependencies: { "dstack-cluster": `file:${packed}` },
+    dependencies: { "dstack-cluster": `file:${tarballName}` },
     devDependencies: {
       "@types/node": devDependencies["@types/node"],
       typescript: devDependencies.typescript,

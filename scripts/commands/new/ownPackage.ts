@@ -1,4 +1,7 @@
-/** This package as a file that npm installs. No registry has it, so a new service gets a copy. */
+/**
+ * Packs this package into a tarball that npm can install. The package is not published in a registry, so a new service
+ * gets a copy.
+ */
 import { execFile } from "node:child_process";
 import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -24,12 +27,13 @@ export async function readOwnManifest(): Promise<Manifest> {
   return JSON.parse(await readFile(join(root, "package.json"), "utf8"));
 }
 
-/** @returns the name of the file in `destination` */
+/** @returns the name of the tarball that was written to `destination` */
 export async function packOwnPackage(destination: string): Promise<string> {
   if (isClone) await execute(process.execPath, [join(root, "scripts/build/package.ts")]);
-  // npm would run `prepare`, whose sources an installed package lacks. So it packs a copy without scripts.
+  // npm would run the `prepare` script, whose sources an installed package lacks. So this function packs a copy that
+  // has no scripts.
   const { scripts: _, ...manifest } = await readOwnManifest();
-  const copy = await mkdtemp(join(tmpdir(), "dstack-cluster-pack-"));
+  const stagingDir = await mkdtemp(join(tmpdir(), "dstack-cluster-pack-"));
   try {
     for (const path of [
       ...manifest.files,
@@ -37,17 +41,17 @@ export async function packOwnPackage(destination: string): Promise<string> {
       "LICENSE",
       "README.md",
     ]) {
-      await cp(join(root, path), join(copy, path), { recursive: true });
+      await cp(join(root, path), join(stagingDir, path), { recursive: true });
     }
-    await writeFile(join(copy, "package.json"), JSON.stringify(manifest, null, 2));
-    await execute("npm", ["pack", "--pack-destination", destination], { cwd: copy }).catch(
+    await writeFile(join(stagingDir, "package.json"), JSON.stringify(manifest, null, 2));
+    await execute("npm", ["pack", "--pack-destination", destination], { cwd: stagingDir }).catch(
       (error: NodeJS.ErrnoException) => {
         if (error.code !== "ENOENT") throw error;
         throw new Error("npm is not on the PATH; expected it there: it comes with Node.js");
       },
     );
   } finally {
-    await rm(copy, { recursive: true, force: true });
+    await rm(stagingDir, { recursive: true, force: true });
   }
   return `${manifest.name}-${manifest.version}.tgz`;
 }

@@ -34,7 +34,7 @@ export function command(): Command {
     ],
     exitMeanings: ["it is valid", "it is invalid, or the chain is unreachable"],
   });
-  // It asks no member.
+  // This command contacts no member, so it has no --url or --cluster.
   return withClusterOptions(receipt, { url: null, cluster: null })
     .argument("<file>", "the response of GET /receipts/{index} or GET /proof; - for standard input")
     .option("--roster <file>", "verify offline against this saved roster")

@@ -1,8 +1,8 @@
 /**
- * `dstack-cluster/client/verify`: the checks of `dstack-cluster receipt`, and of `verify` with keys, for programs on
- * Node.js.
+ * `dstack-cluster/client/verify`: lets Node.js programs run the checks of `dstack-cluster receipt`, and the key checks
+ * of `verify`.
  *
- * Safety assumes: the RPC endpoint tells the truth about the contract's roster. No node is trusted.
+ * Safety assumes that the RPC endpoint reports the contract's roster truthfully. No node is trusted.
  */
 
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
@@ -16,7 +16,7 @@ import { verifyReceipt as judgeReceipt } from "../../operations/receipts/verify.
 // biome-ignore lint/performance/noBarrelFile: programs find all of it in one place
 export { checkKeysBy } from "../../operations/verify/keys.ts";
 
-/** Everything that a receipt is checked against. It can be kept as JSON, for checks without the chain. */
+/** Everything that a receipt is checked against. It can be saved as JSON, to verify receipts offline. */
 export type Roster = SavedRoster;
 
 type Verdict = {
@@ -24,14 +24,20 @@ type Verdict = {
   /** The checks, each with its result. */
   readonly steps: readonly VerificationStep[];
 };
-/** `entry`: the entry that the receipt proves, and its content. A receipt for another entry holds as well. */
+/**
+ * `entry` is the entry that the receipt proves, with its content. Check that it is the entry you expect: a receipt for
+ * another entry is valid too.
+ */
 export type ReceiptVerdict = Verdict & { readonly entry: EntryContent | null };
-/** `proof`: the key, its value, and the revision. A proof for another key holds as well. */
+/**
+ * `proof` has the key, its value and the revision. Check that it is the key you expect: a proof for another key is
+ * valid too.
+ */
 export type ProofVerdict = Verdict & { readonly proof: Proof | null };
 
 const callTimeoutMs = 10_000;
 
-/** @throws Error when the chain does not answer, or the address holds no membership contract */
+/** @throws Error if the RPC endpoint does not respond, or there is no membership contract at the address */
 export function rosterOf(cluster: {
   readonly rpc: string;
   readonly contract: string;
@@ -39,13 +45,13 @@ export function rosterOf(cluster: {
   return readRoster(patientEndpoint(cluster.rpc, callTimeoutMs), cluster.contract);
 }
 
-/** @param text as the client's `receipt` returns it */
+/** @param text the receipt, as returned by the client's `receipt` method */
 export async function verifyReceipt(text: string, roster: Roster): Promise<ReceiptVerdict> {
   const { holds, steps, entry } = await judgeReceipt(text, roster);
   return { holds, steps, entry: entry === null ? null : toEntryContent(entry) };
 }
 
-/** @param text as the client's `proof` returns it */
+/** @param text the proof, as returned by the client's `proof` method */
 export async function verifyProof(text: string, roster: Roster): Promise<ProofVerdict> {
   const { holds, steps, proof } = await judgeProof(text, roster);
   return { holds, steps, proof };

@@ -27,19 +27,26 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseReceiptOptions(args);
   const [receipt, roster] = await Promise.all([readReceipt(options.file), resolveRoster(options)]);
   if (options.saveRoster !== undefined) await writeRoster(options.saveRoster, roster);
-  const offline = await (isProof(receipt) ? verifyProof : verifyReceipt)(receipt, roster);
+  const offlineVerdict = await (isProof(receipt) ? verifyProof : verifyReceipt)(receipt, roster);
   const verdict = options.onChain
     ? withStep(
-        offline,
-        await verifyOnChain(await findChain(options, callTimeoutMs), roster.contract, offline),
+        offlineVerdict,
+        await verifyOnChain(
+          await findChain(options, callTimeoutMs),
+          roster.contract,
+          offlineVerdict,
+        ),
       )
-    : offline;
+    : offlineVerdict;
   const exitCode = verdict.holds ? exitCodes.done : exitCodes.notDone;
   const names = await readSignerNames(options, roster);
   return { exitCode, document: verdictToJson(verdict), text: formatVerdict(verdict, names) };
 }
 
-/** A saved roster has no names, and is checked without the chain. The verdict does not depend on names. */
+/**
+ * Returns no names for a saved roster, which contains none and is checked offline. The verdict does not depend on
+ * names.
+ */
 async function readSignerNames(
   options: ReceiptOptions,
   { contract }: SavedRoster,
@@ -64,8 +71,8 @@ async function resolveRoster(options: ReceiptOptions): Promise<SavedRoster> {
     const { dataDir, compose } = options;
     const wasStarted = compose !== undefined || findRecord(options) !== null;
     if (wasStarted || !(cause instanceof ChangeError)) throw cause;
-    const instead = "expected --roster FILE, or --rpc URL and --contract ADDRESS";
-    throw new UsageError(`there is no local cluster in ${dataDir}: ${instead}`, { cause });
+    const advice = "expected --roster FILE, or --rpc URL and --contract ADDRESS";
+    throw new UsageError(`there is no local cluster in ${dataDir}: ${advice}`, { cause });
   });
   return readRoster(rpc, contract);
 }

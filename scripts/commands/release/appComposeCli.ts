@@ -7,7 +7,7 @@ import { collectValues } from "../shared/clusterValues.ts";
 export type AppComposeOptions = {
   readonly values: ClusterValues;
   readonly release: string;
-  /** A compose file with further services. */
+  /** A Compose file with additional services to run beside each node. */
   readonly with?: string;
   readonly output: string;
   readonly record: string;

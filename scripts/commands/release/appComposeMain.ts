@@ -17,12 +17,13 @@ export async function main(args: readonly string[]): Promise<Result> {
   const file = new TextEncoder().encode(
     await renderReleaseAppCompose(options, values, extraServices),
   );
-  const before = await readComposeHash(output);
+  const previousHash = await readComposeHash(output);
   await writeFile(output, file);
   for (const secret of findSecrets(values)) printError(`warning: ${secret}`);
   const composeHash = computeComposeHash(file);
-  const replaced = before === null || before === composeHash ? "" : `, in place of ${before}`;
-  printError(`${output} is written${replaced}; its compose hash:`);
+  const replacementNote =
+    previousHash === null || previousHash === composeHash ? "" : `, in place of ${previousHash}`;
+  printError(`${output} is written${replacementNote}; its compose hash:`);
   return { exitCode: exitCodes.done, document: { file: output, composeHash }, text: composeHash };
 }
 

@@ -53,11 +53,11 @@ export function command(): Command {
 
 function findOptionProblem(options: HashOptions): string | null {
   const { add, remove, rpc, contract, calldata, force, strict } = options;
-  const named = rpc !== undefined || contract !== undefined || calldata;
+  const hasChainOptions = rpc !== undefined || contract !== undefined || calldata;
   if (force && (strict || !add)) return "--force is for --add alone: expected it without --strict";
   if (add && remove) return "--add and --remove exclude each other: expected one of them";
   if (!add && !remove) {
-    return named ? "--rpc, --contract and --calldata need --add or --remove" : null;
+    return hasChainOptions ? "--rpc, --contract and --calldata need --add or --remove" : null;
   }
   if (contract === undefined) return "--add and --remove need --contract";
   if (calldata && rpc !== undefined) return "--calldata asks no chain: expected it without --rpc";

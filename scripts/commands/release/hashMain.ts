@@ -20,7 +20,7 @@ import {
 import { type HashOptions, parseHashOptions } from "./hashCli.ts";
 
 const callTimeoutMs = 10_000;
-const minedWithinMs = 120_000;
+const miningTimeoutMs = 120_000;
 
 type Report = {
   readonly composeHash: string;
@@ -33,18 +33,18 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseHashOptions(args);
   const file = await readInput(options.file);
   const composeHash = computeComposeHash(file);
-  const openEnds = openEndsIn(options.file, file);
+  const openEnds = findUnpinnedInputsInFile(options.file, file);
   for (const each of openEnds) printError(`warning: ${options.file}: ${each}`);
   const { strict, add, force } = options;
   const refused = openEnds.length > 0 && (strict || (add && !force));
   const report = refused
     ? { composeHash, openEnds, call: null, outcome: null }
     : { composeHash, openEnds, ...(await updateAllowlist(options, composeHash)) };
-  const isOpen = refused || report.outcome?.kind === "notSigned";
-  const exitCode = isOpen ? exitCodes.notDone : exitCodes.done;
-  const found = toDocument(report);
+  const isIncomplete = refused || report.outcome?.kind === "notSigned";
+  const exitCode = isIncomplete ? exitCodes.notDone : exitCodes.done;
+  const reportDocument = toDocument(report);
   const error = "the contract was not asked to allow it; --force does so";
-  const document = refused && add ? { ...found, error } : found;
+  const document = refused && add ? { ...reportDocument, error } : reportDocument;
   return { exitCode, document, text: formatReport(options, report) };
 }
 
@@ -54,12 +54,12 @@ async function updateAllowlist(
 ): Promise<Pick<Report, "call" | "outcome">> {
   const { add, remove, contract, rpc } = options;
   if (contract === undefined || !(add || remove)) return { call: null, outcome: null };
-  const wanted = add ? "add" : "remove";
-  const call = ownerCall(contract, wanted, composeHash);
+  const change = add ? "add" : "remove";
+  const call = ownerCall(contract, change, composeHash);
   if (rpc === undefined) return { call, outcome: null };
   const endpoint = patientEndpoint(rpc, callTimeoutMs);
-  const request = { rpc: endpoint, contract, change: wanted, composeHash } as const;
-  return { call, outcome: await changeApproval({ ...request, timeoutMs: minedWithinMs }) };
+  const request = { rpc: endpoint, contract, change, composeHash } as const;
+  return { call, outcome: await changeApproval({ ...request, timeoutMs: miningTimeoutMs }) };
 }
 
 async function readInput(file: string): Promise<Uint8Array> {
@@ -69,7 +69,7 @@ async function readInput(file: string): Promise<Uint8Array> {
   });
 }
 
-function openEndsIn(name: string, file: Uint8Array): readonly string[] {
+function findUnpinnedInputsInFile(name: string, file: Uint8Array): readonly string[] {
   try {
     return findUnpinnedInputs(file);
   } catch (error) {
@@ -78,23 +78,25 @@ function openEndsIn(name: string, file: Uint8Array): readonly string[] {
   }
 }
 
-function toDocument({ call, outcome, ...found }: Report): object {
-  return { ...found, ...(call === null ? {} : { call, outcome }) };
+function toDocument({ call, outcome, ...fields }: Report): object {
+  return { ...fields, ...(call === null ? {} : { call, outcome }) };
 }
 
 function formatReport({ add }: HashOptions, { composeHash, call, outcome }: Report): string {
   if (call === null) return composeHash;
-  const byHand = columns([
+  const manualCallLines = columns([
     ["to", call.to],
     ["function", call.function],
     ["argument", call.argument],
     ["calldata", call.calldata],
   ]);
-  if (outcome === null) return [composeHash, ...byHand].join("\n");
+  if (outcome === null) return [composeHash, ...manualCallLines].join("\n");
   const { kind, chainId } = outcome;
   if (kind === "notSigned") {
     const owner = `chain ${chainId} does not sign for ${outcome.owner}, the contract's owner`;
-    return [composeHash, `Nothing was sent: ${owner}. It has to call:`, ...byHand].join("\n");
+    return [composeHash, `Nothing was sent: ${owner}. It has to call:`, ...manualCallLines].join(
+      "\n",
+    );
   }
   const state = `The contract ${call.to} of chain ${chainId} ${add ? "allows" : "does not allow"} it`;
   return `${composeHash}\n${state}: ${kind === "already" ? "as before" : "read back"}.`;

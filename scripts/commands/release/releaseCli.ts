@@ -62,11 +62,14 @@ export function command(): Command {
 
 function findOptionProblem(options: ReleaseOptions, commitGiven: boolean): string | null {
   const { version, image, build, check, base, oci } = options;
-  const made = [version, image, build, base].some((option) => option !== undefined) || commitGiven;
+  const hasRecordingOptions =
+    [version, image, build, base].some((option) => option !== undefined) || commitGiven;
   if (options.connectImage !== undefined && image === undefined)
     return "--connect-image goes with --image; --build makes both";
   if (check !== undefined) {
-    return made ? "--check takes all of the record: expected --oci and --record besides" : null;
+    return hasRecordingOptions
+      ? "--check takes all of the record: expected --oci and --record besides"
+      : null;
   }
   if (version === undefined) return "expected --version, or --check with a recorded one";
   if ((image === undefined) === (build === undefined)) return "expected either --build or --image";
@@ -80,16 +83,19 @@ function parseVersion(text: string): string {
   throw new InvalidArgumentError("Expected a version like 1.2.3 or 1.2.3-rc.1.");
 }
 
-/** A registry may have a port. Tags are refused: the digest alone names the image. */
-const repository = /^(?:[a-z0-9.-]+(?::\d+)?\/)?[a-z0-9]+(?:[._/-]+[a-z0-9]+)*$/;
+/**
+ * Matches an image name, whose registry may have a port. Tags are refused, because only the digest identifies the
+ * image.
+ */
+const repositoryPattern = /^(?:[a-z0-9.-]+(?::\d+)?\/)?[a-z0-9]+(?:[._/-]+[a-z0-9]+)*$/;
 
 function parseImageName(text: string): string {
-  if (repository.test(text)) return text;
+  if (repositoryPattern.test(text)) return text;
   throw new InvalidArgumentError("Expected an image's name in lower case, without tag and digest.");
 }
 
 function parseImageDigest(text: string): string {
   const [name = "", digest = ""] = text.split("@");
-  if (repository.test(name) && /^sha256:[0-9a-f]{64}$/.test(digest)) return text;
+  if (repositoryPattern.test(name) && /^sha256:[0-9a-f]{64}$/.test(digest)) return text;
   throw new InvalidArgumentError("Expected name@sha256:… with 64 hex digits, without tag.");
 }

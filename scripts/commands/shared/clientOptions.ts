@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { tokenOption } from "../../lib/arguments.ts";
 import { withClusterOptions } from "../../target/options.ts";
 
-/** Adds the options that select a cluster, and the one for a token. */
+/** Adds the options that select a cluster, and `--token`. */
 export function withCluster(command: Command): Command {
   return withClusterOptions(command).addOption(
     tokenOption("as `login` prints it, for a cluster with permissions on"),

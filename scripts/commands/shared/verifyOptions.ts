@@ -1,4 +1,4 @@
-/** The options of commands that verify a cluster: which one, and which quotes to accept. */
+/** The options of commands that verify a cluster: which cluster to verify, and which quotes to accept. */
 import { Command, InvalidArgumentError } from "commander";
 import { type TcbStatus, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
 import { httpUrl, isHttpUrl } from "../../lib/arguments.ts";
@@ -19,7 +19,7 @@ const defaults = { maxAgeSeconds: 600, timeoutSeconds: 10 };
 /** Reads the options that `withVerifyOptions` added to a command, after parsing. */
 export function readVerifyOptions(verify: Command): VerifyOptions {
   const argument = parseTarget(verify, verify.args[0]);
-  // The argument is the alias of --url or of --contract, so it excludes --url and --cluster either way.
+  // The positional argument stands for --url or for --contract. In both cases it conflicts with --url and --cluster.
   const { url: target, ...rest } = withUrlArgument(
     toMilliseconds(verify.opts<ParsedOptions>()),
     argument,
@@ -27,8 +27,8 @@ export function readVerifyOptions(verify: Command): VerifyOptions {
   if (target?.startsWith("0x") === true && rest.contract !== undefined) {
     verify.error("error: --contract pins the contract of a node's URL: expected a URL before it");
   }
-  const named = target === undefined ? {} : { target };
-  return { ...rest, ...named };
+  const targetField = target === undefined ? {} : { target };
+  return { ...rest, ...targetField };
 }
 
 export type AttestationOptions = Omit<AttestationPolicy, "maxAgeMs" | "timeoutMs"> & TimesInSeconds;
@@ -36,7 +36,11 @@ export type AttestationOptions = Omit<AttestationPolicy, "maxAgeMs" | "timeoutMs
 type TimesInSeconds = { readonly maxAge: number; readonly timeout: number };
 
 /** Converts seconds to milliseconds. */
-export function toMilliseconds<Of extends TimesInSeconds>({ maxAge, timeout, ...rest }: Of) {
+export function toMilliseconds<Options extends TimesInSeconds>({
+  maxAge,
+  timeout,
+  ...rest
+}: Options) {
   return { ...rest, maxAgeMs: maxAge * 1_000, timeoutMs: timeout * 1_000 };
 }
 
@@ -98,16 +102,16 @@ function parseTarget(command: Command, text: string | undefined): string | undef
   );
 }
 
-function collectHttpUrls(text: string, before: readonly string[]): readonly string[] {
+function collectHttpUrls(text: string, previous: readonly string[]): readonly string[] {
   const url = httpUrl(text);
-  // An endpoint that is named twice would agree with itself.
-  if (before.includes(url)) throw new InvalidArgumentError("Expected different URLs.");
-  return [...before, url];
+  // An endpoint that is given twice would trivially agree with itself, so duplicates are refused.
+  if (previous.includes(url)) throw new InvalidArgumentError("Expected different URLs.");
+  return [...previous, url];
 }
 
-function collectComposeHashes(text: string, before: readonly string[]): readonly string[] {
+function collectComposeHashes(text: string, previous: readonly string[]): readonly string[] {
   const digits = text.replace(/^0x/, "").toLowerCase();
-  if (/^[0-9a-f]{64}$/.test(digits)) return [...before, digits];
+  if (/^[0-9a-f]{64}$/.test(digits)) return [...previous, digits];
   throw new InvalidArgumentError("Expected 64 hex digits.");
 }
 
@@ -125,7 +129,9 @@ function parseSeconds(text: string): number {
   throw new InvalidArgumentError("Expected a whole number of seconds from 1 to 999999.");
 }
 
-/** The options with which the local cluster passes: the defaults, and the simulator's root certificate. */
+/**
+ * The options with which the local cluster passes verification: the defaults, plus the simulator's root certificate.
+ */
 export function localVerifyOptions(): VerifyOptions {
   const command = withVerifyOptions(new Command()).parse(["--root", "dev"], { from: "user" });
   return { ...readVerifyOptions(command), quorum: false, verbose: false };

@@ -9,9 +9,9 @@ export type SoakOptions = {
   readonly hours: number;
   readonly nodes: number;
   readonly clients: number;
-  /** Seconds. */
+  /** The sampling interval, in seconds. */
   readonly sampleEvery: number;
-  /** Minutes between restarts, of one node after another; null: none. */
+  /** Minutes between restarts, which go through the nodes in turn. null disables restarts. */
   readonly restarts: number | null;
   readonly out: string;
   readonly basePort?: number;
@@ -23,7 +23,7 @@ export function parseSoakOptions(args: readonly string[]): SoakOptions {
 }
 
 export function command(): Command {
-  const name = new Date().toISOString().replaceAll(":", "-");
+  const timestamp = new Date().toISOString().replaceAll(":", "-");
   const soak = newCommand({
     name: "soak",
     description:
@@ -57,7 +57,7 @@ export function command(): Command {
     new Option("--base-port <port>", "node1's port (default: any free ports)").argParser((text) =>
       wholeNumber(text, 1_024, 65_000),
     ),
-    new Option("--out <dir>", "the folder for the samples").default(resolve(".soak", name)),
+    new Option("--out <dir>", "the folder for the samples").default(resolve(".soak", timestamp)),
   ];
   for (const option of options) soak.addOption(option);
   return soak;

@@ -24,7 +24,7 @@ import { parseSoakOptions, type SoakOptions } from "./cli.ts";
 import { formatReport } from "./report.ts";
 
 const settleMs = 60_000;
-const serveMs = 60_000;
+const serveTimeoutMs = 60_000;
 const secondsPerHour = 3_600;
 const msPerSecond = 1_000;
 const msPerMinute = 60_000;
@@ -57,57 +57,57 @@ async function soak(
   const urls = () => cluster.nodes.map(({ url }) => url);
   const { value: before } = await createCounterClient(urls()).call("GET /counter");
   const load = startLoad(urls, options.clients);
-  const ending = new AbortController();
-  const signal = AbortSignal.any([interrupted, ending.signal]);
+  const runAbort = new AbortController();
+  const signal = AbortSignal.any([interrupted, runAbort.signal]);
   const startedMs = performance.now();
-  const sinceStart = () => (performance.now() - startedMs) / msPerSecond;
-  const watching = Promise.all([
-    keepSampling(cluster, options, sinceStart, signal),
+  const elapsedSeconds = () => (performance.now() - startedMs) / msPerSecond;
+  const backgroundTasks = Promise.all([
+    keepSampling(cluster, options, elapsedSeconds, signal),
     keepRestarting(cluster, options.restarts, signal),
   ]);
-  // A failure there ends the run. It is thrown where `watching` is awaited.
-  watching.catch(() => ending.abort());
+  // A failure of sampling or restarting ends the run. The error is thrown where `backgroundTasks` is awaited.
+  backgroundTasks.catch(() => runAbort.abort());
   const durationMs = options.hours * secondsPerHour * msPerSecond;
   await delay(durationMs, undefined, { signal }).catch(() => printError("\nending early"));
-  ending.abort();
-  const [samples, restarts] = await watching;
-  const seconds = sinceStart();
-  await cluster.waitUntilServing(serveMs);
+  runAbort.abort();
+  const [samples, restarts] = await backgroundTasks;
+  const seconds = elapsedSeconds();
+  await cluster.waitUntilServing(serveTimeoutMs);
   const outcome = await load.stop(settleMs);
   const { value: after } = await createCounterClient(urls()).call("GET /counter");
-  const accounts = auditWrites(outcome, before, after);
+  const writeAudit = auditWrites(outcome, before, after);
   const warmUpSeconds = computeWarmUpSeconds(seconds);
   const findings = analyzeSamples(samples, warmUpSeconds);
   const run = { seconds, warmUpSeconds, samples: samples.length, restarts };
-  const report = formatReport(run, findings, accounts);
+  const report = formatReport(run, findings, writeAudit);
   writeFileSync(join(options.out, "report.txt"), `${report}\n`);
-  const exitCode = hasPassed(findings, accounts) ? exitCodes.done : exitCodes.notDone;
+  const exitCode = hasPassed(findings, writeAudit) ? exitCodes.done : exitCodes.notDone;
   const drifts = findings.map((each) => ({ ...each, growthMax: series[each.name].growthMax }));
-  const document = { folder: options.out, ...run, writes: accounts, series: drifts };
+  const document = { folder: options.out, ...run, writes: writeAudit, series: drifts };
   return { exitCode, document, text: `\n${report}\n\nsamples are in ${options.out}` };
 }
 
 async function keepSampling(
   cluster: Cluster,
   { out, sampleEvery }: SoakOptions,
-  sinceStart: () => number,
+  elapsedSeconds: () => number,
   signal: AbortSignal,
 ): Promise<readonly Sample[]> {
   const file = createWriteStream(join(out, "samples.jsonl"));
   const samples: Sample[] = [];
   while (!signal.aborted) {
-    const seconds = sinceStart();
-    const taken = await Promise.all(cluster.nodes.map((node) => sampleNode(node, seconds)));
-    samples.push(...taken);
-    for (const sample of taken) file.write(`${JSON.stringify(sample)}\n`);
-    const dueInMs = (seconds + sampleEvery - sinceStart()) * msPerSecond;
-    await delay(Math.max(0, dueInMs), undefined, { signal }).catch(() => undefined);
+    const seconds = elapsedSeconds();
+    const newSamples = await Promise.all(cluster.nodes.map((node) => sampleNode(node, seconds)));
+    samples.push(...newSamples);
+    for (const sample of newSamples) file.write(`${JSON.stringify(sample)}\n`);
+    const nextSampleInMs = (seconds + sampleEvery - elapsedSeconds()) * msPerSecond;
+    await delay(Math.max(0, nextSampleInMs), undefined, { signal }).catch(() => undefined);
   }
   await new Promise((resolve) => file.end(resolve));
   return samples;
 }
 
-/** The first Ctrl-C ends the run with its report, the second ends the process. */
+/** The first Ctrl-C ends the run and prints its report. A second Ctrl-C ends the process. */
 function abortOnSignal(): AbortSignal {
   const abort = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
@@ -117,10 +117,10 @@ function abortOnSignal(): AbortSignal {
 }
 
 /**
- * Restarts one node after another. Each serves again before the next restart.
+ * Restarts the nodes in turn, and waits until each node serves again before it restarts the next.
  *
- * @param everyMinutes null: none
- * @returns the number of restarts, once `signal` has ended them
+ * @param everyMinutes the interval; null disables restarts
+ * @returns the number of restarts, once `signal` is aborted
  * @throws StartError if a node does not come back
  */
 async function keepRestarting(
@@ -137,7 +137,7 @@ async function keepRestarting(
     const position = positions[restarts % positions.length] ?? 0;
     await cluster.kill(position, "SIGTERM");
     await cluster.restart(position);
-    await cluster.waitUntilServing(serveMs, [position]);
+    await cluster.waitUntilServing(serveTimeoutMs, [position]);
     restarts += 1;
   }
 }

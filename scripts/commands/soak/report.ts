@@ -1,4 +1,4 @@
-/** Formats the verdict for people. */
+/** Formats the result of a soak test as human-readable text. */
 
 import { series } from "../../lab/soak/series.ts";
 import type { Finding, WriteAudit } from "../../lab/soak/verdict.ts";
@@ -11,8 +11,12 @@ export type Run = {
   readonly restarts: number;
 };
 
-export function formatReport(run: Run, findings: readonly Finding[], accounts: WriteAudit): string {
-  const { acknowledged, retries, open, before, after, verdict } = accounts;
+export function formatReport(
+  run: Run,
+  findings: readonly Finding[],
+  writeAudit: WriteAudit,
+): string {
+  const { acknowledged, retries, open, before, after, verdict } = writeAudit;
   return [
     `${formatDuration(run.seconds)} under load, ${run.samples} samples, ${run.restarts} restarts; ` +
       `drift is judged without the first ${formatDuration(run.warmUpSeconds)} of each boot`,
@@ -34,22 +38,22 @@ function toRow({ node, name, drift, grows }: Finding): readonly string[] {
   return [
     about,
     node,
-    fixed(from),
-    fixed(to),
+    formatNumber(from),
+    formatNumber(to),
     unit,
-    signed(perHour),
-    signed(growth),
+    formatSigned(perHour),
+    formatSigned(growth),
     String(growthMax),
     grows ? "GROWS" : "steady",
   ];
 }
 
-function fixed(value: number): string {
+function formatNumber(value: number): string {
   return value.toFixed(Math.abs(value) < 100 ? 1 : 0);
 }
 
-function signed(value: number): string {
-  return `${value > 0 ? "+" : ""}${fixed(value)}`;
+function formatSigned(value: number): string {
+  return `${value > 0 ? "+" : ""}${formatNumber(value)}`;
 }
 
 function formatDuration(seconds: number): string {

@@ -1,6 +1,6 @@
 /**
- * `--detach`: starts a second starter process that stays in the background. The one in the terminal relays its messages
- * until the cluster serves.
+ * `--detach`: runs `start` again as a background process. The foreground process prints the background process's
+ * messages until the cluster serves.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { appendFileSync } from "node:fs";
@@ -14,7 +14,7 @@ const program = fileURLToPath(new URL("../../main.ts", import.meta.url));
 /** The command's output once a cluster serves. */
 export type ServingOutput = Pick<Result, "document" | "text">;
 
-/** A message from the starter in the background to the one in the terminal. */
+/** A message from the background process to the foreground process. */
 type BackgroundMessage =
   | { readonly kind: "line"; readonly text: string }
   | { readonly kind: "serving"; readonly serving: ServingOutput }
@@ -23,7 +23,7 @@ type BackgroundMessage =
 /**
  * Runs `start` again in the background. Resolves once the cluster serves.
  *
- * @throws StartError with the reason why it does not
+ * @throws StartError with the reason why the cluster does not serve
  */
 export function startInBackground(
   args: readonly string[],
@@ -43,18 +43,18 @@ export function startInBackground(
   }).finally(() => detach(child));
 }
 
-/** The background starter's side of the connection. */
+/** The background process's connection to the foreground process. */
 export type Foreground = {
   say(line: string): void;
-  /** Lets the terminal's starter exit. Resolves once the message is sent, or cannot be. */
+  /** Lets the foreground process exit. Resolves once the message has been sent, or sending has failed. */
   release(serving: ServingOutput): Promise<void>;
-  /** Reports that the cluster does not serve, or has failed since. */
+  /** Reports that the cluster failed to start, or that it failed later. */
   fail(reason: string): Promise<void>;
-  /** Aborted if the terminal's starter exits before it is released. */
+  /** Aborted if the foreground process exits before `release` is called. */
   readonly disconnected: AbortSignal;
 };
 
-/** Lines go to the terminal as long as it listens, and to a log from then on. */
+/** Output goes to the foreground process while that is connected, and to a log file afterwards. */
 export function connectToForeground(layout: Layout): Foreground {
   const disconnection = new AbortController();
   let released = false;
@@ -79,7 +79,7 @@ export function connectToForeground(layout: Layout): Foreground {
   };
 }
 
-/** The other side may have exited. The message is then dropped. */
+/** If the foreground process has exited, the message is dropped. */
 function sendToForeground(message: BackgroundMessage): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined || !process.connected) resolve();

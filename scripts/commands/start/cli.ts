@@ -10,11 +10,11 @@ export type StartOptions = ClusterSettings & {
   readonly dataDir: string;
   readonly fresh: boolean;
   readonly detach: boolean;
-  /** Put proxies into the nodes' path and make clocks adjustable, for `fault`. */
+  /** Routes the nodes' connections through proxies and makes their clocks adjustable, for `fault`. */
   readonly faults: boolean;
-  /** Have the members follow the chain's governance and job book. */
+  /** Makes the members follow the governance contracts and the job book on the chain. */
   readonly governance: boolean;
-  /** Set by `--detach` for the process that stays behind. */
+  /** Set by `--detach` for the background process. */
   readonly inBackground: boolean;
 };
 
@@ -31,10 +31,11 @@ const blockTimeSecondsMax = 3_600;
 export function parseStartOptions(args: readonly string[]): StartOptions {
   const parsed = command().parse(args, { from: "user" }).opts<ParsedOptions>();
   const { nodes: nodeCount, blockTime: blockTimeSeconds, ...rest } = parsed;
-  // Otherwise each node would report it, some ten seconds later.
+  // Check the files now. Otherwise each node would report a missing file about ten seconds later.
   const { SERVICES: files = "" } = process.env;
-  const missing = files.split(",").find((file) => file && !existsSync(file));
-  if (missing) throw new UsageError(`SERVICES: expected a file, but ${missing} does not exist`);
+  const missingFile = files.split(",").find((file) => file && !existsSync(file));
+  if (missingFile)
+    throw new UsageError(`SERVICES: expected a file, but ${missingFile} does not exist`);
   return { ...rest, nodeCount, blockTimeSeconds };
 }
 

@@ -8,13 +8,13 @@ import { get } from "../../target/request.ts";
 type Nodes = { readonly nodes: readonly { readonly url: string }[] };
 
 /** Members report the chain's time no more often than every 30 s. */
-const everyMs = 15_000;
+const miningIntervalMs = 15_000;
 const responseTimeoutMs = 2_000;
 const finalStatuses = ["confirmed", "cancelled", "failed", "expired"];
 
 export function advanceClockForJobs(cluster: Nodes, rpc: Endpoint): NodeJS.Timeout {
-  // Faults may have stopped the chain on purpose.
-  return setInterval(() => tick(cluster, rpc).catch(() => undefined), everyMs).unref();
+  // Errors are ignored, because `fault` may have stopped the chain on purpose.
+  return setInterval(() => tick(cluster, rpc).catch(() => undefined), miningIntervalMs).unref();
 }
 
 export async function tick({ nodes }: Nodes, rpc: Pick<Endpoint, "call">): Promise<void> {

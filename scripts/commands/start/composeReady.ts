@@ -1,9 +1,9 @@
 /**
- * The service `ready` of `compose/cluster.yaml`. It does what `start` does once all nodes serve: has them follow the
- * chain's contracts, prints what to try, and keeps the chain's clock going for jobs.
+ * The `ready` service of `compose/cluster.yaml`. It does what `start` does once all nodes serve: it makes the nodes
+ * follow the chain's contracts, prints example commands, and advances the chain's clock for jobs.
  *
- * Environment: RPC_URL; NODE_URLS, comma-separated; PUBLISHED_CHAIN_PORT, a port or a range; CONTRACT_FILE;
- * READY_FILE, which it creates for the health check. Exit codes: 0 stopped, 1 failed, 2 configured wrongly.
+ * Environment: RPC_URL; NODE_URLS, comma-separated; PUBLISHED_CHAIN_PORT, a port or a range; CONTRACT_FILE; READY_FILE,
+ * which it creates for the health check. Exit codes: 0 stopped, 1 failed, 2 misconfigured.
  */
 import { writeFile } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
@@ -21,10 +21,10 @@ import { formatReadyMessage } from "./readyMessage.ts";
 
 const responseTimeoutMs = 30_000;
 const pollMs = 500;
-const explainEveryMs = 30_000;
+const statusLogIntervalMs = 30_000;
 const eventsReadMsMax = 60_000;
 const [ok, unauthorized] = [200, 401];
-const misconfigured = 2;
+const misconfiguredExitCode = 2;
 
 const httpUrl = z.url({ protocol: /^https?$/ });
 const environmentSchema = z.object({
@@ -46,7 +46,7 @@ if (environment.success) await main(environment.data);
 else {
   for (const { path, message } of environment.error.issues)
     printError(`${path[0]?.toString()}: ${message}`);
-  process.exitCode = misconfigured;
+  process.exitCode = misconfiguredExitCode;
 }
 
 async function main(settings: z.infer<typeof environmentSchema>): Promise<void> {
@@ -65,16 +65,19 @@ async function main(settings: z.infer<typeof environmentSchema>): Promise<void> 
   advanceClockForJobs({ nodes }, createRpcEndpoint(rpcUrl, 0, responseTimeoutMs)).ref();
 }
 
-/** Has no time limit: the health check has one, and a cluster that starts late still needs its contracts. */
+/**
+ * Waits without a timeout. The health check has its own timeout, and a cluster that starts late still needs to follow
+ * its contracts.
+ */
 async function waitUntilServing(urls: readonly string[]): Promise<void> {
-  let explainedMs = performance.now();
+  let lastLoggedAtMs = performance.now();
   for (;;) {
     const serving = await Promise.all(urls.map(serves));
-    const waiting = urls.find((_, position) => !serving[position]);
-    if (waiting === undefined) return;
-    if (performance.now() - explainedMs > explainEveryMs) {
-      printLine(`Waiting for ${new URL(waiting).hostname}: ${await whyNotServing(waiting)}`);
-      explainedMs = performance.now();
+    const pendingUrl = urls.find((_, position) => !serving[position]);
+    if (pendingUrl === undefined) return;
+    if (performance.now() - lastLoggedAtMs > statusLogIntervalMs) {
+      printLine(`Waiting for ${new URL(pendingUrl).hostname}: ${await whyNotServing(pendingUrl)}`);
+      lastLoggedAtMs = performance.now();
     }
     await pause(pollMs);
   }
@@ -82,9 +85,9 @@ async function waitUntilServing(urls: readonly string[]): Promise<void> {
 
 /** The cluster is useful without these contracts, so a failure is only reported. */
 async function followContracts(chain: DevelopmentChain, member: string): Promise<void> {
-  const warn = (what: string, command: string) => (error: unknown) =>
+  const warn = (contractName: string, command: string) => (error: unknown) =>
     printLine(
-      `The nodes do not follow ${what}: ${describeError(error)}. Run: npx dstack-cluster ${command}`,
+      `The nodes do not follow ${contractName}: ${describeError(error)}. Run: npx dstack-cluster ${command}`,
     );
   await followDeploymentBook(chain, member).catch(warn("the deployment book", "deployment book"));
   await followGovernance(chain, member)
@@ -92,7 +95,10 @@ async function followContracts(chain: DevelopmentChain, member: string): Promise
     .catch(warn("the governance", "governance"));
 }
 
-/** The token and the parameters each have an event from their creation. */
+/**
+ * The token contract and the parameters contract each emitted an event when they were created. This waits until the
+ * member has read both events.
+ */
 async function waitUntilGovernanceIsRead(member: string): Promise<void> {
   async function isRead(): Promise<boolean> {
     const { status, text } = await get(`${member}/api/v1/events/summary/stats`, responseTimeoutMs);

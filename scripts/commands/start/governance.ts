@@ -15,16 +15,17 @@ export type DevelopmentChain = {
   readonly deployment: { readonly contract: string };
 };
 
-/** A call may wait for a leader. */
+/** Long, because a request may have to wait until a leader is elected. */
 const responseTimeoutMs = 30_000;
-const leaderMsMax = 30_000;
+const leaderWaitMsMax = 30_000;
 const [ok, unauthorized, notFound, unavailable] = [200, 401, 404, 503];
 
 /**
- * Does not wait until members have read it. Keeps the sources that an earlier start or a user has set.
+ * Makes the members follow the governance contracts, without waiting until they have read the events. Event sources
+ * that an earlier start or a user has set are kept.
  *
  * @param member the member's URL
- * @throws Error with the reason why it cannot follow
+ * @throws Error with the reason why the governance cannot be followed
  */
 export async function followGovernance(
   { rpcUrl, deployment: { contract } }: DevelopmentChain,
@@ -35,13 +36,16 @@ export async function followGovernance(
     (await retryWhileUnavailable(() => get(sourceUrl(name), responseTimeoutMs))).status ===
     notFound;
   if (!(await isUnknown("clusterparams"))) return;
-  const { SUSPECT_AFTER_MS: own } = process.env;
-  if (own !== undefined) {
+  const { SUSPECT_AFTER_MS: configuredValue } = process.env;
+  if (configuredValue !== undefined) {
     throw new Error("SUSPECT_AFTER_MS is set, and the governed value would override it");
   }
 
   const rpc = createRpcEndpoint(rpcUrl, 0, responseTimeoutMs);
-  const parts = await readGovernanceAddresses(rpc, await findDevelopmentGovernance(rpc, contract));
+  const addresses = await readGovernanceAddresses(
+    rpc,
+    await findDevelopmentGovernance(rpc, contract),
+  );
   const follow = async (name: string, source: object) => {
     const { status, text } = await retryWhileUnavailable(() =>
       put(sourceUrl(name), source, responseTimeoutMs),
@@ -50,10 +54,10 @@ export async function followGovernance(
     if (status !== ok) throw new Error(`${name}: ${status} ${text}`);
   };
   if (await isUnknown("jobbook")) await follow("jobbook", await findJobBookSource(rpc, contract));
-  await Promise.all(sources.map((name) => follow(name, toEventSource(parts, name))));
+  await Promise.all(sources.map((name) => follow(name, toEventSource(addresses, name))));
 }
 
-/** Has the members follow the chain's deployment book, unless they follow one. */
+/** Makes the members follow the chain's deployment book, unless they already follow a deployment book. */
 export async function followDeploymentBook(
   { rpcUrl, deployment: { contract } }: DevelopmentChain,
   member: string,
@@ -73,7 +77,7 @@ export async function followDeploymentBook(
 
 /**
  * Retries while the member has no leader, as may happen just after a start.
- * @throws Error if it still has none at the timeout
+ * @throws Error if there is still no leader at the timeout
  */
 export async function retryWhileUnavailable(
   request: () => Promise<TextResponse>,
@@ -83,6 +87,6 @@ export async function retryWhileUnavailable(
     if (response.status === unavailable) response = await request();
     return response.status !== unavailable;
   };
-  if (await pollUntil(isAvailable, leaderMsMax)) return response;
+  if (await pollUntil(isAvailable, leaderWaitMsMax)) return response;
   throw new Error(`${response.status} ${response.text}`);
 }

@@ -18,7 +18,7 @@ import { parseStartOptions, type StartOptions } from "./cli.ts";
 import { advanceClockForJobs } from "./clock.ts";
 import { formatOverview, toDocument } from "./overview.ts";
 
-const parent = process.ppid;
+const initialParentPid = process.ppid;
 const watchIntervalMs = 500;
 const requestTimeoutMs = 5_000;
 const unauthorized = 401;
@@ -43,7 +43,7 @@ async function runInForeground(options: StartOptions): Promise<Result> {
   return { exitCode: exitCodes.done, ...outcome, rest: ended };
 }
 
-/** Not used for a cluster in the background: `stop` ends its containers, and can report that. */
+/** Not used for a cluster in the background, whose containers are stopped and reported by `stop`. */
 async function endContainers({ dataDir }: StartOptions): Promise<void> {
   // Loaded only now, because it would delay the start.
   const { endWorkloads } = await import("../../local/workloads.ts");
@@ -55,13 +55,13 @@ async function endContainers({ dataDir }: StartOptions): Promise<void> {
 const stoppedBeforeServing: ServingOutput = { document: { nodes: [] } };
 
 async function runInBackground(options: StartOptions): Promise<Result> {
-  const requests = listenForStop(null);
+  const stopRequests = listenForStop(null);
   const layout = createLayout(options.dataDir);
   const foreground = connectToForeground(layout);
   try {
     const hasServed = await run(options, {
-      ...requests,
-      requested: AbortSignal.any([requests.requested, foreground.disconnected]),
+      ...stopRequests,
+      requested: AbortSignal.any([stopRequests.requested, foreground.disconnected]),
       say: foreground.say,
       ending: `It runs in the background; ${stopCommand(layout)} stops everything.`,
       serving: foreground.release,
@@ -75,7 +75,7 @@ async function runInBackground(options: StartOptions): Promise<Result> {
 }
 
 type StopRequests = {
-  /** Resolves with the signal that requested it. */
+  /** Resolves with the name of the signal that requested the stop. */
   readonly stopRequested: Promise<string>;
   readonly requested: AbortSignal;
   /** Stops listening, so that the process may end by itself. */
@@ -96,8 +96,8 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   let faultInjection: FaultInjectionHandle | null = null;
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
-    const adapted = { ...options, ...faultInjection, anvil, dockerSocket, report };
-    const cluster = await startCluster(adapted, requested);
+    const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
+    const cluster = await startCluster(clusterOptions, requested);
     report(`serving    all ${cluster.positions().length} of them`);
     if (options.governance) await setUpGovernance(cluster, report);
     const owner = await readOwner(cluster);
@@ -113,9 +113,9 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     };
     const document = { ...toDocument(cluster, contracts), owner };
     await serving({ document, text: formatOverview(cluster, details) });
-    const clock = advanceClockForJobs(cluster, rpc);
+    const clockTimer = advanceClockForJobs(cluster, rpc);
     report(`${await stopRequested}: stopping`);
-    clearInterval(clock);
+    clearInterval(clockTimer);
     await cluster.stop();
     report("stopped");
     return true;
@@ -167,7 +167,7 @@ function firstNodeUrl({ nodes, positions }: Cluster): string {
   return nodes[positions()[0] ?? 0]?.url ?? "";
 }
 
-/** Loaded only when it is needed. */
+/** Imports the fault injection code only when it is needed. */
 async function loadFaultInjection(
   { dataDir }: StartOptions,
   report: (line: string) => void,
@@ -177,10 +177,9 @@ async function loadFaultInjection(
 }
 
 /**
- * The first signal stops the cluster. Further ones change nothing, because stopping takes a limited
- * time anyway.
+ * The first signal stops the cluster. Further signals are ignored, because stopping takes a bounded time anyway.
  *
- * @param otherCause another cause for a stop, in words for people, and whether it has occurred
+ * @param otherCause an additional reason to stop: its description, and a function that returns whether it has occurred
  */
 function listenForStop(otherCause: readonly [string, () => boolean] | null): StopRequests {
   const abort = new AbortController();
@@ -192,14 +191,17 @@ function listenForStop(otherCause: readonly [string, () => boolean] | null): Sto
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => stop(signal));
   }
-  // The timer also keeps the process from ending silently once its last child has ended.
-  const watch = setInterval(() => {
+  // The timer also keeps the process from exiting silently once its last child process has exited.
+  const pollTimer = setInterval(() => {
     if (otherCause?.[1]() === true) stop(otherCause[0]);
   }, watchIntervalMs);
-  return { stopRequested, requested: abort.signal, ignore: () => clearInterval(watch) };
+  return { stopRequested, requested: abort.signal, ignore: () => clearInterval(pollTimer) };
 }
 
-/** If npm's shell is killed, the signal does not reach this process. */
+/**
+ * If the shell that npm started is killed, the signal does not reach this process. So the parent's pid is polled
+ * instead.
+ */
 function hasParentExited(): boolean {
-  return process.ppid !== parent;
+  return process.ppid !== initialParentPid;
 }

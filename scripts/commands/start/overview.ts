@@ -9,13 +9,13 @@ import { getPccsPort, host } from "../../target/ports.ts";
 import { readRecord } from "../../target/record.ts";
 
 export type OverviewDetails = {
-  /** The contract's owner: an address, and root of the store. */
+  /** The address of the contract's owner, who is also the store's root user. */
   readonly owner: string;
   readonly ending: string;
   readonly contracts: Contracts;
   /** Whether permissions are on, so that every request needs a token. */
   readonly requiresToken: boolean;
-  /** By the nodes' URLs. */
+  /** Each node's identity, keyed by its URL. */
   readonly identities: ReadonlyMap<string, Identity>;
 };
 
@@ -29,11 +29,11 @@ export function formatOverview(
   const { root, pccs } = readTrustSettings(cluster);
   const nodes = currentNodes(cluster);
   const pids = new Map(cluster.processes().map(({ name, pid }) => [name, String(pid)]));
-  const row = (name: string, where: string) => [
+  const row = (name: string, location: string) => [
     name,
-    where,
-    identities.get(where)?.tokenId ?? "-",
-    identities.get(where)?.wallet ?? "-",
+    location,
+    identities.get(location)?.tokenId ?? "-",
+    identities.get(location)?.wallet ?? "-",
     pids.get(name) ?? "-",
     shortenPath(layout.log(name)),
   ];
@@ -68,7 +68,7 @@ export function formatOverview(
   ].join("\n");
 }
 
-/** Everything that a script needs next. */
+/** The JSON output: everything that a script needs in order to use the cluster. */
 export function toDocument(cluster: Cluster, contracts: Contracts): object {
   const { rpcUrl, deployment, layout } = cluster;
   const { chainId } = deployment;
@@ -87,38 +87,40 @@ function readTrustSettings({ layout }: Cluster): { readonly root: string; readon
   return { root: attestationRoot(record.socketDir), pccs };
 }
 
-/** The nodes that have not left. */
+/** The nodes that have not left the cluster. */
 function currentNodes(cluster: Cluster): readonly ClusterNode[] {
-  const present = new Set(cluster.positions());
-  return cluster.nodes.filter((_, position) => present.has(position));
+  const currentPositions = new Set(cluster.positions());
+  return cluster.nodes.filter((_, position) => currentPositions.has(position));
 }
 
 function exampleCommands(urls: readonly string[], requiresToken: boolean): readonly string[] {
-  const at = (position: number) => urls[position % urls.length];
+  const urlAt = (position: number) => urls[position % urls.length];
   const curl = urls.some(isSecure) ? "curl -k" : "curl";
   const authHeader = requiresToken ? ' -H "Authorization: $token"' : "";
   const signIn = [
-    `token=$(${curl} -s ${at(0)}/v3/auth/authenticate -d '{"name": "root", "password": "…"}' |`,
+    `token=$(${curl} -s ${urlAt(0)}/v3/auth/authenticate -d '{"name": "root", "password": "…"}' |`,
     "  node -p 'JSON.parse(fs.readFileSync(0)).token')   # good for an hour",
   ];
   return [
     ...(requiresToken ? signIn : []),
-    `${curl} -X POST ${at(0)}/increment${authHeader}`,
-    `${curl} '${at(1)}/counter?consistency=linearizable'${authHeader}`,
-    `${curl} ${at(2)}/status`,
+    `${curl} -X POST ${urlAt(0)}/increment${authHeader}`,
+    `${curl} '${urlAt(1)}/counter?consistency=linearizable'${authHeader}`,
+    `${curl} ${urlAt(2)}/status`,
   ];
 }
 
-/** No authority vouches for the nodes' certificates, so clients have to check the key. */
+/** No certificate authority signs the nodes' certificates, so clients have to pin the keys. */
 function pinningHint({ nodes, layout }: Cluster): readonly string[] {
   if (!nodes.some(({ url }) => isSecure(url))) return [];
-  const place = `--data-dir ${shortenPath(layout.dataDir)}`;
-  return [`npx dstack-cluster verify --root dev ${place}   # tells which keys to pin beside -k`];
+  const dataDirArgument = `--data-dir ${shortenPath(layout.dataDir)}`;
+  return [
+    `npx dstack-cluster verify --root dev ${dataDirArgument}   # tells which keys to pin beside -k`,
+  ];
 }
 
 const isSecure = (url: string): boolean => url.startsWith("https:");
 
 function shortenPath(path: string): string {
-  const near = relative(process.cwd(), path);
-  return near === "" || near.startsWith("..") ? path : near;
+  const relativePath = relative(process.cwd(), path);
+  return relativePath === "" || relativePath.startsWith("..") ? path : relativePath;
 }

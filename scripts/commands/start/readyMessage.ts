@@ -2,9 +2,9 @@
 import { columns } from "../../lib/columns.ts";
 
 export type ReadyCluster = {
-  /** As clients on this machine reach the nodes. */
+  /** The URLs at which clients on this machine reach the nodes. */
   readonly nodeUrls: readonly string[];
-  /** A port, or a range of which Docker took one. */
+  /** A port, or a range of ports from which Docker picked one. */
   readonly chainPort: string;
   readonly contract: string;
   /** Whether the store's permissions are on. */
@@ -18,23 +18,23 @@ export function formatReadyMessage(cluster: ReadyCluster): string {
   const chain = /^[1-9]\d*$/.test(chainPort)
     ? `http://127.0.0.1:${chainPort}`
     : "`docker compose port chain 8545` prints its address";
-  const places = [
+  const addressRows = [
     ["Console", urlAt(0)],
     ["Nodes", nodeUrls.join("  ")],
     ["Chain", chain],
     ["Contract", contract],
   ];
-  const token = needsToken ? ' -H "Authorization: $token"' : "";
+  const authHeader = needsToken ? ' -H "Authorization: $token"' : "";
   return [
     "",
     `The cluster is ready: all ${nodeUrls.length} nodes serve. Their TDX quotes are simulated.`,
     "",
-    ...columns(places).map((row) => `  ${row}`),
+    ...columns(addressRows).map((row) => `  ${row}`),
     "",
     ...(needsToken ? ["Permissions are on: calls need a token. See docs/store.md.", ""] : []),
     "Try this in another terminal:",
     "",
-    `  ${curl} -X POST ${urlAt(0)}/increment${token}`,
+    `  ${curl} -X POST ${urlAt(0)}/increment${authHeader}`,
     `  ${curl} ${urlAt(1)}/status`,
     ...(needsToken ? [] : ["  scripts/failures/kill-leader.sh"]),
     "  npm ci && npx dstack-cluster status",

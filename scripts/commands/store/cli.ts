@@ -18,6 +18,7 @@ export type Task =
       readonly kind: "restore";
       readonly file: string;
       readonly prefix: string;
+      /** What to do with existing keys that have different values. */
       readonly others: ConflictPolicy;
       readonly leased: boolean;
       readonly acceptLoss: boolean;
@@ -79,7 +80,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
     ],
     exitMeanings: ["done", "it failed; the output shows the progress"],
   });
-  // The server may be any etcd, which has no chain.
+  // No chain options: the server may be a plain etcd, which has no chain.
   withClusterOptions(store, { rpc: null, contract: null })
     .option("--user <name>", "the user to sign in as")
     .addOption(tokenOption("a login token, in place of --user").conflicts("user"))

@@ -1,4 +1,4 @@
-/** Saves a cluster's keys to a file, or restores them from one. */
+/** Saves a cluster's keys to a file, or restores them from a file. */
 
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -17,8 +17,8 @@ import { type LocalOptions, namedMembers, requireHttpsForPin } from "../../targe
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 
-/** etcd's API cannot write guarded keys, so a saved file is no backup of them. */
-const notRestored =
+/** etcd's API cannot write guarded keys, so a saved file is not a backup of those keys. */
+const guardedKeysNote =
   "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.";
 
 type TaskOfKind<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind }>;
@@ -63,10 +63,10 @@ async function saveDirectory(from: string, task: TaskOfKind<"save">): Promise<Re
   const selection = createSelection(task.prefix, true);
   const keys = listKeys(stored, selection, task.acceptLoss);
   const leftOut = selection.counts.servicesLeftOut;
-  return withDamaged(await save({ revision: stored.revision, keys, leftOut }, task), keys);
+  return withDamagedKeys(await save({ revision: stored.revision, keys, leftOut }, task), keys);
 }
 
-/** Reads the directory first: if it cannot be used, no cluster is needed. */
+/** Reads the directory before it connects, so that an unusable directory is reported even without a cluster. */
 async function restoreDirectory(
   task: TaskOfKind<"restore">,
   options: Omit<StoreOptions, "task">,
@@ -81,10 +81,10 @@ async function restoreDirectory(
   const restored = await withEtcd(options, async (etcd) =>
     describeRestored(await restoreKeys(etcd, keys, task.others), selection),
   );
-  return withDamaged(restored, keys);
+  return withDamagedKeys(restored, keys);
 }
 
-function withDamaged(result: Result, { damaged }: DirectoryKeys): Result {
+function withDamagedKeys(result: Result, { damaged }: DirectoryKeys): Result {
   return damaged.length === 0 ? result : { ...result, document: { ...result.document, damaged } };
 }
 
@@ -128,26 +128,26 @@ async function save(
     keys: count,
     serviceKeysLeftOut: Object.fromEntries(leftOut),
   };
-  const saved = `${formatKeyCount(count)} of revision ${revision}`;
-  const where = `${count === 1 ? "is" : "are"} in ${file}, unencrypted`;
+  const summary = `${formatKeyCount(count)} of revision ${revision}`;
+  const locationText = `${count === 1 ? "is" : "are"} in ${file}, unencrypted`;
   const lines = formatLeftOut(leftOut, "To save them, run this again with another file and");
-  const rest = lines.length === 0 ? [] : [...lines, notRestored];
+  const noteLines = lines.length === 0 ? [] : [...lines, guardedKeysNote];
   if (file !== "-") {
-    const text = [`${saved} ${where}`, ...rest].join("\n");
+    const text = [`${summary} ${locationText}`, ...noteLines].join("\n");
     return { exitCode: exitCodes.done, document, text };
   }
-  printError([saved, ...rest].join("\n"));
+  printError([summary, ...noteLines].join("\n"));
   return { exitCode: exitCodes.done, document };
 }
 
 function describeRestored({ put, there, kept }: RestoreResult, { counts }: Selection): Result {
   const { leasedLeftOut: leftOut, servicesLeftOut: serviceKeys } = counts;
-  const parts = [`${formatKeyCount(put)} ${put === 1 ? "was" : "were"} put`];
-  if (there > 0) parts.push(`${there} were there already`);
-  if (leftOut > 0) parts.push(`${leftOut} had leases, and were left out (--leased)`);
-  if (kept.length > 0) parts.push(`${kept.length} hold other values, and stayed:`);
-  const rest = formatLeftOut(serviceKeys, "To restore them, run this again with");
-  const text = [parts.join("; "), ...kept, ...rest].join("\n");
+  const clauses = [`${formatKeyCount(put)} ${put === 1 ? "was" : "were"} put`];
+  if (there > 0) clauses.push(`${there} were there already`);
+  if (leftOut > 0) clauses.push(`${leftOut} had leases, and were left out (--leased)`);
+  if (kept.length > 0) clauses.push(`${kept.length} hold other values, and stayed:`);
+  const noteLines = formatLeftOut(serviceKeys, "To restore them, run this again with");
+  const text = [clauses.join("; "), ...kept, ...noteLines].join("\n");
   const document = {
     put,
     there,
@@ -169,7 +169,7 @@ async function resolveAccess(options: Omit<StoreOptions, "task">): Promise<Acces
   const needsPins = namedMembers(options) === undefined && rest.pin === undefined;
   const [first, ...others] =
     needsPins && urls.some((url) => url.startsWith("https:"))
-      ? await findVerified(urls, { dataDir, compose })
+      ? await findVerifiedMembers(urls, { dataDir, compose })
       : urls.map((url) => ({ url, pin: rest.pin ?? null }));
   if (first === undefined) {
     throw new Error(`no member passes \`dstack-cluster verify --root dev\`: ${urls.join(", ")}`);
@@ -182,8 +182,8 @@ async function resolveAccess(options: Omit<StoreOptions, "task">): Promise<Acces
   };
 }
 
-/** The local cluster's members that pass `verify`, with their TLS keys. A node has another key after each start. */
-async function findVerified(
+/** The local cluster's members that pass `verify`, with their TLS keys. A node has a new key after each start. */
+async function findVerifiedMembers(
   urls: readonly string[],
   local: LocalOptions,
 ): Promise<readonly Member[]> {

@@ -5,8 +5,8 @@ import { examineCluster, withMemberNames } from "../../operations/verify/verifyT
 import { parseVerifyOptions } from "./cli.ts";
 
 /**
- * Exit code 0 if every member passes every check (with `--quorum`: a quorum of them); 1 if not, or
- * if the chain is unreachable; 2 for bad usage.
+ * The exit code is 0 if every member (with `--quorum`, a quorum of members) passes every check. It is 1 if verification
+ * fails or the chain is unreachable, and 2 for wrong usage.
  */
 export async function main(args: readonly string[]): Promise<Result> {
   const report = await withMemberNames(await examineCluster(parseVerifyOptions(args)));

@@ -34,7 +34,7 @@ export type WorkOptions = ClusterOptions & {
 const mebibyte = 1_048_576;
 
 export function command(): Command {
-  return withPolicy(baseCommand());
+  return withIdlePolicyOptions(baseCommand());
 }
 
 function baseCommand(): Command {
@@ -101,8 +101,8 @@ function baseCommand(): Command {
     );
 }
 
-/** Each of the limits turns the policy on. */
-function withPolicy(command: Command): Command {
+/** Adds the options for working only while the machine is idle. Each limit implies `--when-idle`. */
+function withIdlePolicyOptions(command: Command): Command {
   const whenIdle = { whenIdle: true };
   const limits = [
     new Option("--busy-max <percent>", "pause when other programs use more CPU than this")
@@ -147,9 +147,9 @@ export function offeredResources({
   memory,
 }: Pick<WorkOptions, "share" | "cpu" | "memory">) {
   if (share === undefined) return { cpu, memoryMb: memory };
-  const part = share / 100;
-  const memoryMb = Math.floor((totalmem() / mebibyte) * part);
-  return { cpu: Math.round(availableParallelism() * part * 100) / 100, memoryMb };
+  const fraction = share / 100;
+  const memoryMb = Math.floor((totalmem() / mebibyte) * fraction);
+  return { cpu: Math.round(availableParallelism() * fraction * 100) / 100, memoryMb };
 }
 
 const halfOfMemory = () => Math.floor(totalmem() / mebibyte / 2);

@@ -1,4 +1,4 @@
-/** `runWorker`: takes jobs from a cluster's market until it is told to stop. */
+/** `work`: takes jobs from a cluster's market until it is stopped. */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { loadOrCreateKey } from "../../lib/key.ts";
@@ -49,8 +49,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   await removeLeftFolders(owner);
   const content = createContentClient(market);
   const { gpuModel = null, vram: vramMb = 0 } = options;
-  const ended = new AbortController();
-  const settled = settle(options, market, ended.signal).catch((error: unknown) => {
+  const settlementAbort = new AbortController();
+  const settled = settle(options, market, settlementAbort.signal).catch((error: unknown) => {
     printLine(`earnings stay unpaid until somebody settles them: ${describeError(error)}`);
   });
   const outcomes = await runWorker({
@@ -76,22 +76,25 @@ export async function main(args: readonly string[]): Promise<Result> {
       ...(docker && { docker: createContainerProgram(owner, options.network) }),
       ...(wasm && { wasm: createWasmProgram(content) }),
     },
-  }).finally(() => ended.abort());
+  }).finally(() => settlementAbort.abort());
   await settled;
-  const count = (wanted: string) => outcomes.filter((each) => each === wanted).length;
+  const countOutcomes = (outcome: string) => outcomes.filter((each) => each === outcome).length;
   const document = {
     worker: market.address,
-    completed: count("completed"),
-    failed: count("failed"),
-    released: count("released"),
-    lost: count("lost"),
+    completed: countOutcomes("completed"),
+    failed: countOutcomes("failed"),
+    released: countOutcomes("released"),
+    lost: countOutcomes("lost"),
   };
   const { completed, failed, released } = document;
   const text = `${completed} jobs completed, ${failed} failed, ${released} given back.`;
   return { exitCode: exitCodes.done, document, text };
 }
 
-/** Never uses a member's wallet: two senders from one account would hold up the member's own transactions. */
+/**
+ * Settles the worker's earnings. It never uses a member's wallet, because a second sender on that account would block
+ * the member's own transactions.
+ */
 async function settle(options: WorkOptions, market: Market, ending: AbortSignal): Promise<void> {
   if (options.rpc === undefined && namedMembers(options) !== undefined) {
     printLine('without --rpc, rewards wait for somebody to "job settle" them');
@@ -107,7 +110,7 @@ function toPolicy(options: WorkOptions): Policy | null {
   return whenIdle ? { busyMax: busyMax / 100, batteryMin, celsiusMax, hours } : null;
 }
 
-/** The first Ctrl-C finishes the running jobs, the second releases them. */
+/** After the first Ctrl-C the worker finishes its running jobs. A second Ctrl-C releases them. */
 function listenForInterrupts(): { readonly finishing: AbortSignal; readonly leaving: AbortSignal } {
   const [finishing, leaving] = [new AbortController(), new AbortController()];
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {

@@ -1,8 +1,9 @@
 /**
- * The bytecode and settings from which a version of this project creates contracts. Their addresses follow from it, so
- * contracts that hold money stay where the version that created them put them.
+ * A build is the bytecode and settings from which one version of this project creates contracts. Contract addresses are
+ * derived from the build, so contracts that hold money stay at the addresses of the version that created them.
  *
- * So the builds of releases are kept. To find a contract, take the first build that it was created from.
+ * The builds of past releases are therefore kept. To find a contract, look for the first build whose address for it has
+ * code.
  */
 import { inflateRawSync } from "node:zlib";
 import * as Hex from "ox/Hex";
@@ -42,6 +43,7 @@ type Settings = {
     readonly supply: number;
     readonly proposalThreshold: number;
     readonly quorumPercent: number;
+    /** The timing of votes. */
     readonly pace: VoteTiming;
     /** Shorter times for development chains. */
     readonly developmentPace: VoteTiming;
@@ -69,18 +71,22 @@ export const currentBuild: Build = {
     supply: 1_000_000,
     proposalThreshold: 1_000,
     quorumPercent: 10,
-    // Three proposals take less time than the stakes' cool-down, so those who voted for harm can still be slashed.
+    // Three proposals in a row take less time than the cool-down of stakes, so voters for a harmful proposal can still
+    // be slashed.
     pace: { votingDelay: day, votingPeriod: 5 * day, delay: 2 * day },
     developmentPace: { votingDelay: 1, votingPeriod: 30, delay: 1 },
   },
 };
 
-/** Releases whose contracts differ from those of the release before, oldest first. Their files are named for their commits. */
+/**
+ * The builds of the releases that changed the contracts, oldest first. Each file is named after the release's commit.
+ */
 const released: readonly PackedBuild[] = [e48c7c7e];
 
 /**
- * @param creationOf returns a contract as a build creates it
- * @returns the first build by which the contract was created here; the current one if it does not exist yet
+ * @param creationOf returns the contract's address and creation data for a given build
+ * @returns the first build from which the contract was created on this chain, or the current build if the contract does
+ * not exist yet
  * @throws ChainError, RpcRefusal
  */
 export async function findDeployedBuild(
@@ -88,9 +94,9 @@ export async function findDeployedBuild(
   creationOf: (build: Build) => Creation,
 ): Promise<Build> {
   const builds = [...releasedBuilds(), currentBuild];
-  const created = builds.map(creationOf);
-  const missing = await findMissingContracts(rpc, created);
-  return builds.find((_, at) => !missing.includes(created[at] as Creation)) ?? currentBuild;
+  const creations = builds.map(creationOf);
+  const missing = await findMissingContracts(rpc, creations);
+  return builds.find((_, index) => !missing.includes(creations[index] as Creation)) ?? currentBuild;
 }
 
 /** Oldest first. */

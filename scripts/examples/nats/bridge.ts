@@ -17,7 +17,7 @@ if (!URL.canParse(member) || URL.parse(server)?.protocol !== "nats:") {
   process.exit(2);
 }
 
-/** Change this to what the workers behind the bridge have. */
+/** The hardware that the bridge advertises. Change it to match the NATS workers. */
 const machine = { cpu: 4, memoryMb: 8_192, gpuModel: null, vramMb: 0, network: false };
 
 const market = await openMarket({

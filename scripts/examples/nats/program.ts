@@ -11,13 +11,13 @@ import { describeError } from "../../lib/failure.ts";
 import type { Program, ProgramExit, Task } from "../../operations/worker/program.ts";
 import { request } from "./request.ts";
 
-const reply = z.object({
+const replySchema = z.object({
   exitCode: z.int().default(0),
   output: z.string().default(""),
   files: z.record(z.string(), z.base64()).default({}),
 });
 
-/** NATS does not say when a worker dies, so a job fails after this time. */
+/** NATS does not report when a worker dies, so a job fails if there is no reply within this time. */
 const replyMsMax = 3_600_000;
 
 export function natsProgram(server: string, subject: string): Program {
@@ -29,24 +29,24 @@ export function natsProgram(server: string, subject: string): Program {
     if (Object.keys(env).length > 0) throw new Error("secret variables are not sent over NATS");
     const message = { jobId, dockerImage, inputFileCID: inputs[0] ?? "", inputs, command };
     const response = await request(server, subject, JSON.stringify(message), signal);
-    const { files, ...ended } = reply.parse(JSON.parse(response));
+    const { files, ...programExit } = replySchema.parse(JSON.parse(response));
     for (const path of resultPaths.parse(Object.keys(files))) {
       await makeFolder(dirname(join(output, path)));
       await writeFile(join(output, path), files[path] ?? "", "base64");
     }
-    return { exitCode: ended.exitCode, output: ended.output.slice(-65_536) };
+    return { exitCode: programExit.exitCode, output: programExit.output.slice(-65_536) };
   }
 
   return {
     async start(task) {
-      const stopping = new AbortController();
-      const signal = AbortSignal.any([stopping.signal, AbortSignal.timeout(replyMsMax)]);
+      const stopController = new AbortController();
+      const signal = AbortSignal.any([stopController.signal, AbortSignal.timeout(replyMsMax)]);
       return {
         ended: run(task, signal).catch((error) => ({ exitCode: 1, output: describeError(error) })),
         progress: () => undefined,
         // The message format does not support pausing.
         pause: async () => undefined,
-        stop: async () => stopping.abort(),
+        stop: async () => stopController.abort(),
       };
     },
   };

@@ -1,4 +1,4 @@
-/** One request over NATS's text protocol, on a connection of its own. It speaks no TLS. */
+/** Sends one request over NATS's text protocol, on a new connection. TLS is not supported. */
 import { randomUUID } from "node:crypto";
 import { connect } from "node:net";
 

@@ -1,11 +1,14 @@
-/** A worker's signed calls and files, in a browser. It needs no secure context, so plain HTTP in a home network works. */
+/**
+ * Makes a worker's signed calls and transfers its files, from a browser. It needs no secure context, so it works over
+ * plain HTTP in a home network.
+ */
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { sha256 } from "@noble/hashes/sha2";
 import { keccak_256 as keccak } from "@noble/hashes/sha3";
 import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { typedCall } from "/typedCall.js";
 
-/** Up to this size, a file's CID is the hash of its bytes. This example handles no larger ones. */
+/** Up to this size, a file's CID is the hash of its bytes. This example does not handle larger files. */
 const fileBytesMax = 262_144;
 
 export const newKey = () => bytesToHex(secp256k1.utils.randomPrivateKey());
@@ -23,7 +26,7 @@ export async function openMarket(key) {
   let queue = Promise.resolve();
   return {
     address,
-    /** Calls go one after another, because nonces have to grow. */
+    /** Calls are sent one at a time, because nonces must increase. */
     signedCall(path, body = {}) {
       const response = queue.then(() => {
         nonce = Math.max(nonce + 1, Date.now());
@@ -59,7 +62,7 @@ export async function openMarket(key) {
 
 const fetchJson = async (path, init) => (await send(path, init)).json();
 
-/** @throws Error with the `status` of a refusal */
+/** @throws Error with the HTTP `status` if the request is rejected */
 async function send(path, init) {
   const response = await fetch(path, { ...init, signal: AbortSignal.timeout(20_000) });
   if (response.ok) return response;
@@ -67,7 +70,7 @@ async function send(path, init) {
   throw Object.assign(new Error(detail), { status: response.status });
 }
 
-/** The hash of EIP-712. */
+/** Computes the EIP-712 hash of a call. */
 function hashTypedData({ domain, message }) {
   const text = (value) => keccak(utf8ToBytes(value));
   const word = (value) => hexToBytes(BigInt(value).toString(16).padStart(64, "0"));
@@ -86,7 +89,7 @@ function hashTypedData({ domain, message }) {
   return keccak(concatBytes(Uint8Array.of(0x19, 0x01), separator, call));
 }
 
-/** Version 1, raw bytes, SHA-256, in base32. */
+/** Computes a version 1 CID (raw codec, SHA-256), encoded in base32. */
 function computeCid(bytes) {
   if (bytes.length > fileBytesMax) throw new Error("this page handles only files of up to 256 KiB");
   const bits = [1, 0x55, 0x12, 32, ...sha256(bytes)].map((byte) =>

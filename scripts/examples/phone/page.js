@@ -1,4 +1,6 @@
-/** Does one job at a time, while the user wants that and the page is visible. Phones suspend hidden pages. */
+/**
+ * Runs one job at a time, while the user has enabled the worker and the page is visible. Phones suspend hidden pages.
+ */
 import { newKey, openMarket } from "/market.js";
 
 const capabilities = { cpu: 1, memoryMb: 512, docker: false, wasm: true };
@@ -41,7 +43,7 @@ function update() {
 }
 
 async function workUntil(signal) {
-  // Keeps the screen on. Browsers offer that only over HTTPS.
+  // Keeps the screen on. Browsers offer the wake lock only over HTTPS.
   const lock = await navigator.wakeLock?.request().catch(() => undefined);
   const sendHeartbeat = (free) =>
     market.signedCall("/api/v1/workers/heartbeat", { free }).catch(() => undefined);
@@ -51,7 +53,7 @@ async function workUntil(signal) {
       if (!isRegistered) await market.signedCall("/api/v1/workers/register", { capabilities });
       isRegistered = true;
       showStatus(`${market.address} waits for a job.`);
-      // Secret variables are for workers that can open them.
+      // Skip jobs with secret environment variables, which this worker cannot decrypt.
       const offer = (await market.offers()).find(({ env }) => env === null);
       if (offer !== undefined) addLogEntry(`${offer.id}: ${await attempt(offer.id, signal)}`);
     } catch (error) {
@@ -70,7 +72,10 @@ function addLogEntry(sentence) {
   list.children[listedMax]?.remove();
 }
 
-/** @returns what became of the job */
+/**
+ * Claims and runs a job.
+ * @returns its outcome, as text for the log
+ */
 async function attempt(id, shutdown) {
   const { fence, leaseMs, job } = await market.signedCall(`/api/v1/jobs/${id}/claim`);
   const report = (act, more) => market.signedCall(`/api/v1/jobs/${id}/${act}`, { fence, ...more });
@@ -79,14 +84,14 @@ async function attempt(id, shutdown) {
     const { wanted } = await report("heartbeat", { state: "running" }).catch((error) => ({
       wanted: error.status < 429 ? "stop" : "run",
     }));
-    // A Web Worker cannot pause, so a paused job is given back too.
+    // A Web Worker cannot be paused, so a request to pause also releases the job.
     if (wanted !== "run") stopping.abort();
   }, leaseMs / 3);
   const signal = AbortSignal.any([shutdown, stopping.signal]);
   try {
     showStatus(`Works at ${id}.`);
     const { exitCode, output, files } = await run(job, signal);
-    // The output of a failure is not sent: its creator would have the result for free.
+    // The output of a failed job is not sent, because the job's creator would get the result without paying.
     if (exitCode !== 0) throw new Error(`exit code ${exitCode}`);
     const result = [];
     for (const [, bytes] of files) result.push(await market.upload(bytes));

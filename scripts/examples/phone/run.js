@@ -1,4 +1,7 @@
-/** Runs one module by WASI preview 1, in a Web Worker. It reaches only files in memory, and no network. */
+/**
+ * Runs one module under WASI preview 1, in a Web Worker. The module can access only in-memory files, and has no
+ * network.
+ */
 import {
   ConsoleStdout,
   Directory,
@@ -29,7 +32,8 @@ async function run({ module, args, inputs }) {
     new PreopenDirectory("/output", written),
   ];
   const wasi = new WASI(["module", ...args], [], files, { debug: false });
-  // No prototypes: a module could import inherited functions, such as `constructor.constructor`, which evaluates text.
+  // The objects have no prototype. Otherwise a module could import inherited functions, such as
+  // `constructor.constructor`, which evaluates code.
   const imports = {
     __proto__: null,
     wasi_snapshot_preview1: { __proto__: null, ...wasi.wasiImport },

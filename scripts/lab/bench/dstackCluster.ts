@@ -18,7 +18,10 @@ import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
 import type { GrowingSubject } from "./subject.ts";
 
 const nodeCount = 3;
-/** A node's default. Local clusters poll their own chain twice a second, which costs an idle node. */
+/**
+ * Restores the node's default poll interval. Local clusters poll their chain twice a second, which adds CPU load on an
+ * idle node.
+ */
 const nodeEnvironment = { CHAIN_POLL_MS: "60000" };
 const readyTimeoutMs = 60_000;
 const requestTimeoutMs = 10_000;
@@ -30,7 +33,7 @@ export type DstackClusterOptions = {
   readonly tls: boolean;
   /** Changes how each node is started. */
   readonly adaptNode?: AdaptNode;
-  /** Gets the progress of the start, and of a new member. */
+  /** Receives progress messages while the cluster starts and while a member is added. */
   readonly report?: (line: string) => void;
 };
 
@@ -101,8 +104,8 @@ function withProxyEndpoints({ ports }: PeerNetwork, adaptNode: AdaptNode): Adapt
 }
 
 async function findLeader({ nodes }: Cluster): Promise<number> {
-  const live = nodes.find((node) => node.pid() !== null);
-  const { text } = await get(`${live?.url}/status`, requestTimeoutMs);
+  const runningNode = nodes.find((node) => node.pid() !== null);
+  const { text } = await get(`${runningNode?.url}/status`, requestTimeoutMs);
   const { leader } = statusSchema.parse(JSON.parse(text));
   return nodes.findIndex(({ url }) => url === leader?.endpoint);
 }

@@ -16,7 +16,7 @@ import type { GrowingSubject, Member } from "./subject.ts";
 const memberCount = 3;
 const positions = Array.from({ length: memberCount }, (_, position) => position);
 const names = positions.map(memberName);
-const peerOffset = 100;
+const peerPortOffset = 100;
 const readyTimeoutMs = 30_000;
 const stopGraceMs = 4_000;
 const requestTimeoutMs = 1_000;
@@ -25,7 +25,7 @@ const statusSchema = z.object({
   leader: z.string().optional(),
 });
 
-/** @throws StartError that says how to install it */
+/** @throws StartError with installation instructions if etcd is not found */
 export function findEtcd(path: string | undefined): string {
   const program = findEtcdOnPath(path);
   if (program !== null) return program;
@@ -56,7 +56,7 @@ export function readEtcdVersion(program: string): string {
   throw new StartError(`\`${program} --version\` printed no version of etcd; check the PATH`);
 }
 
-/** Names the version that is compared with, and warns if it is older than the baseline. */
+/** Describes the etcd version used for comparison, and warns if it is older than the baseline, 3.5. */
 export function describeEtcdVersion(version: string): string {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   const line = `compared with etcd ${version}`;
@@ -68,7 +68,7 @@ export type EtcdOptions = {
   /** Puts a proxy between the members. */
   readonly inPath: boolean;
   readonly tls?: boolean;
-  /** Further options of each member, without their dashes. */
+  /** Extra command-line flags for each member, without their leading dashes. */
   readonly flags?: Readonly<Record<string, string>>;
 };
 
@@ -82,27 +82,36 @@ export async function startEtcd(
     changed: () => undefined,
     report: printError,
   });
-  const listensAt = (position: number) => basePort + peerOffset + position;
+  const listensAt = (position: number) => basePort + peerPortOffset + position;
   const { processes } = supervisor;
   const network = inPath ? await openPeerNetwork({ names, listensAt, processes }) : null;
-  const peerUrlAt = (position: number) =>
+  const getPeerUrl = (position: number) =>
     `http://${host}:${network?.ports[position] ?? listensAt(position)}`;
-  const urlAt = (position: number) => `${tls ? "https" : "http"}://${host}:${basePort + position}`;
-  const peerUrls = positions.map(peerUrlAt);
-  const urls = positions.map(urlAt);
-  const serviceAt = (position: number) =>
-    etcdService({ program, dataDir, basePort, position, client: urlAt(position), peerUrls, flags });
-  const services = positions.map(serviceAt);
+  const getClientUrl = (position: number) =>
+    `${tls ? "https" : "http"}://${host}:${basePort + position}`;
+  const peerUrls = positions.map(getPeerUrl);
+  const urls = positions.map(getClientUrl);
+  const createService = (position: number) =>
+    etcdService({
+      program,
+      dataDir,
+      basePort,
+      position,
+      client: getClientUrl(position),
+      peerUrls,
+      flags,
+    });
+  const services = positions.map(createService);
   const etcdProcesses = { supervisor, services, urls, network };
   await makeFolder(dataDir);
   const members = services.map((service) => toMember(supervisor, service));
   async function addMember(): Promise<void> {
     const position = members.length;
-    await announceMember(urlAt(0), peerUrlAt(position));
-    peerUrls.push(peerUrlAt(position));
-    const service = serviceAt(position);
+    await announceMember(getClientUrl(0), getPeerUrl(position));
+    peerUrls.push(getPeerUrl(position));
+    const service = createService(position);
     services.push(service);
-    urls.push(urlAt(position));
+    urls.push(getClientUrl(position));
     members.push(toMember(supervisor, service));
     await supervisor.start(service);
   }
@@ -159,12 +168,12 @@ async function announceMember(url: string, peerUrl: string): Promise<void> {
 }
 
 function createProcessControls({ supervisor, services, urls, network }: EtcdProcesses) {
-  const nameAt = (position: number) => services[position]?.name ?? "";
+  const getMemberName = (position: number) => services[position]?.name ?? "";
   return {
     network,
     async signal(position: number, signal: NodeJS.Signals) {
-      supervisor.signal(nameAt(position), signal);
-      if (signal === "SIGKILL") await supervisor.ended(nameAt(position));
+      supervisor.signal(getMemberName(position), signal);
+      if (signal === "SIGKILL") await supervisor.ended(getMemberName(position));
     },
     async restart(position: number) {
       const service = services[position];
@@ -172,7 +181,7 @@ function createProcessControls({ supervisor, services, urls, network }: EtcdProc
     },
     async ready(position: number) {
       if (await pollUntil(() => isServing(urls[position] ?? ""), readyTimeoutMs)) return;
-      throw new Error(`${nameAt(position)} does not serve after ${readyTimeoutMs} ms`);
+      throw new Error(`${getMemberName(position)} does not serve after ${readyTimeoutMs} ms`);
     },
     async stop() {
       supervisor.close();
@@ -203,7 +212,7 @@ function etcdService(member: {
     "data-dir": join(dataDir, name),
     "listen-client-urls": client,
     "advertise-client-urls": client,
-    "listen-peer-urls": `http://${host}:${basePort + peerOffset + position}`,
+    "listen-peer-urls": `http://${host}:${basePort + peerPortOffset + position}`,
     "initial-advertise-peer-urls": peerUrls[position],
     "initial-cluster": peerUrls.map((url, index) => `${memberName(index)}=${url}`).join(","),
     "initial-cluster-state": position < memberCount ? "new" : "existing",

@@ -1,25 +1,25 @@
-/** etcd's JSON gateway, for single calls: a write, and a read that shows how far a member has caught up. */
+/** Single calls to etcd's JSON gateway: a write, and a read that shows how far a member has caught up. */
 import { z } from "zod";
 import { post } from "../../target/request.ts";
 import type { HttpRequest } from "./subject.ts";
 
-/** JSON has 64-bit numbers as strings. */
+/** The gateway encodes 64-bit numbers as JSON strings. */
 const putSchema = z.object({ header: z.object({ revision: z.string() }) });
 const rangeSchema = z.object({
   kvs: z.array(z.object({ mod_revision: z.string() })).default([]),
 });
 
 /**
- * The client requests of a system under test.
+ * Builds the requests that clients send to a system under test.
  * @param urls the members' URLs
  */
 export function createClientRequests(urls: readonly string[]) {
-  const urlAt = (position: number) => urls[position] ?? "";
+  const getUrl = (position: number) => urls[position] ?? "";
   return {
     urls,
-    write: (position: number) => toTarget(urlAt(position), "kv/put", { key, value: key }),
+    write: (position: number) => toHttpRequest(getUrl(position), "kv/put", { key, value: key }),
     localRead: (position: number) =>
-      toTarget(urlAt(position), "kv/range", { key, serializable: true }),
+      toHttpRequest(getUrl(position), "kv/range", { key, serializable: true }),
     writePosition: (acknowledgement: unknown) =>
       Number(putSchema.parse(acknowledgement).header.revision),
     visiblePosition: (response: unknown) =>
@@ -28,7 +28,8 @@ export function createClientRequests(urls: readonly string[]) {
 }
 
 /**
- * Enables permissions, with one user who may use all keys. The user is not root, whose rights are never looked up.
+ * Enables permissions, with one user who may access all keys. The user is not root, because root skips the permission
+ * check.
  *
  * @returns that user's token
  */
@@ -59,6 +60,6 @@ export async function call(
 
 const key = Buffer.from("recovery").toString("base64");
 
-function toTarget(url: string, path: string, request: object): HttpRequest {
+function toHttpRequest(url: string, path: string, request: object): HttpRequest {
   return { url: `${url}/v3/${path}`, method: "POST", body: JSON.stringify(request) };
 }

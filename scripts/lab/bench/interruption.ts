@@ -1,4 +1,4 @@
-/** Ctrl-C during a benchmark, which must leave no process and no data behind. */
+/** Handles Ctrl-C during a benchmark, which must leave no processes and no data behind. */
 
 /** @returns a signal that is aborted when this process is asked to end */
 export function createInterruptSignal(): AbortSignal {

@@ -25,17 +25,22 @@ export type BenchSystem = {
   leader(): Promise<number>;
   /** One durable write, sent to that member. */
   write(position: number): HttpRequest;
-  /** A read of that member's own state, which may be old. */
+  /** A read of that member's local state, which may be stale. */
   localRead(position: number): HttpRequest;
-  /** A write's position in the history, from its acknowledgement. Later writes have higher ones. */
+  /** Extracts a write's position in the history from its acknowledgement. Later writes have higher positions. */
   writePosition(acknowledgement: unknown): number;
   /** The position of the newest write that a local read shows, taken from its response. */
   visiblePosition(response: unknown): number;
-  /** SIGKILL resolves once the process is gone, other signals at once. */
+  /**
+   * Sends a signal to the member. For SIGKILL it resolves once the process has exited, for other signals immediately.
+   */
   signal(position: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): Promise<void>;
   /** Starts a killed member again. */
   restart(position: number): Promise<void>;
-  /** Resolves once the member takes part. @throws Error if that takes too long */
+  /**
+   * Resolves once the member takes part in the cluster.
+   * @throws Error on timeout
+   */
   ready(position: number): Promise<void>;
   /** Can cut members off from each other; `null` if there is no proxy between them. */
   readonly network: PeerNetwork | null;

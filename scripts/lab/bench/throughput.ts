@@ -1,4 +1,4 @@
-/** Load on a service, and its cost for the members. */
+/** Runs a workload against a system under test, and measures throughput, latency and the members' CPU time. */
 
 import { percentile } from "../../lib/percentile.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -21,10 +21,10 @@ export type Measurement = ClosedLoopResult &
     readonly cpuMicros: { readonly leader: number; readonly all: number };
   };
 
-/** Each load is run this often when two subjects take turns: A B B A A B. */
+/** The number of rounds per load when two systems are compared. They alternate: A B B A A B. */
 const alternatingRounds = 3;
 
-/** Puts keys for that many seconds, so that V8 compiles the code that runs often. */
+/** Puts keys for `seconds`, so that V8 optimizes the hot code before anything is measured. */
 export async function warmUp(subjects: readonly BenchSystem[], seconds: number): Promise<void> {
   const step: Step = { workload: "put", connections: 64, seconds };
   for (const subject of subjects) await measure(subject, step);
@@ -39,7 +39,7 @@ export async function measureAlternately(
   const measured: Measurement[][] = subjects.map(() => []);
   for (let round = 0; round < rounds; round++) {
     const turns = [...subjects.entries()];
-    // Other work on the machine changes slowly, so no subject may always come first.
+    // The machine's background load drifts over time, so the order is reversed in every other round.
     for (const [position, subject] of round % 2 === 0 ? turns : turns.reverse()) {
       const measurement = await measure(subject, step);
       measured[position]?.push(measurement);
@@ -77,7 +77,10 @@ export function readUsages({ members }: BenchSystem): readonly (Usage | null)[] 
   return members.map(readProcessUsage);
 }
 
-/** Combines several runs of a load: the sum of failures, the highest maximum, else medians. */
+/**
+ * Combines several runs of a load: sums the failures, takes the highest maximum latency, and takes the median of every
+ * other figure.
+ */
 export function combine(runs: readonly Measurement[]): Measurement {
   const [first] = runs;
   if (first === undefined) throw new Error("there is no run to combine");

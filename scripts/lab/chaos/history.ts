@@ -1,11 +1,11 @@
-/** The history of what clients did and saw, one record an operation. */
+/** The history of the clients' requests and responses, with one record per operation. */
 import { appendFileSync, writeFileSync } from "node:fs";
 
 export type OperationKind = "increment" | "repeat" | "read" | "local-read";
 
 /**
- * `failed`: it did not and will not happen, because the service said so or it was never sent;
- * `unknown`: it may have happened, or happen yet.
+ * `failed`: the operation did not and will not take effect, because the service reported that or the request was never
+ * sent. `unknown`: it may have taken effect, or may still do so.
  */
 export type Outcome = "ok" | "failed" | "unknown";
 
@@ -14,7 +14,10 @@ export type Operation = {
   /** Each client does one operation at a time. */
   readonly client: number;
   readonly kind: OperationKind;
-  /** The amount of an increment. It is unique, but a repeat adds the same as the first attempt. */
+  /**
+   * The amount of an increment. Each increment has a unique amount, except that a `repeat` uses the amount of the
+   * increment that it repeats.
+   */
   readonly by: number | null;
   readonly key: string | null;
   /** Nanoseconds of the monotonic clock since the run began. */
@@ -25,7 +28,7 @@ export type Operation = {
   readonly value: number | null;
   readonly index: number | null;
   readonly term: number | null;
-  /** Position of the node that was asked last. */
+  /** The position of the node that received the last attempt. */
   readonly node: number;
   /** When the last attempt was sent. Only that attempt got a response. */
   readonly askedNs: number;
@@ -35,7 +38,7 @@ export type Operation = {
 };
 
 export type Recorder = {
-  /** Since the run began. */
+  /** Nanoseconds since the run began. */
   nowNs(): number;
   nextId(): number;
   add(operation: Operation): void;
@@ -47,12 +50,12 @@ export type Recorder = {
 export function createRecorder(): Recorder {
   const origin = process.hrtime.bigint();
   const operations: Operation[] = [];
-  let [ids, writes, reads, errors] = [0, 0, 0, 0];
+  let [lastId, writes, reads, errors] = [0, 0, 0, 0];
   return {
     nowNs: () => Number(process.hrtime.bigint() - origin),
     nextId() {
-      ids += 1;
-      return ids;
+      lastId += 1;
+      return lastId;
     },
     add(operation) {
       operations.push(operation);
@@ -69,12 +72,12 @@ export function isWrite({ kind }: Operation): boolean {
   return kind === "increment" || kind === "repeat";
 }
 
-/** One JSON object a line. */
+/** Writes one JSON object per line. */
 export function writeLines(file: string, records: readonly object[]): void {
-  const chunk = 5_000;
+  const recordsPerWrite = 5_000;
   writeFileSync(file, "");
-  for (let from = 0; from < records.length; from += chunk) {
-    const lines = records.slice(from, from + chunk).map((each) => JSON.stringify(each));
+  for (let from = 0; from < records.length; from += recordsPerWrite) {
+    const lines = records.slice(from, from + recordsPerWrite).map((each) => JSON.stringify(each));
     appendFileSync(file, `${lines.join("\n")}\n`);
   }
 }

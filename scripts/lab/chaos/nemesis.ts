@@ -11,11 +11,14 @@ import type { HealthCheck } from "./observe/health.ts";
 import type { Watch } from "./observe/watch.ts";
 import { describeTarget, type PlannedFault } from "./schedule/schedule.ts";
 
-/** One fault as it happened. */
+/** The record of one fault of a run. */
 export type FaultRecord = {
   readonly number: number;
   readonly name: string;
-  /** The target in the schedule's terms, and as a position: histories count nodes from 0. */
+  /**
+   * The target as the schedule describes it. `position` is the node that it resolved to, counted from 0 as in
+   * histories.
+   */
   readonly target: string;
   readonly position: number;
   readonly plannedMs: number;
@@ -23,7 +26,7 @@ export type FaultRecord = {
   /** When healing began, and when it was done. */
   readonly healNs: number;
   readonly healedNs: number;
-  /** When every node served again; `null`: not within the bound, or nobody waited. */
+  /** When all nodes served again. `null` if they did not within the timeout, or if the run did not wait for them. */
   readonly wellNs: number | null;
   readonly affected: readonly number[];
   readonly writesGoOn: boolean;
@@ -42,7 +45,7 @@ export type NemesisOptions = {
   readonly recorder: Recorder;
   readonly write: (node: number) => void;
   readonly longReads: LongReadClient;
-  /** Called before each fault: restarted nodes show no entries from before their last snapshot. */
+  /** Called before each fault, because a restarted node no longer returns the entries before its last snapshot. */
   readonly readLogs: () => Promise<void>;
   /** Called with each fault as it begins, and with null after the last one. */
   readonly onFault: (planned: PlannedFault | null) => void;
@@ -51,21 +54,22 @@ export type NemesisOptions = {
 };
 
 export type NemesisOutcome = {
+  /** The faults that were injected or skipped, in order. */
   readonly strikes: readonly FaultRecord[];
   /** Why the run ended early; `null` when it did not. */
   readonly stuck: string | null;
 };
 
-/** Far more than it takes on a machine of its own: a shared one may be ten times slower. */
+/** Far longer than recovery takes on a dedicated machine, because a shared machine may be ten times slower. */
 export const recoveryTimeoutMs = 120_000;
 const leaderTimeoutMs = 5_000;
 
 export async function runNemesis(options: NemesisOptions): Promise<NemesisOutcome> {
   const { schedule, signal, recorder, onFault, health } = options;
   const strikes: FaultRecord[] = [];
-  const beganMs = performance.now();
+  const startedMs = performance.now();
   for (const planned of schedule) {
-    const waitMs = planned.atMs - (performance.now() - beganMs);
+    const waitMs = planned.atMs - (performance.now() - startedMs);
     await delay(Math.max(0, waitMs), undefined, { signal }).catch(() => undefined);
     if (signal.aborted) break;
     await options.readLogs();
@@ -89,7 +93,7 @@ async function injectAndHeal(
   const { subject, recorder } = options;
   const { fault, number, atMs, holdMs, target } = planned;
   const context = createFaultContext(options, planned);
-  const known = {
+  const baseRecord = {
     number,
     name: fault.name,
     target: describeTarget(planned),
@@ -98,23 +102,25 @@ async function injectAndHeal(
     startedNs: recorder.nowNs(),
     writesGoOn: fault.writesGoOn(target),
   };
-  const missing = fault.needs.flatMap((ability) => subject.unsupported.get(ability) ?? []);
-  const beganMs = performance.now();
-  const injected = missing[0] ?? (await fault.inject(context).catch(describeError));
+  const unsupportedReasons = fault.needs.flatMap(
+    (capability) => subject.unsupported.get(capability) ?? [],
+  );
+  const startedMs = performance.now();
+  const injected = unsupportedReasons[0] ?? (await fault.inject(context).catch(describeError));
   if (typeof injected === "string") {
     const nowNs = recorder.nowNs();
     const times = { healNs: nowNs, healedNs: nowNs };
-    const nothing = { affected: [], detail: null, unhealed: null };
-    return { ...known, ...times, ...nothing, skipped: injected };
+    const emptyResult = { affected: [], detail: null, unhealed: null };
+    return { ...baseRecord, ...times, ...emptyResult, skipped: injected };
   }
-  const leftMs = Math.max(0, beganMs + holdMs - performance.now());
-  await delay(leftMs, undefined, { signal: options.signal }).catch(() => undefined);
+  const remainingMs = Math.max(0, startedMs + holdMs - performance.now());
+  await delay(remainingMs, undefined, { signal: options.signal }).catch(() => undefined);
   const healNs = recorder.nowNs();
   const unhealed = await injected.heal().then(() => null, describeError);
   const affected = injected.affected.map((node) => node - 1);
   const { detail = null } = injected;
   const times = { healNs, healedNs: recorder.nowNs() };
-  return { ...known, ...times, affected, detail, skipped: null, unhealed };
+  return { ...baseRecord, ...times, affected, detail, skipped: null, unhealed };
 }
 
 function createFaultContext(

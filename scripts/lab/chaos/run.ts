@@ -1,4 +1,7 @@
-/** One run: clients, observers and nemesis on a subject. Then their findings are collected. */
+/**
+ * One chaos run: runs the clients, the observers and the nemesis, which injects the faults, against a cluster. Then
+ * collects what they recorded.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { randomOf } from "../../lib/random.ts";
@@ -27,10 +30,10 @@ export type RunOptions = {
   readonly clientCount: number;
   /** Each client's pause between operations, on average. */
   readonly pauseMs: number;
-  /** Minimum time for which the clients go on. */
+  /** The minimum time for which the clients run. */
   readonly durationMs: number;
   readonly onProgress: (progress: Progress) => void;
-  /** Ends the run early. It is still judged. */
+  /** Ends the run early. The checks are still run on what was recorded. */
   readonly signal: AbortSignal;
 };
 
@@ -87,9 +90,9 @@ export async function run(options: RunOptions): Promise<Run> {
     random: randomOf(seed).fork(2_000),
   });
   const deployment = startDeployment(options, recorder, stopping.signal);
-  const reading = keepReading(logs, stopping.signal);
+  const reading = keepReadingLogs(logs, stopping.signal);
   const write = createWriter(options, recorder);
-  const beganMs = performance.now();
+  const startedMs = performance.now();
 
   const readLogs = async () => void (await logs.readAll(false));
   const outcome = await runSchedule(options, {
@@ -100,18 +103,18 @@ export async function run(options: RunOptions): Promise<Run> {
     readLogs,
     deployment,
   });
-  const leftMs = outcome.stuck === null ? durationMs - (performance.now() - beganMs) : 0;
-  await delay(Math.max(0, leftMs), undefined, { signal }).catch(() => undefined);
+  const remainingMs = outcome.stuck === null ? durationMs - (performance.now() - startedMs) : 0;
+  await delay(Math.max(0, remainingMs), undefined, { signal }).catch(() => undefined);
 
   stopping.abort();
   await Promise.all([...clients, write.settled()]);
   const lengthNs = recorder.nowNs();
-  // This comes before the other reads: leases that end still change the log.
+  // Wait for these before reading the final logs, because expiring leases still append entries.
   const [storeEvidence, jobHistory, deploymentHistory] = await Promise.all([
     ...([store.settled(), jobs.settled(), deployment?.settled() ?? null] as const),
   ]);
   await reading;
-  const rest = await readFinalEvidence(nodes, logs);
+  const finalEvidence = await readFinalEvidence(nodes, logs);
   await watch.stop();
   processor.stop();
   const evidence: Evidence = {
@@ -125,7 +128,7 @@ export async function run(options: RunOptions): Promise<Run> {
     deployment: deploymentHistory,
     entries: logs.entries(),
     conflicts: logs.conflicts,
-    ...rest,
+    ...finalEvidence,
     processor: processor.spans,
   };
   return { evidence, samples: watch.samples, lengthNs };
@@ -168,12 +171,12 @@ async function runSchedule(options: RunOptions, observers: Observers): Promise<N
     createHealthCheck(subject.nodes, recorder),
     observers.deployment,
   );
-  const beganMs = performance.now();
+  const startedMs = performance.now();
   let fault: PlannedFault | null = null;
   const progressTimer = setInterval(() => {
     const leader = watch.leader();
     const term = leader === null ? 0 : (watch.latest(leader)?.term ?? 0);
-    const elapsedMs = performance.now() - beganMs;
+    const elapsedMs = performance.now() - startedMs;
     onProgress({ elapsedMs, counts: recorder.counts(), leader, term, fault });
   }, progressEveryMs);
   const onFault = (planned: PlannedFault | null) => {
@@ -202,14 +205,14 @@ function combineHealthChecks(first: HealthCheck, second: HealthCheck | null): He
   };
 }
 
-async function keepReading(logs: Logs, signal: AbortSignal): Promise<void> {
+async function keepReadingLogs(logs: Logs, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     await logs.readAll(false);
     await delay(logsEveryMs, undefined, { signal }).catch(() => undefined);
   }
 }
 
-/** Makes the writes that faults ask for. Each is recorded like one of a client of its own. */
+/** Makes the writes that faults request. Each write is recorded as if it came from a separate client. */
 function createWriter({ subject, clientCount }: RunOptions, recorder: Recorder) {
   const pending: Promise<void>[] = [];
   return {
@@ -221,7 +224,7 @@ function createWriter({ subject, clientCount }: RunOptions, recorder: Recorder) 
   };
 }
 
-/** Reads each log from its beginning. A part that did not come in time is asked for again. */
+/** Reads each log from its beginning, and retries if a request times out. */
 async function readWholeLogs(logs: Logs): Promise<readonly UnreadLog[]> {
   let unread: readonly UnreadLog[] = [];
   await pollUntil(async () => {
@@ -247,37 +250,37 @@ async function readFinalEvidence(
 ): Promise<Pick<Evidence, "unread" | "finals">> {
   await waitForFinalStates(nodes, logs);
   const unread = await readWholeLogs(logs);
-  // Timers of services still write, so the states have to be as new as the logs.
+  // Services' timers still write, so fetch the states again to make them as recent as the logs.
   return { unread, finals: await waitForFinalStates(nodes, logs) };
 }
 
-/** Once the clients have stopped, waits until all nodes hold the same, if they ever do. */
+/** After the clients have stopped, waits until all nodes have the same state, or until a timeout. */
 async function waitForFinalStates(
   nodes: readonly NodeUnderTest[],
   logs: Logs,
 ): Promise<readonly NodeFinalState[]> {
-  const until = performance.now() + settleMs;
+  const deadlineMs = performance.now() + settleMs;
   for (;;) {
     await logs.readAll(false);
     const finals = await Promise.all(nodes.map(fetchFinalState));
-    const last = logs.entries().at(-1);
-    if (finals.every((final) => isSettled(final, finals, last))) return finals;
-    if (performance.now() > until) return finals;
+    const lastEntry = logs.entries().at(-1);
+    if (finals.every((final) => isSettled(final, finals, lastEntry))) return finals;
+    if (performance.now() > deadlineMs) return finals;
     await delay(logsEveryMs);
   }
 }
 
-/** A log at rest ends with a checkpoint. If another entry is last, one is yet to come. */
+/** An idle log ends with a checkpoint. If the last entry is of another kind, a checkpoint is still to come. */
 function isSettled(
   final: NodeFinalState,
   [first]: readonly NodeFinalState[],
-  last: Pick<LogEntry, "index" | "kind"> | undefined,
+  lastEntry: Pick<LogEntry, "index" | "kind"> | undefined,
 ): boolean {
   if (first === undefined || "unseen" in first || "unseen" in final) return false;
   const { appliedIndex, checkpoint } = final;
-  const same = checkpoint?.index === first.checkpoint?.index;
-  const isLogIdle = last?.kind === "checkpoint" && appliedIndex >= last.index;
-  return isLogIdle && checkpoint !== null && same;
+  const hasSameCheckpoint = checkpoint?.index === first.checkpoint?.index;
+  const isLogIdle = lastEntry?.kind === "checkpoint" && appliedIndex >= lastEntry.index;
+  return isLogIdle && checkpoint !== null && hasSameCheckpoint;
 }
 
 async function fetchFinalState({ name, url }: NodeUnderTest): Promise<NodeFinalState> {

@@ -1,4 +1,4 @@
-/** The guest agents of a compose project: one container, and a socket a node in a volume. */
+/** Faults of a Compose project's guest agents. They run in one container, with one socket per node in a volume. */
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { docker } from "../../target/docker/docker.ts";
@@ -25,9 +25,9 @@ export function containerAgents({ inspect, log }: AgentsOptions): AgentFaults {
     async hide(number) {
       const { simulator } = await inspect();
       const socket = `${paths.sockets}/${nodeName(number)}/dstack.sock`;
-      // The agent goes on listening, under a name that nobody looks for.
+      // The agent keeps listening, but on a renamed socket that the node does not find.
       const script = `if [ -S ${socket} ]; then mv ${socket} ${socket}.away && echo hidden; fi`;
-      const output = simulator.status === "running" ? await sh(simulator.name, script) : "";
+      const output = simulator.status === "running" ? await runShell(simulator.name, script) : "";
       if (output === "")
         throw new ChangeError(`${nodeName(number)}'s guest agent is already unreachable`);
       log(`${nodeName(number)}'s guest agent is unreachable`);
@@ -36,7 +36,7 @@ export function containerAgents({ inspect, log }: AgentsOptions): AgentFaults {
       const { simulator, nodes } = await inspect();
       const [node] = nodes;
       if (node === undefined) return false;
-      // This comes before their restart, which replaces sockets without a listener.
+      // Restore the sockets before restarting the agents, because the restart replaces sockets that have no listener.
       const restored = await runOnVolumes(node, [restoreSocketsScript]);
       for (const [, name] of restored.matchAll(/(node\d+)$/gm)) {
         log(`${name}'s guest agent is back`);
@@ -49,6 +49,6 @@ export function containerAgents({ inspect, log }: AgentsOptions): AgentFaults {
   };
 }
 
-async function sh(container: string, script: string): Promise<string> {
+async function runShell(container: string, script: string): Promise<string> {
   return (await docker(["exec", container, "sh", "-c", script])).trim();
 }

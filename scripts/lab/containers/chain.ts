@@ -6,7 +6,7 @@ import { createBlockControls, fetchBlockNumber } from "../../local/chain/blocks.
 import type { ChainFaults } from "../faultInjector.ts";
 import { start, stop } from "./containers.ts";
 
-/** The chain writes its state when it is asked to end. */
+/** The chain needs time to write its state when it gets SIGTERM. */
 const graceSeconds = 10;
 const startTimeoutMs = 60_000;
 

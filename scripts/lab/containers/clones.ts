@@ -1,4 +1,4 @@
-/** Clones: second containers of members that run already. */
+/** Clones: a second container for a member that is already running. */
 
 import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
@@ -19,7 +19,10 @@ import type { Mesh } from "./extras.ts";
 import { connect } from "./networks.ts";
 import { copyDisk, copyPath } from "./volumes.ts";
 
-/** No port of a clone is published, so it is asked from within, where no certificate needs a check. */
+/**
+ * A clone has no published port, so this script checks its status from inside the container, where the certificate need
+ * not be verified.
+ */
 const statusProbeScript =
   "process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0';" +
   "fetch(new URL(process.env.ENDPOINT).protocol + '//127.0.0.1:8080/status')" +
@@ -49,19 +52,22 @@ export function containerClones(options: ClonesOptions): CloneFaults {
 
   return {
     async prepare(number) {
-      const parts = await inspect();
-      if (parts.clones.some((clone) => clone.number === number && clone.status === "running")) {
+      const containers = await inspect();
+      if (
+        containers.clones.some((clone) => clone.number === number && clone.status === "running")
+      ) {
         throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
       }
-      await copyDisk(findNodeContainer(parts, number), "clones");
+      await copyDisk(findNodeContainer(containers, number), "clones");
     },
     async start(number) {
-      const parts = await inspect();
-      // A clone that has ended by itself still has its container.
-      for (const old of parts.clones) if (old.number === number) await remove(old);
-      const node = findNodeContainer(parts, number);
+      const containers = await inspect();
+      // A clone that exited on its own still has a container, which must be removed first.
+      for (const oldClone of containers.clones)
+        if (oldClone.number === number) await remove(oldClone);
+      const node = findNodeContainer(containers, number);
       await docker(buildCreateArgs(node, containerName(number), chainNetwork));
-      // Members find it by the name of its original: docker gives them both addresses in turn.
+      // The clone gets the original's network alias, so Docker's DNS gives members the two addresses in turn.
       for (const network of node.addresses.keys()) {
         const isMesh = meshes.some((mesh) => mesh.network === network);
         const alias = isMesh ? meshName(node) : containerName(number);
@@ -85,17 +91,21 @@ export function containerClones(options: ClonesOptions): CloneFaults {
   };
 }
 
-/** Like the original that compose made, but with another disk, and without published ports. */
+/**
+ * Builds the `docker create` arguments for a container like the original, but with a different disk and without
+ * published ports.
+ */
 function buildCreateArgs(node: NodeContainer, name: string, network: string): readonly string[] {
-  // So `docker compose down` removes it with the others, and `up` as one too many.
+  // With these labels, `docker compose down` removes the clone too, and `docker compose up` removes it as a surplus
+  // replica.
   const cloneLabels = { ...node.labels, [labels.number]: "2", [labels.clone]: "yes" };
   const environment = new Map([...node.environment, ["DATA_DIR", copyPath("clones", node.number)]]);
-  // The file is on a volume of the original, whose programs read it.
+  // That file is on one of the original's volumes, and the original's programs read it.
   environment.delete("SHARED_PORTS_FILE");
   return [
     ...["create", "--name", name, "--network", network, "--user", node.user],
     ...["--read-only", "--tmpfs", "/tmp:size=64m"],
-    // A node that is root works on volumes of the image's own user.
+    // A node that runs as root must access volumes that belong to the image's user.
     ...["--cap-drop", "ALL", "--cap-add", "DAC_OVERRIDE"],
     ...["--security-opt", "no-new-privileges:true"],
     ...Object.entries(cloneLabels).flatMap(([key, value]) => ["--label", `${key}=${value}`]),

@@ -40,7 +40,7 @@ export async function openCompose(
   const numbers = containers.nodes.map(({ number }) => number);
   const meshes = extras?.meshes ?? [{ network: networkOf("mesh"), numbers }];
   const rpc = extras?.rpc ?? castEndpoint(containers.chain.name);
-  // Names and volumes do not change while docker only starts and stops containers.
+  // The cached containers stay valid, because starting and stopping them changes neither names nor volumes.
   const node = (number: number) => findNodeContainer(containers, number);
   const nodeUrl = (number: number) => node(number).environment.get("ENDPOINT") ?? "";
   let contract: Promise<string> | null = null;
@@ -83,15 +83,16 @@ type FindNode = (number: number) => NodeContainer;
 
 function containerNodes(node: FindNode, log: Log): NodeFaults {
   const withLogging =
-    (action: (container: string) => Promise<void>, done: string) => async (number: number) => {
+    (action: (container: string) => Promise<void>, pastTenseVerb: string) =>
+    async (number: number) => {
       await action(node(number).name);
-      log(`${nodeName(number)} ${done}`);
+      log(`${nodeName(number)} ${pastTenseVerb}`);
     };
   return {
     kill: withLogging(kill, "killed"),
     async start(number) {
       const { holder } = node(number);
-      // Docker starts no container in the network of one that is down.
+      // Docker cannot start a container that shares the network namespace of a stopped container.
       if (holder !== undefined) await start(holder);
       await withLogging(start, "started")(number);
     },

@@ -27,7 +27,7 @@ export async function start(container: string): Promise<void> {
   await docker(["start", container]);
 }
 
-/** Sends SIGTERM, and SIGKILL at the end of the grace. */
+/** Sends SIGTERM, and SIGKILL after the grace period. */
 export async function stop(container: string, graceSeconds: number): Promise<void> {
   await docker(["stop", "--time", String(graceSeconds), container]);
 }

@@ -1,4 +1,4 @@
-/** Reads from containers' logs what nodes reported of themselves. */
+/** Reads the nodes' elections and exits from their containers' logs. */
 
 import type { DockerOutput } from "../../target/docker/docker.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
@@ -7,17 +7,17 @@ import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
 const startLine = /^\{.*"msg":"starting"\}$/;
 
 /**
- * In a container every boot has the process id 1, so boots are told apart by their first line.
+ * In a container every boot has process id 1, so boots are distinguished by their first log line.
  *
- * @throws Error if the log does not begin with a start: two boots could pass for one
+ * @throws Error if the log does not begin with a start line, because two boots could then be mistaken for one
  */
 export function parseNodeReports(name: string, { stdout, stderr }: DockerOutput): NodeReports {
   const boots = splitBoots(name, stdout).map((text) => readNodeLog(name, text));
-  // A crash is reported on the other output, without its boot.
+  // A crash is reported on standard error, which does not show which boot it belongs to.
   const crashes = readNodeLog(name, stderr).endings;
   return {
-    elections: boots.flatMap(({ elections }, at) =>
-      elections.map((election) => ({ ...election, boot: `boot ${at + 1}` })),
+    elections: boots.flatMap(({ elections }, index) =>
+      elections.map((election) => ({ ...election, boot: `boot ${index + 1}` })),
     ),
     endings: [...boots.flatMap(({ endings }) => endings), ...crashes],
   };

@@ -4,18 +4,18 @@ import type { Clocks } from "../../local/network/clocks.ts";
 import type { Endpoints } from "../../local/network/endpoints.ts";
 import type { NodeContainer } from "../../target/docker/parts.ts";
 
-/** A network on which only these nodes speak to one another. */
+/** A Docker network that connects only these nodes. */
 export type Mesh = {
   /** Docker's name for it. */
   readonly network: string;
   readonly numbers: readonly number[];
 };
 
-/** The additions of a cluster that was started for faults, beyond `compose/cluster.yaml`. */
+/** What a cluster that was started for fault injection has in addition to `compose/cluster.yaml`. */
 export type FaultExtensions = {
-  /** The networks on which nodes speak to one another. */
+  /** The networks for peer traffic between nodes. */
   readonly meshes: readonly Mesh[];
-  /** The chain's endpoint for this machine. */
+  /** The chain's RPC endpoint, as reached from the host. */
   readonly rpc: Endpoint;
   readonly clocks: Clocks;
   /** `null`: there is no proxy between nodes and chain. */

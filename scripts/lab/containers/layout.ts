@@ -1,4 +1,4 @@
-/** The folders of a cluster of containers under test, and the names of its parts. */
+/** The folders, ports and names of a containerized cluster under test. */
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { nodeName } from "../../target/addresses.ts";
@@ -13,17 +13,17 @@ export type ContainerLayout = {
   readonly clocks: string;
   readonly diskConditions: string;
   readonly logs: string;
-  /** node1 is the first. */
+  /** The nodes in order, starting with node1. */
   readonly nodes: readonly NodeLayout[];
   readonly chainPort: number;
 };
 
 export type NodeLayout = {
   readonly number: number;
-  /** Name of its service. */
+  /** The name of the node's Compose service. */
   readonly name: string;
   readonly disk: string;
-  /** A port on the loopback. */
+  /** The port that is published on the host's loopback address. */
   readonly port: number;
   readonly url: string;
 };
@@ -32,7 +32,7 @@ export type LayoutOptions = {
   readonly dataDir: string;
   readonly nodeCount: number;
   readonly basePort: number;
-  /** A folder whose path is short enough for sockets in it. */
+  /** The folder for Unix sockets. Its path must be short, because socket paths have a length limit. */
   readonly sockets: string;
 };
 
@@ -42,24 +42,24 @@ export function createContainerLayout({
   basePort,
   sockets,
 }: LayoutOptions): ContainerLayout {
-  const within = (...path: readonly string[]) => join(dataDir, "cluster", ...path);
+  const clusterPath = (...path: readonly string[]) => join(dataDir, "cluster", ...path);
   return {
-    composeFile: within("compose.json"),
-    chain: within("chain"),
+    composeFile: clusterPath("compose.json"),
+    chain: clusterPath("chain"),
     sockets,
-    contract: within("contract"),
-    clocks: within("clocks"),
-    diskConditions: within("disk-conditions"),
-    logs: within("logs"),
+    contract: clusterPath("contract"),
+    clocks: clusterPath("clocks"),
+    diskConditions: clusterPath("disk-conditions"),
+    logs: clusterPath("logs"),
     nodes: firstNumbers(nodeCount).map((number) => {
       const [name, port] = [nodeName(number), getNodePorts(basePort, number).http];
-      return { number, name, disk: within(name), port, url: `http://${host}:${port}` };
+      return { number, name, disk: clusterPath(name), port, url: `http://${host}:${port}` };
     }),
     chainPort: getChainPort(basePort),
   };
 }
 
-/** Docker would make them itself, but as root. */
+/** Creates the folders in advance. Otherwise Docker would create them, owned by root. */
 export async function makeFolders(layout: ContainerLayout): Promise<void> {
   const { chain, contract, clocks, diskConditions, logs, nodes } = layout;
   for (const folder of [
@@ -74,12 +74,12 @@ export async function makeFolders(layout: ContainerLayout): Promise<void> {
   }
 }
 
-/** The name by which members know a node. It exists only on the node's links. */
+/** The host name under which other members reach a node. It resolves only on the node's peer networks. */
 export function meshAlias(name: string): string {
   return `${name}.mesh`;
 }
 
-/** Each pair of nodes, with its own network. */
+/** Lists every pair of nodes. Each pair has its own network. */
 export function listLinks({ nodes }: Pick<ContainerLayout, "nodes">): readonly Link[] {
   return nodes.flatMap(({ number }) =>
     nodes

@@ -24,7 +24,7 @@ const baseFile = join(projectRoot, "compose", "cluster.yaml");
 const upWithinSeconds = 180;
 
 /**
- * Builds the image from the present sources.
+ * Builds the image from the current sources.
  *
  * @throws DockerError with the builder's message
  */
@@ -32,7 +32,7 @@ export async function buildImage(image: string, signal: AbortSignal): Promise<vo
   await baseProject(image).compose(["build"], signal);
 }
 
-/** Also removes the image that stands in for dstack. Their layers stay in the builder's cache. */
+/** Removes the node image, and the test bed image that simulates dstack. Their layers stay in the builder's cache. */
 export async function removeImage(image: string): Promise<void> {
   await docker(["image", "rm", "--force", image, `${image}-testbed`]);
 }
@@ -57,8 +57,11 @@ function baseProject(image: string): Project {
  * @throws DockerError with compose's message, StartError with the nodes' reasons
  */
 export async function composeUp(project: Project, { nodes }: ContainerLayout, signal: AbortSignal) {
-  const bound = ["--wait-timeout", String(upWithinSeconds)];
-  await project.compose(["--progress", "quiet", "up", "--detach", "--wait", ...bound], signal);
+  const timeoutArgs = ["--wait-timeout", String(upWithinSeconds)];
+  await project.compose(
+    ["--progress", "quiet", "up", "--detach", "--wait", ...timeoutArgs],
+    signal,
+  );
   for (const { name, url } of nodes) {
     const serving = () => signal.aborted || serves(url);
     if (await pollUntil(serving, upWithinSeconds * 1_000)) continue;

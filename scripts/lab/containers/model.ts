@@ -1,10 +1,12 @@
 /**
- * The compose model of a cluster under test. It is made from that of `compose/cluster.yaml`, with
- * as many nodes as wanted and the means for faults.
+ * Builds the Compose model of a cluster under test. It is derived from `compose/cluster.yaml`, with the requested
+ * number of nodes and with support for fault injection.
  *
- * - Each pair of nodes has a network of its own, so that any set of pairs can be partitioned.
- * - Folders of the host stand in for volumes, and containers run as its user: disks can be copied.
- * - The chain is published on the loopback; each node may be led to it by a proxy.
+ * Each pair of nodes has its own network, so that any set of links can be cut.
+ *
+ * Host folders replace the volumes, and containers run as the host's user, so that disks can be copied.
+ *
+ * The chain is published on the loopback address, and each node may reach it through a proxy.
  */
 import { join } from "node:path";
 import { z } from "zod";
@@ -45,12 +47,12 @@ export type ModelOptions = {
   /** `uid:gid` of the user that runs everything. */
   readonly user: string;
   readonly nodeEnvironment: Readonly<Record<string, string>>;
-  /** The chain's URL for each node; `null`: as in the base. */
+  /** Returns the RPC URL for each node. `null` keeps the URL of the base model. */
   readonly nodeRpcUrl: ((number: number) => string) | null;
 };
 
 const clocksTarget = "/chaos/clocks";
-/** With this ending, it is a module wherever it lies. */
+/** The `.mts` extension makes the file an ES module in any folder. */
 const preloadTarget = "/chaos/clock.mts";
 const conditionsTarget = "/chaos/disks";
 const diskPreloadTarget = "/chaos/disk.mts";
@@ -125,20 +127,20 @@ function setUpService(service: Service, options: ModelOptions) {
 function nodeService(service: Service, nodeLayout: NodeLayout, options: ModelOptions) {
   const { layout, nodeEnvironment, nodeRpcUrl } = options;
   const { number, name } = nodeLayout;
-  // While a node starts, a health check takes a process a second, and shows nothing new.
+  // Drop the health check: during start-up it spawns a process every second, and adds no information.
   const { volumes, networks, healthcheck, ...node } = withCommonSettings(service, options);
   const links = listLinks(layout)
     .filter(({ numbers }) => numbers.includes(number))
     .map(({ key }) => [key, { aliases: [meshAlias(name)] }]);
-  // The host's folders need no new owner.
-  const { disks, ...needed } = node.depends_on ?? {};
+  // Drop the dependency on `disks`, because the host's folders need no change of owner.
+  const { disks, ...dependencies } = node.depends_on ?? {};
   const { mesh, ...otherNetworks } = networks ?? {};
   const { PEER_ENDPOINT: peerEndpoint = "" } = node.environment;
   const [, peerPort] = peerEndpoint.split(":");
   const group = engineGroup();
   return {
     ...node,
-    depends_on: needed,
+    depends_on: dependencies,
     ...(group === null ? {} : { group_add: [group] }),
     // The preloads come before the program's own file, which is the last argument.
     command: node.command.toSpliced(
@@ -176,11 +178,11 @@ function nodeService(service: Service, nodeLayout: NodeLayout, options: ModelOpt
 
 function buildNetworks({ networks }: BaseModel, layout: ContainerLayout) {
   const { mesh, back, front } = networks;
-  const unnamed = (network: object | undefined) => ({ ...network, name: undefined });
+  const withoutName = (network: object | undefined) => ({ ...network, name: undefined });
   return {
-    back: unnamed(back),
-    front: unnamed(front),
-    ...Object.fromEntries(listLinks(layout).map(({ key }) => [key, unnamed(mesh)])),
+    back: withoutName(back),
+    front: withoutName(front),
+    ...Object.fromEntries(listLinks(layout).map(({ key }) => [key, withoutName(mesh)])),
   };
 }
 
@@ -190,7 +192,7 @@ function toBindMount({ target, read_only }: Volume, source: string) {
   return { ...bind(source, target), ...(read_only === undefined ? {} : { read_only }) };
 }
 
-/** Docker would make a missing folder itself, but as root. */
+/** Disables `create_host_path`, because Docker would create a missing folder with root as its owner. */
 function bind(source: string, target: string) {
   return { type: "bind", source, target, bind: { create_host_path: false } };
 }

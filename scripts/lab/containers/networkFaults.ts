@@ -1,4 +1,4 @@
-/** Faults that docker can cause on the links of containers, and why it can cause no more. */
+/** The network faults that Docker can inject between containers, and the reasons why other faults are unsupported. */
 
 import { ChangeError } from "../../lib/failure.ts";
 import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/messages.ts";
@@ -29,24 +29,25 @@ export function createContainerNetworkFaults({
   const { clocks = null, endpoints = null } = extras ?? {};
 
   /**
-   * Takes these nodes off these networks, and puts all others back on theirs.
+   * Disconnects the given nodes from the given networks, and reconnects all other nodes.
    *
-   * @param stay whether nodes that are off already stay so
+   * @param keepEarlierCuts whether nodes that are already disconnected stay disconnected
    */
   async function setDisconnected(
     disconnected: ReadonlyMap<Mesh, readonly number[]>,
-    stay: boolean,
+    keepEarlierCuts: boolean,
   ): Promise<void> {
     const { nodes } = await inspect();
     const changes = nodes.flatMap((node) =>
       meshes
         .filter(({ numbers }) => numbers.includes(node.number))
         .map(async (mesh) => {
-          const isOn = node.addresses.has(mesh.network);
-          const belongs = disconnected.get(mesh)?.includes(node.number) !== true;
+          const isConnected = node.addresses.has(mesh.network);
+          const shouldBeConnected = disconnected.get(mesh)?.includes(node.number) !== true;
           const holder = node.holder ?? node.name;
-          if (isOn && !belongs) await disconnect(mesh.network, holder);
-          if (!isOn && belongs && !stay) await connect(mesh.network, holder, meshName(node));
+          if (isConnected && !shouldBeConnected) await disconnect(mesh.network, holder);
+          if (!isConnected && shouldBeConnected && !keepEarlierCuts)
+            await connect(mesh.network, holder, meshName(node));
         }),
     );
     await Promise.all(changes);
@@ -77,10 +78,10 @@ export function createContainerNetworkFaults({
       log("no link is cut");
     },
     marksOn({ number, addresses }) {
-      const own = meshes.filter(({ numbers }) => numbers.includes(number));
-      const isCutOff = !own.some(({ network }) => addresses.has(network));
-      const others = [clocks, endpoints].flatMap((part) => part?.marksOn(number) ?? []);
-      return [...(isCutOff ? [cutOffMark] : []), ...others];
+      const nodeMeshes = meshes.filter(({ numbers }) => numbers.includes(number));
+      const isCutOff = !nodeMeshes.some(({ network }) => addresses.has(network));
+      const otherLabels = [clocks, endpoints].flatMap((part) => part?.marksOn(number) ?? []);
+      return [...(isCutOff ? [cutOffMark] : []), ...otherLabels];
     },
   };
 }
@@ -91,18 +92,18 @@ type Cut = Pick<
 >;
 
 /**
- * The nodes that must leave a network so that no node of one side meets one of the other there: the
- * smaller side.
+ * Returns the nodes to disconnect from a network so that the two sides of a partition cannot reach each other on it.
+ * These are the nodes of the smaller side.
  *
- * @throws ChangeError if there are several, which would lose one another as well
+ * @throws ChangeError if that side has several nodes, because they would also be cut off from each other
  */
 export function nodesToDisconnect(
   { numbers: all }: Pick<Mesh, "numbers">,
   cut: Cut,
 ): readonly number[] {
   const side = all.filter((number) => cut.numbers.includes(number));
-  const others = all.filter((number) => cut.from?.includes(number) ?? !side.includes(number));
-  const disconnected = side.length <= others.length ? side : others;
+  const otherSide = all.filter((number) => cut.from?.includes(number) ?? !side.includes(number));
+  const disconnected = side.length <= otherSide.length ? side : otherSide;
   if (disconnected.length <= 1) return disconnected;
   throw new ChangeError("docker takes single containers off their network; expected one node");
 }

@@ -1,4 +1,4 @@
-/** Controls networks by docker's own names, which begin with the compose project's. */
+/** Controls networks by their Docker names, which begin with the Compose project's name. */
 import { z } from "zod";
 import { docker } from "../../target/docker/docker.ts";
 
@@ -7,10 +7,10 @@ const ipamSchema = z.array(
 );
 
 /**
- * Takes a container off a network at once, without telling anybody. Established connections run
- * into their time-outs, and names that only this network knows are gone.
+ * Disconnects a container from a network immediately, without notifying its peers. Established connections time out,
+ * and names that exist only on this network no longer resolve.
  *
- * @throws DockerError, also if the container is not on it
+ * @throws DockerError, also if the container is not connected to the network
  */
 export async function disconnect(network: string, container: string): Promise<void> {
   await docker(["network", "disconnect", network, container]);
@@ -26,6 +26,6 @@ export async function connect(network: string, container: string, alias: string)
 
 /** The address of the network's bridge on the host; `null` if docker knows of none. */
 export async function findGateway(network: string): Promise<string | null> {
-  const [found] = ipamSchema.parse(JSON.parse(await docker(["network", "inspect", network])));
-  return found?.IPAM.Config[0]?.Gateway ?? null;
+  const [description] = ipamSchema.parse(JSON.parse(await docker(["network", "inspect", network])));
+  return description?.IPAM.Config[0]?.Gateway ?? null;
 }

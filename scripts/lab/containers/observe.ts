@@ -9,26 +9,26 @@ import { docker } from "../../target/docker/docker.ts";
 import { type ClusterContainers, type NodeContainer, paths } from "../../target/docker/parts.ts";
 import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
-/** @param marksOn returns other faults on a node */
+/** @param marksOn returns the labels of any further faults on a node */
 export async function observe(
-  parts: ClusterContainers,
+  containers: ClusterContainers,
   rpc: Endpoint,
   marksOn: (node: NodeContainer) => readonly FaultLabel[],
 ): Promise<Observation> {
-  const agents = await findNodesWithAgent(parts.simulator);
+  const nodesWithAgent = await findNodesWithAgent(containers.simulator);
   const [nodes, head] = await Promise.all([
     Promise.all(
-      parts.nodes.map((node) => {
-        const clone = parts.clones.find(({ number }) => number === node.number);
+      containers.nodes.map((node) => {
+        const clone = containers.clones.find(({ number }) => number === node.number);
         const marks = [
-          ...(agents.has(node.number) ? [] : [agentlessMark]),
+          ...(nodesWithAgent.has(node.number) ? [] : [agentlessMark]),
           ...marksOn(node),
           ...(clone?.status === "running" ? [clonedMark] : []),
         ];
         return observeNode({ ...describeNode(node), marks });
       }),
     ),
-    parts.chain.status === "running" ? fetchBlockNumber(rpc).catch(() => null) : null,
+    containers.chain.status === "running" ? fetchBlockNumber(rpc).catch(() => null) : null,
   ]);
   return { nodes, head };
 }
@@ -49,6 +49,8 @@ async function findNodesWithAgent({
 }: ContainerDescription): Promise<ReadonlySet<number>> {
   if (status !== "running") return new Set();
   const script = `ls ${paths.sockets}/node*/dstack.sock 2>/dev/null || true`;
-  const found = (await docker(["exec", name, "sh", "-c", script])).matchAll(/\/node(\d+)\//g);
-  return new Set([...found].map(([, digits]) => Number(digits)));
+  const socketMatches = (await docker(["exec", name, "sh", "-c", script])).matchAll(
+    /\/node(\d+)\//g,
+  );
+  return new Set([...socketMatches].map(([, digits]) => Number(digits)));
 }

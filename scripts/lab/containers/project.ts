@@ -46,25 +46,28 @@ export function openProject({ name, files = [], cwd, env = {} }: ProjectOptions)
       docker([...base, ...args], signal === undefined ? settings : { ...settings, signal }),
     containers,
     async findContainer(service) {
-      const all = await containers();
-      const container = all.get(service);
+      const containersByService = await containers();
+      const container = containersByService.get(service);
       if (container !== undefined) return container;
-      const known = all.size === 0 ? "no container at all" : [...all.keys()].sort().join(", ");
+      const known =
+        containersByService.size === 0
+          ? "no container at all"
+          : [...containersByService.keys()].sort().join(", ");
       throw new DockerError(`the project ${name} has no container of ${service}; it has ${known}`);
     },
     networkName: (key) => `${name}_${key}`,
   };
 }
 
-/** @param text a line for each container: its service, its name */
+/** @param text one line per container, with its service and its name */
 export function parseContainers(text: string): ReadonlyMap<string, string> {
-  const found = new Map<string, string>();
+  const containersByService = new Map<string, string>();
   for (const line of text.split("\n")) {
     const [service, container] = line.trim().split(" ");
     if (service === undefined || container === undefined) continue;
-    const first = found.get(service);
-    // `compose up --scale` numbers them from 1.
-    if (first === undefined || container < first) found.set(service, container);
+    const first = containersByService.get(service);
+    // Keep the service's first container. `compose up --scale` numbers containers from 1.
+    if (first === undefined || container < first) containersByService.set(service, container);
   }
-  return found;
+  return containersByService;
 }

@@ -9,22 +9,22 @@ import { findGateway } from "./networks.ts";
 
 const bridge = "bridge";
 const probeTimeoutMs = 5_000;
-const probe = `
+const probeScript = `
   const { hostname, port } = new URL(process.argv[1]);
   setTimeout(() => process.exit(1), ${probeTimeoutMs});
   require("node:net").connect(port, hostname, () => process.exit(0)).on("error", () => process.exit(1));
 `;
 
 export type RpcRoute = {
-  /** `null` if containers cannot reach it. */
+  /** The proxy's endpoints, or `null` if containers cannot reach the proxy. */
   readonly endpoints: Endpoints | null;
-  /** Why they cannot, for people. */
+  /** The human-readable reason why containers cannot reach the proxy. */
   readonly unavailableReason: string | null;
 };
 
 /**
  * @param chainUrl the chain's URL on the host
- * @param image any with Node.js, to test the connection from
+ * @param image any image with Node.js, from which the connection is tested
  */
 export async function openRpcRoute(chainUrl: string, image: string): Promise<RpcRoute> {
   const gateway = await findGateway(bridge);
@@ -45,7 +45,7 @@ function unavailable(unavailableReason: string): RpcRoute {
 }
 
 async function isReachable(url: string, image: string): Promise<boolean> {
-  const args = ["run", "--rm", "--network", bridge, image, "node", "--eval", probe, url];
+  const args = ["run", "--rm", "--network", bridge, image, "node", "--eval", probeScript, url];
   return docker(args).then(
     () => true,
     () => false,

@@ -1,4 +1,7 @@
-/** The cluster of `docker compose up`, and what faults need: a network for each pair of nodes, clocks, a proxy. */
+/**
+ * Starts the cluster of `docker compose up` with what fault injection needs: a network for each pair of nodes,
+ * adjustable clocks, and an RPC proxy.
+ */
 import { readdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -61,14 +64,14 @@ export async function startContainers(
     const failures = await runCleanups(cleanups, false);
     const why = signal.aborted ? "the start was interrupted" : describeError(error);
     const hasLogs = readdirSync(layout.logs).length > 0;
-    const where = hasLogs ? [`the containers' logs are in ${layout.logs}`] : [];
-    throw new StartError([why, ...failures, ...where].join("\n"), { cause: error });
+    const logHint = hasLogs ? [`the containers' logs are in ${layout.logs}`] : [];
+    throw new StartError([why, ...failures, ...logHint].join("\n"), { cause: error });
   }
 }
 
 type Cleanup = (keepDisks: boolean) => unknown;
 
-/** Undoes all steps in reverse. After a failure, the rest still follows. Returns the failures. */
+/** Runs the cleanups in reverse order, and continues if one fails. Returns the failures. */
 async function runCleanups(cleanups: Cleanup[], keepDisks: boolean): Promise<readonly string[]> {
   const failures: string[] = [];
   for (const cleanup of cleanups.splice(0).reverse()) {
@@ -157,10 +160,10 @@ async function toClusterUnderTest(
     clocks: createClocks(layout.clocks),
     endpoints: rpcRoute.endpoints,
     async cloneEnded({ name, number }) {
-      const printed = await readLogs(name);
+      const output = await readLogs(name);
       const clone = `${cloneName(number)}${cloneReports.length + 1}`;
-      cloneReports.push(parseNodeReports(clone, printed));
-      saveLog(layout, clone, printed);
+      cloneReports.push(parseNodeReports(clone, output));
+      saveLog(layout, clone, output);
     },
   });
   return {

@@ -1,8 +1,9 @@
 /**
- * Works on volumes in short-lived containers, because nodes that are down have none to work in.
+ * Accesses volumes from short-lived containers, because a stopped node has no running container in which to execute
+ * commands.
  *
- * Copies of disks lie in the volume of the guest agents' sockets. `docker compose down --volumes`
- * removes it with the cluster, and a copy must not outlive the chain that it belongs to.
+ * Copies of disks are stored in the volume of the guest agents' sockets. `docker compose down --volumes` removes that
+ * volume with the cluster, which matters because a copy must not outlive the chain that it belongs to.
  */
 
 import { nodeName } from "../../target/addresses.ts";
@@ -17,16 +18,16 @@ export function copyPath(purpose: CopyPurpose, number: number): string {
 
 /** The node must not write meanwhile. The new copy replaces an old one once it is complete. */
 export async function copyDisk(node: NodeContainer, purpose: CopyPurpose): Promise<void> {
-  const to = copyPath(purpose, node.number);
-  const next = `${to}.next`;
+  const destination = copyPath(purpose, node.number);
+  const temporaryPath = `${destination}.next`;
   await runOnVolumes(node, [
-    `rm -rf ${next}`,
-    `mkdir -p ${next}`,
-    `cp -a ${paths.data}/. ${next}`,
+    `rm -rf ${temporaryPath}`,
+    `mkdir -p ${temporaryPath}`,
+    `cp -a ${paths.data}/. ${temporaryPath}`,
     // The lock belongs to the running process, and is not part of the data.
-    `find ${next} -name lock -delete -o -name lock.holder -delete`,
-    `rm -rf ${to}`,
-    `mv ${next} ${to}`,
+    `find ${temporaryPath} -name lock -delete -o -name lock.holder -delete`,
+    `rm -rf ${destination}`,
+    `mv ${temporaryPath} ${destination}`,
   ]);
 }
 

@@ -4,17 +4,17 @@ import { existsSync, statSync } from "node:fs";
 import { docker } from "../../target/docker/docker.ts";
 import type { Workloads } from "../clusterUnderTest.ts";
 
-/** Nodes see it at this path as well. */
+/** The socket is mounted into the nodes at the same path. */
 export const engineSocket = "/var/run/docker.sock";
 
-/** The group that may use the socket besides root; null: there is no socket here. */
+/** The id of the group that may use the Docker socket besides root, or null if this machine has no such socket. */
 export function engineGroup(): string | null {
   return existsSync(engineSocket) ? String(statSync(engineSocket).gid) : null;
 }
 
 const label = "dstack-cluster.replica";
 
-/** @param image one that the engine has, with Node.js in it */
+/** @param image an image that is present in the engine and contains Node.js */
 export async function createWorkloads(image: string): Promise<Workloads | null> {
   if (engineGroup() === null) return null;
   const id = (await docker(["image", "inspect", "--format", "{{.Id}}", image])).trim();

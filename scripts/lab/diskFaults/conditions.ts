@@ -21,16 +21,16 @@ export function conditionFileName(number: number): string {
   return `${nodeName(number)}.disk`;
 }
 
-/** @param folder made when the first disk is impaired */
+/** @param folder the folder for the condition files, which is created when the first disk is impaired */
 export function createDiskConditions(folder: string): DiskConditions {
   const filePath = (number: number) => join(folder, conditionFileName(number));
 
   async function set(number: number, condition: DiskCondition): Promise<void> {
     await makeFolder(folder);
-    // Replaced in one step, so that nobody reads half a file.
-    const next = `${filePath(number)}.next`;
-    await writeFile(next, JSON.stringify(condition));
-    await rename(next, filePath(number));
+    // Replace the file atomically, so that a node never reads a partial file.
+    const temporaryPath = `${filePath(number)}.next`;
+    await writeFile(temporaryPath, JSON.stringify(condition));
+    await rename(temporaryPath, filePath(number));
   }
 
   return {

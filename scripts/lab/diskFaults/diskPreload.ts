@@ -1,9 +1,9 @@
 /**
- * Is loaded into a node before all else (`node --import`), and makes its disk slow or full as a file says. It needs no
- * privileges. Only the journal and the store write at a position in a file, so only such writes are affected, and the
- * node's log is not.
+ * Preloaded into a node (`node --import`) to make its disk slow or full, as specified in a file. It needs no
+ * privileges. It affects only positional writes, which only the journal and the store make, so the node's log output is
+ * not affected.
  *
- * Environment: CHAOS_DISK, the file's path; it holds a `DiskCondition` as JSON.
+ * The environment variable CHAOS_DISK is the path of that file, which holds a `DiskCondition` as JSON.
  */
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
@@ -25,7 +25,7 @@ function poll(file: string): void {
   condition = fs.existsSync(file) ? JSON.parse(fs.readFileSync(file, "utf8")) : healthy;
 }
 
-/** @param args those of `fs.write`: descriptor, buffer, offset, length, position */
+/** @param args the arguments of `fs.write`: descriptor, buffer, offset, length, position */
 function conditionFor(args: readonly unknown[]): DiskCondition {
   return typeof args[4] === "number" ? condition : healthy;
 }
@@ -53,7 +53,7 @@ function faultyWrite(...args: readonly unknown[]): void {
 if (path !== undefined) {
   poll(path);
   setInterval(poll, pollMs, path).unref();
-  // The prototype keeps what `util.promisify` reads from the original.
+  // Inheriting from the original function keeps the properties that `util.promisify` reads.
   Object.assign(fs, {
     write: Object.setPrototypeOf(faultyWrite, write),
     writeSync: faultyWriteSync,

@@ -1,4 +1,4 @@
-/** The faults that a person can ask for. */
+/** The faults that a user can request with the `fault` command. */
 import type { RpcBehaviour } from "../../local/control/messages.ts";
 
 /** A node by its number, or by its role at that moment. */
@@ -16,10 +16,10 @@ export type NodeFault =
 
 export type Partition = {
   readonly kind: "partition";
-  /** The nodes that the others are cut off from; all others by default. */
+  /** The nodes that the targets are cut off from. The default is all other nodes. */
   readonly from?: readonly Target[] | undefined;
   readonly oneWay: boolean;
-  /** Whether earlier cuts stay. */
+  /** Whether earlier partitions remain in place. */
   readonly stay?: boolean | undefined;
 };
 
@@ -36,7 +36,7 @@ export type FaultAction =
   | { readonly kind: "lever"; readonly act: EnvironmentFault; readonly targets: readonly Target[] }
   | { readonly kind: "handover"; readonly to: Target }
   | { readonly kind: "chain"; readonly act: "stop" | "start" }
-  /** `null`: one block per transaction, at once. */
+  /** `seconds: null` mines a block immediately for each transaction. */
   | { readonly kind: "block-time"; readonly seconds: number | null }
   | { readonly kind: "take-back"; readonly how: "reorg" | "rollback"; readonly blocks: number }
   /** Without targets, stops the process that serves all nodes. */
@@ -51,6 +51,6 @@ export type FaultOptions = {
   /** A compose project's name; `null`: none was given. */
   readonly project: string | null;
   readonly wait: boolean;
-  /** Seconds. */
+  /** The timeout, in seconds. */
   readonly timeout: number;
 };

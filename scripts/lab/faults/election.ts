@@ -22,15 +22,15 @@ const pollMs = 50;
 
 const reportSchema = z.object({
   timeMs: z.number(),
-  /** Nodes of earlier releases have none. */
+  /** Nodes of earlier releases do not report election events. */
   electionEvents: z
     .array(z.object({ timeMs: z.number(), event: z.string(), message: z.string() }))
     .default([]),
 });
 
 /**
- * Polls the nodes until a leader of a later term serves, or `signal` is aborted. It runs beside the wait for the whole
- * cluster, whose observations take too long to time anything.
+ * Polls the nodes until a leader of a later term serves, or `signal` is aborted. This runs in parallel with the wait
+ * for the whole cluster, whose observations are too slow for accurate timing.
  *
  * @param faultMs when the fault began, by `Date.now()`
  * @returns `null` if no new leader was seen to serve
@@ -42,11 +42,11 @@ export async function watchForNewLeader(
 ): Promise<ElectionStep | null> {
   const oldLeader = findLeader(before.nodes);
   const termBefore = Math.max(...before.nodes.map(({ status }) => status?.term ?? 0));
-  // The old leader is left out: a frozen one would hold up every round.
-  const others = before.nodes.filter((node) => node !== oldLeader);
+  // Skip the old leader: if it is paused, it would delay every round of polling.
+  const otherNodes = before.nodes.filter((node) => node !== oldLeader);
   for (;;) {
     const isLastRound = signal.aborted;
-    const leader = findLeader(await Promise.all(others.map(observeNode)));
+    const leader = findLeader(await Promise.all(otherNodes.map(observeNode)));
     if (leader?.trouble === null && (leader.status?.term ?? 0) > termBefore) {
       const member = nodeName(leader.number);
       return { afterMs: Date.now() - faultMs, member, event: "serving", message: "serves writes" };
@@ -95,9 +95,10 @@ async function fetchElectionSteps(
   );
   const steps = perMember.flat().sort((a, b) => a.afterMs - b.afterMs);
   // Every member reports the same new leader. The first report is enough.
-  const isRepeated = (step: ElectionStep, at: number) =>
-    step.event === "new-leader" && steps.findIndex(({ message }) => message === step.message) < at;
-  return steps.filter((step, at) => !isRepeated(step, at));
+  const isRepeated = (step: ElectionStep, index: number) =>
+    step.event === "new-leader" &&
+    steps.findIndex(({ message }) => message === step.message) < index;
+  return steps.filter((step, index) => !isRepeated(step, index));
 }
 
 async function fetchMemberSteps(
@@ -111,7 +112,8 @@ async function fetchMemberSteps(
   const report = readJson(response?.text ?? "", reportSchema);
   if (!report.ok) return [];
   const { timeMs, electionEvents } = report.value;
-  // The member's clock may differ from ours, as after `fault clock`. It made the report between the two readings.
+  // Correct for clock skew, for example after `fault clock`. The member created its report between `sentMs` and
+  // `receivedMs`.
   const aheadMs = timeMs - Math.min(Math.max(timeMs, sentMs), receivedMs);
   return electionEvents
     .map(({ timeMs: eventMs, event, message }) => ({

@@ -78,9 +78,9 @@ async function applyToNodes(
       ? nodesInState("paused", before)
       : resolveTargets(targets, before);
   if (affected.length === 0) throw new ChangeError("no node is paused");
-  const down = affected.find((number) => nodesInState("down", before).includes(number));
-  if (down !== undefined && (act === "kill" || act === "pause" || act === "resume")) {
-    throw new ChangeError(`${nodeName(down)} does not run`);
+  const stoppedNode = affected.find((number) => nodesInState("down", before).includes(number));
+  if (stoppedNode !== undefined && (act === "kill" || act === "pause" || act === "resume")) {
+    throw new ChangeError(`${nodeName(stoppedNode)} does not run`);
   }
   if (act === "rollback") for (const number of affected) await cluster.disks.requireSaved(number);
   await Promise.all(affected.map((number) => applyToNode(act, number, context)));
@@ -92,7 +92,7 @@ async function applyToNodes(
 async function applyToNode(act: NodeFault, number: number, context: FaultContext): Promise<void> {
   const { nodes, disks, clones } = context.cluster;
   // A node that is paused already must stay paused.
-  const copy = (work: () => Promise<void>) =>
+  const withNodePaused = (work: () => Promise<void>) =>
     nodesInState("runs", context.before).includes(number)
       ? whilePaused(context.cluster, number, work)
       : work();
@@ -102,9 +102,9 @@ async function applyToNode(act: NodeFault, number: number, context: FaultContext
     case "resume":
       return nodes[act](number);
     case "save":
-      return copy(() => disks.save(number));
+      return withNodePaused(() => disks.save(number));
     case "clone":
-      await copy(() => clones.prepare(number));
+      await withNodePaused(() => clones.prepare(number));
       return clones.start(number);
     case "restart":
       return restart(number, context, async () => undefined);
@@ -117,7 +117,7 @@ async function applyToNode(act: NodeFault, number: number, context: FaultContext
   }
 }
 
-/** @param work done while the node is down */
+/** @param work runs while the node is down */
 async function restart(
   number: number,
   { cluster: { nodes }, before }: FaultContext,
@@ -146,13 +146,13 @@ async function partition(
   { from: named, ...cut }: Partition,
   { cluster, before }: FaultContext,
 ): Promise<ExpectedState> {
-  const all = before.nodes.map(({ number }) => number);
+  const allNodes = before.nodes.map(({ number }) => number);
   const from = named && resolveTargets(named, before);
-  requireOthers(numbers, from ?? all);
+  requireOtherSide(numbers, from ?? allNodes);
   await cluster.applyFault({ ...cut, numbers, from });
   if (from !== undefined && cut.stay !== true) {
-    // If every node is on one of the two sides, the larger side has to serve by itself, whichever side is not heard.
-    const isSplit = all.every((number) => numbers.includes(number) !== from.includes(number));
+    // If every node is on one of the two sides, the larger side must serve by itself, whichever direction is blocked.
+    const isSplit = allNodes.every((number) => numbers.includes(number) !== from.includes(number));
     const smaller = numbers.length <= from.length ? numbers : from;
     if (isSplit) return expectAfterPartition(smaller, before, cut.oneWay);
   }
@@ -162,7 +162,7 @@ async function partition(
 }
 
 /** @throws ChangeError if no link would be cut */
-function requireOthers(numbers: readonly number[], from: readonly number[]): void {
+function requireOtherSide(numbers: readonly number[], from: readonly number[]): void {
   if (from.some((number) => !numbers.includes(number))) return;
   const named = numbers.map(nodeName).join(", ");
   throw new ChangeError(
@@ -182,7 +182,7 @@ async function waitForRpcFault(
   behaviour: RpcBehaviour,
   { cluster, before }: FaultContext,
 ): Promise<void> {
-  // A node asks for more than the newest block only when there is a new one.
+  // A node reads the contracts only when it sees a new block, so mine one.
   await cluster.chain.mine(1);
   if (!behaviour.startsWith("lies-")) return;
   const findMandate = ({ nodes }: Observation, nodeNumber: number) =>
@@ -234,7 +234,7 @@ async function stopAgents(numbers: readonly number[], { cluster }: FaultContext)
   for (const number of numbers) await cluster.agents.hide(number);
 }
 
-/** Heals the parts in the order in which they need each other. */
+/** Heals the cluster's components in dependency order. */
 async function heal({ cluster, before }: FaultContext): Promise<void> {
   const { agents, chain, clones, nodes } = cluster;
   await agents.restore();
@@ -243,9 +243,9 @@ async function heal({ cluster, before }: FaultContext): Promise<void> {
   await cluster.clearFaults();
   await clones.endAll();
   for (const number of nodesInState("paused", before)) await nodes.resume(number);
-  // Clone and original may have replaced one another until neither was started again.
+  // The clone and the original may have kept replacing each other until neither was restarted.
   const { nodes: now } = await cluster.observe();
   for (const { number, process } of now) if (process === "down") await nodes.start(number);
-  // Nodes that got false responses read again only at a new block.
+  // Nodes that got false RPC responses reread the chain only when there is a new block.
   await chain.mine(1);
 }

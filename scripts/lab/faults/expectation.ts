@@ -1,4 +1,4 @@
-/** The state that a cluster should reach after a fault, as far as the protocol says. */
+/** Computes the state that the protocol guarantees a cluster will reach after a fault. */
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { isLive } from "../../local/members/status.ts";
 import { nodeName } from "../../target/addresses.ts";
@@ -27,11 +27,11 @@ export function expectAllNodes(before: Observation): ExpectedState {
   return expectOneSide(before.nodes.map(({ number }) => number));
 }
 
-/** The other nodes serve without these, which are gone. */
+/** The remaining nodes serve without the affected nodes, which are down. */
 export function expectWithout(affected: readonly number[], before: Observation): ExpectedState {
   const expected = expectOthers(affected, before);
-  const left = without(affected, nodesInState("runs", before));
-  return { ...expected, note: expected.note ?? describeMissingQuorum([left], before) };
+  const stillRunning = without(affected, nodesInState("runs", before));
+  return { ...expected, note: expected.note ?? describeMissingQuorum([stillRunning], before) };
 }
 
 /** The other nodes serve, whether or not the affected ones do. */
@@ -43,15 +43,15 @@ export function expectOthersRegardless(
 }
 
 function expectOthers(affected: readonly number[], before: Observation): ExpectedState {
-  const others = without(affected, expectedToServe(before));
-  return awaitsElection(others, before)
-    ? expectNoService(others, noElection)
-    : expectOneSide(others);
+  const otherNodes = without(affected, expectedToServe(before));
+  return awaitsElection(otherNodes, before)
+    ? expectNoService(otherNodes, noElection)
+    : expectOneSide(otherNodes);
 }
 
 /**
- * The nodes that serve, and live members that only lag behind them: such a member still votes. Other nodes that were
- * in trouble before need not recover after another fault.
+ * The nodes that serve, plus live members that merely lag behind, since those still vote. Other nodes that were
+ * unhealthy before the fault are not expected to recover.
  */
 function expectedToServe(before: Observation): readonly number[] {
   if (servingNodes(before).length === 0) return [];
@@ -60,7 +60,10 @@ function expectedToServe(before: Observation): readonly number[] {
     .map(({ number }) => number);
 }
 
-/** @param affected reach only each other; if `oneWay`, they hear the others but are not heard */
+/**
+ * @param affected the nodes that can reach only each other. If `oneWay` is set, they still receive messages from the
+ * other nodes, but cannot send to them.
+ */
 export function expectAfterPartition(
   affected: readonly number[],
   before: Observation,
@@ -68,27 +71,28 @@ export function expectAfterPartition(
 ): ExpectedState {
   const running = nodesInState("runs", before);
   const cutOff = running.filter((number) => affected.includes(number));
-  const others = without(affected, running);
-  const sides = oneWay ? [others] : [cutOff, others];
+  const otherNodes = without(affected, running);
+  const sides = oneWay ? [otherNodes] : [cutOff, otherNodes];
   const leaderless = sides.filter((side) => awaitsElection(side, before));
   return {
     ...expectNoService(
       [],
-      leaderless.length > 0 ? noElection : describeMissingQuorum([cutOff, others], before),
+      leaderless.length > 0 ? noElection : describeMissingQuorum([cutOff, otherNodes], before),
     ),
     sides: sides.flatMap((side) => (leaderless.includes(side) ? toSingletons(side) : [side])),
   };
 }
 
 /**
- * If single links are cut, it depends on the leader whether the nodes at their ends serve. The
- * other nodes do.
+ * If individual links are cut, whether the nodes at their ends serve depends on which node is the leader. All other
+ * nodes serve.
  *
- * @param ends the ends of the new cuts; those of earlier ones are marked
+ * @param ends the nodes at the ends of the newly cut links. Nodes at the ends of earlier cuts are recognized by their
+ * fault labels.
  */
 export function expectAfterCuts(ends: readonly number[], before: Observation): ExpectedState {
-  const marked = before.nodes.filter(isImpaired).map(({ number }) => number);
-  return expectOthersRegardless([...new Set([...ends, ...marked])], before);
+  const impaired = before.nodes.filter(isImpaired).map(({ number }) => number);
+  return expectOthersRegardless([...new Set([...ends, ...impaired])], before);
 }
 
 const noElection =
@@ -102,47 +106,50 @@ function describeMissingQuorum(
   sides: readonly (readonly number[])[],
   { nodes }: Observation,
 ): string | null {
-  const most = Math.max(...sides.map((side) => side.length));
-  if (most * 2 > nodes.length) return null;
+  const largestSideSize = Math.max(...sides.map((side) => side.length));
+  if (largestSideSize * 2 > nodes.length) return null;
   const needed = `it takes ${quorumSize(nodes.length)} of ${nodes.length} members`;
-  return `no service is expected: ${needed}, running together: ${most}; \`fault heal\` restores the others`;
+  return `no service is expected: ${needed}, running together: ${largestSideSize}; \`fault heal\` restores the others`;
 }
 
-/** Whether a side is without its leader while nobody can be elected. */
+/** Whether a side has lost its leader while the chain is down, so that no election is possible. */
 function awaitsElection(side: readonly number[], { nodes, head }: Observation): boolean {
   const leader = findLeader(nodes);
   return head === null && leader !== null && !side.includes(leader.number);
 }
 
-type Returning = Extract<NodeFault, "resume" | "restart" | "wipe" | "rollback">;
+type RecoveryAction = Extract<NodeFault, "resume" | "restart" | "wipe" | "rollback">;
 
 /**
- * A restarted node counts only once a quorum that stayed up lets it rejoin. If no quorum stayed up, it takes a cold start, which needs every member (protocol, section 8).
+ * A restarted node counts towards a quorum only once a quorum that stayed up lets it rejoin. If no quorum stayed up,
+ * the cluster needs a cold start, which requires every member (protocol, section 8).
  */
 export function expectAfterReturn(
-  act: Returning,
+  act: RecoveryAction,
   affected: readonly number[],
   before: Observation,
 ): ExpectedState {
   const { nodes } = before;
-  const out = findImpaired(before, affected);
-  const isBack = ({ number, process }: ObservedNode) =>
-    (process === "runs" || affected.includes(number)) && !out.includes(number);
-  const back = nodes.filter(isBack);
-  const absent = nodes.filter((node) => !isBack(node));
+  const impaired = findImpaired(before, affected);
+  const isAvailable = ({ number, process }: ObservedNode) =>
+    (process === "runs" || affected.includes(number)) && !impaired.includes(number);
+  const availableNodes = nodes.filter(isAvailable);
+  const absent = nodes.filter((node) => !isAvailable(node));
   const stayedUp = ({ number, status }: ObservedNode) =>
     affected.includes(number) ? act === "resume" : isLive(status);
-  const quorumStayedUp = isQuorum(back.filter(stayedUp), nodes);
-  const numbersBack = back.map(({ number }) => number);
-  if (absent.length === 0 || quorumStayedUp || !isQuorum(back, nodes)) {
+  const quorumStayedUp = isQuorum(availableNodes.filter(stayedUp), nodes);
+  const availableNumbers = availableNodes.map(({ number }) => number);
+  if (absent.length === 0 || quorumStayedUp || !isQuorum(availableNodes, nodes)) {
     const served = servingNodes(before);
-    // The nodes that have come back may be just what the others lacked.
-    const others = served.length * 2 > nodes.length ? served : nodesInState("runs", before);
-    const expected = expectOneSide(without(out, [...without(affected, others), ...affected]));
-    return { ...expected, note: describeMissingQuorum([numbersBack], before) };
+    // If the serving nodes were not a quorum, the returning nodes may complete one with the other running nodes.
+    const otherNodes = served.length * 2 > nodes.length ? served : nodesInState("runs", before);
+    const expected = expectOneSide(
+      without(impaired, [...without(affected, otherNodes), ...affected]),
+    );
+    return { ...expected, note: describeMissingQuorum([availableNumbers], before) };
   }
   return expectNoService(
-    numbersBack,
+    availableNumbers,
     "no service is expected: no quorum has run on without a break, and a cold start needs every " +
       `member: ${absent.map(describeAbsence).join(", ")}`,
   );
@@ -154,8 +161,8 @@ function describeAbsence({ number, process, marks }: ObservedNode): string {
   return process === "runs" ? `${name} (${impairments.join(", ")})` : `${name} is ${process}`;
 }
 
-function isQuorum(some: readonly ObservedNode[], all: readonly ObservedNode[]): boolean {
-  return some.length * 2 > all.length;
+function isQuorum(subset: readonly ObservedNode[], all: readonly ObservedNode[]): boolean {
+  return subset.length * 2 > all.length;
 }
 
 function expectOneSide(numbers: readonly number[]): ExpectedState {
@@ -163,9 +170,10 @@ function expectOneSide(numbers: readonly number[]): ExpectedState {
 }
 
 /**
- * Nodes that cannot be expected to serve, because of a fault on them. Nodes that serve anyway are left out.
+ * Returns the nodes that cannot be expected to serve because of a fault on them. Nodes that serve despite a fault are
+ * excluded.
  *
- * @param starting nodes that are restarting, and count even if they served before
+ * @param starting nodes that are restarting, which are included even if they served before
  */
 function findImpaired({ nodes }: Observation, starting: readonly number[] = []): readonly number[] {
   return nodes

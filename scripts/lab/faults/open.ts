@@ -1,4 +1,4 @@
-/** Opens the running cluster that `fault` or `status` is about. */
+/** Opens the running cluster that the `fault` or `status` command acts on. */
 
 import { requestChange, requestNotes } from "../../local/control/client.ts";
 import type { FaultRequest } from "../../local/control/messages.ts";
@@ -27,7 +27,7 @@ export async function openCluster(
   return openProcesses(layout, starter, log);
 }
 
-/** Loaded only when it is needed. */
+/** Imports the Compose support only when it is needed. */
 async function loadAndOpenCompose(
   project: string,
   log: (line: string) => void,

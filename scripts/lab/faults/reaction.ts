@@ -1,4 +1,4 @@
-/** Whether a cluster has adapted to a fault. */
+/** Checks whether a cluster has reached the expected state after a fault. */
 import { nodeName } from "../../target/addresses.ts";
 import { findLeader, isImpaired, type Observation, type ObservedNode } from "../observation.ts";
 
@@ -6,31 +6,30 @@ import { findLeader, isImpaired, type Observation, type ObservedNode } from "../
 export type ExpectedState = {
   /** Groups of running nodes that reach each other. Other nodes are expected to be down. */
   readonly sides: readonly (readonly number[])[];
-  /** Nodes of which nothing is expected. They may reach, and lead, any side. */
+  /** Nodes whose state is not checked. They may be connected to any side, and may be its leader. */
   readonly doubtful: readonly number[];
   /** The node that should lead; `null`: any. */
   readonly leader: number | null;
-  /** Why so little is expected, for people; `null`: nothing is unusual. */
+  /** A human-readable reason why no service is expected, or `null` in the normal case. */
   readonly note: string | null;
 };
 
 /**
- * On a side with a quorum, all nodes follow one leader and serve. On any other side, they refuse to
- * serve.
+ * On a side with a quorum, all nodes must follow one leader and serve. On any other side, they must refuse to serve.
  *
- * @returns what is still missing, for people; `null`: nothing
+ * @returns a description of the unmet expectations, or `null` if all are met
  */
 export function findUnmetExpectation(
   observation: Observation,
   expected: Omit<ExpectedState, "note">,
 ): string | null {
   const { sides, doubtful, leader } = expected;
-  // A node that was counted out before the fault may have recovered since, and may complete a quorum.
+  // A node that was unhealthy before the fault may have recovered since, and may complete a quorum.
   const recovered = observation.nodes
     .filter((node) => node.trouble === null && !isImpaired(node))
     .map(({ number }) => number)
     .filter((number) => !sides.flat().includes(number));
-  const missing = sides.flatMap((side) => {
+  const unmet = sides.flatMap((side) => {
     const isQuorum = (side.length + doubtful.length) * 2 > observation.nodes.length;
     return checkSide(
       side,
@@ -38,16 +37,16 @@ export function findUnmetExpectation(
       observation,
     );
   });
-  if (missing.length > 0) return missing.join("; ");
+  if (unmet.length > 0) return unmet.join("; ");
   if (leader === null || findLeader(observation.nodes)?.number === leader) return null;
   return `${nodeName(leader)} does not lead yet`;
 }
 
 /**
- * After blocks were reverted, nodes go on serving until they next read the chain. Only then does their leader change.
+ * After blocks are reverted, nodes keep serving until they next read the chain. Only then does their leader change.
  *
- * @param mandate the newest one on the chain now
- * @returns the nodes whose leader has another one, for people; `null`: none
+ * @param mandate the newest mandate on the chain
+ * @returns a description of the nodes whose leader has a different mandate, or `null` if there are none
  */
 export function findOutdatedNodes({ nodes }: Observation, mandate: number): string | null {
   const outdated = nodes
@@ -62,22 +61,24 @@ function checkSide(
   { nodes }: Observation,
 ): readonly string[] {
   const members = nodes.filter(({ number }) => side.includes(number));
-  const reached = nodes.filter(({ number }) => side.includes(number) || doubtful.includes(number));
-  if (reached.length * 2 <= nodes.length) {
+  const reachableNodes = nodes.filter(
+    ({ number }) => side.includes(number) || doubtful.includes(number),
+  );
+  if (reachableNodes.length * 2 <= nodes.length) {
     return members.map(checkMinorityNode).filter((trouble) => trouble !== null);
   }
-  const leader = findLeader(reached);
+  const leader = findLeader(reachableNodes);
   return members
     .map((member) => checkMajorityNode(member, leader))
     .filter((trouble) => trouble !== null);
 }
 
-/** For a node on a side without a quorum. */
+/** Checks a node on a side without a quorum. */
 function checkMinorityNode({ number, status, trouble }: ObservedNode): string | null {
   if (trouble === null) return `${nodeName(number)} has not noticed yet that it has no quorum`;
   // The node is still starting, so its reason to refuse is not known yet.
-  const starts = status === null || status.role === "unregistered";
-  return starts ? `${nodeName(number)}: ${trouble}` : null;
+  const isStarting = status === null || status.role === "unregistered";
+  return isStarting ? `${nodeName(number)}: ${trouble}` : null;
 }
 
 function checkMajorityNode(member: ObservedNode, leader: ObservedNode | null): string | null {

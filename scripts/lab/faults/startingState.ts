@@ -1,6 +1,6 @@
 /**
- * Observes a cluster before a fault. Targets and expectations follow from this observation, so a slow response or an
- * election in progress must not be taken for a missing member or leader.
+ * Observes a cluster before a fault. The fault's targets and the expected state are derived from this observation, so a
+ * slow response or an election in progress must not be mistaken for a missing member or leader.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { findLeader, isImpaired, type Observation } from "../observation.ts";
@@ -10,7 +10,7 @@ export type RetryOptions = { readonly attemptsMax: number; readonly pauseMs: num
 /** About five seconds, and longer on a machine where observing is slow. */
 const defaultRetryOptions: RetryOptions = { attemptsMax: 20, pauseMs: 250 };
 
-/** Observes again while something is wrong that no earlier fault explains. Returns the last observation. */
+/** Repeats the observation while it shows a problem that no earlier fault explains. Returns the last observation. */
 export async function observeStartingState(
   observe: () => Promise<Observation>,
   { attemptsMax, pauseMs }: RetryOptions = defaultRetryOptions,
@@ -29,7 +29,7 @@ function mayRecover({ nodes, head }: Observation): boolean {
   const intact = nodes.filter((node) => node.process === "runs" && !isImpaired(node));
   if (intact.some(({ status }) => status === null)) return true;
   if (intact.length * 2 <= nodes.length) return false;
-  // Nobody is elected without the chain.
+  // A leader can be elected only if the chain is reachable.
   if (findLeader(nodes) === null) return head !== null;
   return intact.some(({ trouble }) => trouble !== null);
 }

@@ -14,10 +14,10 @@ const headings = ["process", "role", "term", "leader", "commit", "health"];
 /** Each member and the chain, before and after a fault. */
 export function formatComparisonTable(before: Observation, after: Observation): string {
   const rows = before.nodes.flatMap((node) => {
-    const later = after.nodes.find(({ number }) => number === node.number);
+    const nodeAfter = after.nodes.find(({ number }) => number === node.number);
     return [
       [nodeName(node.number), "before", ...toCells(node, before.nodes)],
-      ["", "after", ...(later === undefined ? ["has left"] : toCells(later, after.nodes))],
+      ["", "after", ...(nodeAfter === undefined ? ["has left"] : toCells(nodeAfter, after.nodes))],
     ];
   });
   const chain = [
@@ -53,7 +53,10 @@ function indent(lines: readonly string[]): string {
   return lines.map((line) => `  ${line}`.trimEnd()).join("\n");
 }
 
-/** Lines for what did not fit into the table: its end often says what to do. */
+/**
+ * Returns the full text of the problems that were truncated in the table, because the end of a message often says what
+ * to do.
+ */
 export function formatLongProblems({ nodes }: Observation): readonly string[] {
   return nodes.flatMap(({ number, process, trouble }) =>
     process === "runs" && trouble !== null && trouble.length > troubleLengthMax
@@ -64,7 +67,7 @@ export function formatLongProblems({ nodes }: Observation): readonly string[] {
 
 function toCells(node: ObservedNode, nodes: readonly ObservedNode[]): readonly string[] {
   const { process, status, trouble, marks } = node;
-  const done = marks.length === 0 ? "" : ` (${marks.map(({ text }) => text).join(", ")})`;
+  const faultLabels = marks.length === 0 ? "" : ` (${marks.map(({ text }) => text).join(", ")})`;
   const health = process === "runs" ? (trouble ?? "serves") : "-";
   const leader = nodes.find(({ url }) => url === status?.leader?.endpoint);
   return [
@@ -73,7 +76,7 @@ function toCells(node: ObservedNode, nodes: readonly ObservedNode[]): readonly s
     String(status?.term ?? "-"),
     leader === undefined ? "-" : nodeName(leader.number),
     String(status?.commitIndex ?? "-"),
-    truncate(health, troubleLengthMax) + done,
+    truncate(health, troubleLengthMax) + faultLabels,
   ];
 }
 

@@ -1,4 +1,4 @@
-/** Finds the nodes that a word on the command line means, in the cluster as it is seen. */
+/** Resolves the targets on the command line, such as `leader` or `node2`, to nodes of the observed cluster. */
 import { InvalidArgumentError } from "commander";
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
@@ -17,8 +17,8 @@ export function parseTarget(text: string): Target {
 }
 
 /**
- * @returns numbers of nodes, each once, in the order of the words
- * @throws ChangeError if no node is meant
+ * @returns the node numbers, without duplicates, in the order of the targets
+ * @throws ChangeError if a target matches no node
  */
 export function resolveTargets(
   targets: readonly Target[],

@@ -1,4 +1,4 @@
-/** All large calls, in rounds: each route and method has its turn before one has another. */
+/** All large calls, grouped into rounds. Each round has at most one call for each route or method. */
 import type { LargeCall } from "./call.ts";
 import { etcdCalls } from "./etcd.ts";
 import { routeCalls } from "./routes.ts";

@@ -5,25 +5,25 @@ import { connect } from "node:http2";
 export type LargeCall = {
   /** The call's route or method, such as "POST /increment". */
   readonly target: string;
-  /** Tells people what makes the call large. */
+  /** A description of what makes the call large. */
   readonly shape: string;
   readonly protocol: "http" | "grpc";
   readonly method: string;
   /** The path with its query. */
   readonly path: string;
-  /** Made only when it is sent: all of them together would need gigabytes. */
+  /** Builds the body only when it is sent, because all bodies together would need gigabytes. */
   readonly body: () => Uint8Array | null;
   /** The call only reads, or is refused. */
   readonly changesNothing: boolean;
-  /** The call ends only when its client leaves. */
+  /** The call streams until its client disconnects. */
   readonly isEndless: boolean;
 };
 
-/** Time for the responses of an endless call, which may include all keys of a large store. */
-const endlessMs = 500;
+/** How long to read the responses of a streaming call, which may include all keys of a large store. */
+const streamReadMs = 500;
 const responseMsMax = 30_000;
 
-/** @returns the result in a word or two */
+/** @returns a short description of the outcome, such as the status code */
 export function send(url: string, call: LargeCall, body: Uint8Array | null): Promise<string> {
   return call.protocol === "grpc" ? sendGrpc(url, call, body) : sendHttp(url, call, body);
 }
@@ -41,7 +41,7 @@ function sendHttp(
         resolve(isEndless ? "left" : "no answer");
         outgoing.destroy();
       },
-      isEndless ? endlessMs : responseMsMax,
+      isEndless ? streamReadMs : responseMsMax,
     );
     outgoing.on("response", (response) => {
       response.on("error", () => undefined);
@@ -64,16 +64,16 @@ function sendGrpc(
 ): Promise<string> {
   return new Promise((resolve) => {
     const session = connect(url);
-    const end = (outcome: string) => {
+    const finish = (outcome: string) => {
       clearTimeout(timer);
       resolve(outcome);
       session.destroy();
     };
     const timer = setTimeout(
-      () => end(isEndless ? "left" : "no answer"),
-      isEndless ? endlessMs : responseMsMax,
+      () => finish(isEndless ? "left" : "no answer"),
+      isEndless ? streamReadMs : responseMsMax,
     );
-    session.on("error", ({ message }) => end(message));
+    session.on("error", ({ message }) => finish(message));
     const stream = session.request({
       ":method": method,
       ":path": path,
@@ -85,13 +85,13 @@ function sendGrpc(
       status = String(headers["grpc-status"] ?? status);
     };
     stream.on("response", readStatus).on("trailers", readStatus);
-    stream.on("error", ({ message }) => end(message));
-    stream.on("close", () => end(`grpc ${status}`));
+    stream.on("error", ({ message }) => finish(message));
+    stream.on("close", () => finish(`grpc ${status}`));
     stream.resume();
     // The prefix of a gRPC message: a flag, and the message's length.
-    const head = Buffer.alloc(5);
-    head.writeUInt32BE(message?.length ?? 0, 1);
-    stream.write(Buffer.concat([head, message ?? head.subarray(5)]));
+    const prefix = Buffer.alloc(5);
+    prefix.writeUInt32BE(message?.length ?? 0, 1);
+    stream.write(Buffer.concat([prefix, message ?? prefix.subarray(5)]));
     if (!isEndless) stream.end();
   });
 }

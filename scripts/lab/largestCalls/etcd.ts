@@ -1,4 +1,4 @@
-/** The largest calls of etcd's API, by gRPC and by JSON: all methods that the node itself knows. */
+/** The largest calls of etcd's API, over gRPC and JSON, for every method that the node implements. */
 
 import { calls } from "../../../node/src/http/etcd/api.ts";
 import { paths } from "../../../node/src/http/etcd/gateway.ts";
@@ -41,12 +41,12 @@ function* generateCalls(
   const json = { ...common, target: `POST /v3/${jsonPath}`, path: `/v3/${jsonPath}` } as const;
   for (const { shape, make } of largestMessages(schema)) {
     const grpc = { ...common, target: path, path: `/${path}` };
-    const encoded = (bytes: number) => encode(schema, make(bytes));
-    const body = () => shrinkToFit(encoded, commandBytesMax);
+    const encodeProtobuf = (bytes: number) => encode(schema, make(bytes));
+    const body = () => shrinkToFit(encodeProtobuf, commandBytesMax);
     yield { ...grpc, protocol: "grpc", shape, body };
     if (jsonPath === undefined) continue;
-    const written = (bytes: number) => Buffer.from(JSON.stringify(toJson(schema, make(bytes))));
-    yield { ...json, protocol: "http", shape, body: () => shrinkToFit(written, jsonBytesMax) };
+    const encodeJson = (bytes: number) => Buffer.from(JSON.stringify(toJson(schema, make(bytes))));
+    yield { ...json, protocol: "http", shape, body: () => shrinkToFit(encodeJson, jsonBytesMax) };
   }
   if (jsonPath === undefined) return;
   const names = schema.fields.map(({ name }) => name);
@@ -55,7 +55,7 @@ function* generateCalls(
   }
 }
 
-/** @param make called with fewer and fewer bytes, until its result is short enough */
+/** @param make is called with half the size each time, until its result fits into `bytesMax` */
 function shrinkToFit(make: (bytes: number) => Uint8Array, bytesMax: number): Uint8Array {
   for (let bytes = bytesMax - 64; ; bytes = Math.floor(bytes / 2)) {
     const body = make(bytes);

@@ -1,6 +1,6 @@
 /**
- * The largest messages of etcd's API, from the tables of their fields. A new method is included as soon as its messages
- * are described.
+ * Generates the largest messages of etcd's API from their schemas. A new method is included as soon as its messages
+ * have a schema.
  */
 import type { Field, Message } from "../../../node/src/stateMachine/etcd/message.ts";
 import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
@@ -8,7 +8,7 @@ import { toBytes } from "../../../node/src/store/bytes.ts";
 
 export type LargeMessage = {
   readonly shape: string;
-  /** @param bytes approximate size of texts or lists. Whatever is around them, or repeated, comes on top */
+  /** @param bytes the approximate size of strings or lists. Enclosing fields and repetitions add to that size. */
   readonly make: (bytes: number) => unknown;
 };
 
@@ -16,26 +16,29 @@ export type LargeMessage = {
 export const manyKeys = { from: "many/", to: "many0" } as const;
 
 type FillOptions = {
-  /** For texts and bytes. As a key and its end, one zero byte stands for all keys. */
+  /** The value for string and bytes fields. A single zero byte as both key and range end selects all keys. */
   readonly text: string;
   /** The end of a range of keys. */
   readonly end: string;
   readonly number: number;
-  /** Maximum number of results. 0: all, which a limit on responses may refuse before anything is done. */
+  /**
+   * The maximum number of results. 0 requests all results, which a response size limit may reject before any work is
+   * done.
+   */
   readonly limit: number;
   readonly isSet: boolean;
-  /** Number of elements for a list, if each takes this many bytes. */
+  /** Returns the number of elements for a list, given the size of one element in bytes. */
   readonly countOf: (bytes: number) => number;
-  /** Picks a name of an enumeration, or one of several messages that exclude one another. */
+  /** Picks an enum value, or one field of a `oneof`, by its index. */
   readonly pick: (choice: string) => number;
 };
 
-/** The maximum in a transaction: a longer list is refused before anything is done. */
+/** The maximum number of operations in a transaction. A longer list is rejected before any work is done. */
 const operationsMax = 128;
 
-/** The most expensive messages come first, as far as tables can tell that. */
+/** Yields the most expensive messages first, as far as the schema shows their cost. */
 export function* largestMessages(schema: Message<unknown>): Generator<LargeMessage> {
-  const all: FillOptions = {
+  const allKeysOptions: FillOptions = {
     text: "\0",
     end: "\0",
     number: 0,
@@ -48,41 +51,50 @@ export function* largestMessages(schema: Message<unknown>): Generator<LargeMessa
     yield { shape: "empty", make: () => schema.empty };
     return;
   }
-  yield { shape: "all keys", make: () => fill(schema, all) };
-  const many = { ...all, text: manyKeys.from, end: manyKeys.to };
-  yield { shape: "many keys", make: () => fill(schema, many) };
+  yield { shape: "all keys", make: () => fill(schema, allKeysOptions) };
+  const manyKeysOptions = { ...allKeysOptions, text: manyKeys.from, end: manyKeys.to };
+  yield { shape: "many keys", make: () => fill(schema, manyKeysOptions) };
   for (const [choice, count] of findChoices(schema)) {
     for (let picked = 1; picked < count; picked += 1) {
       const pick = (name: string) => (name === choice ? picked : 0);
       yield {
         shape: `many keys, ${choice} ${picked}`,
-        make: () => fill(schema, { ...many, limit: 1, pick }),
+        make: () => fill(schema, { ...manyKeysOptions, limit: 1, pick }),
       };
     }
   }
-  yield { shape: "many keys, flags set", make: () => fill(schema, { ...many, isSet: true }) };
+  yield {
+    shape: "many keys, flags set",
+    make: () => fill(schema, { ...manyKeysOptions, isSet: true }),
+  };
   yield {
     shape: "many keys, numbers 1",
-    make: () => fill(schema, { ...many, number: 1, limit: 1 }),
+    make: () => fill(schema, { ...manyKeysOptions, number: 1, limit: 1 }),
   };
   const longTexts = (bytes: number) => ({
-    ...all,
+    ...allKeysOptions,
     text: "k".repeat(bytes),
     countOf: () => 1,
   });
   yield { shape: "long texts", make: (bytes) => fill(schema, longTexts(bytes)) };
   if (hasList(schema)) {
-    const countOf = (bytes: number) => (each: number) => Math.floor(bytes / (each + 4));
-    const longLists = (bytes: number) => ({ ...all, text: "", end: "", countOf: countOf(bytes) });
+    const countOf = (bytes: number) => (elementBytes: number) =>
+      Math.floor(bytes / (elementBytes + 4));
+    const longLists = (bytes: number) => ({
+      ...allKeysOptions,
+      text: "",
+      end: "",
+      countOf: countOf(bytes),
+    });
     yield { shape: "long lists", make: (bytes) => fill(schema, longLists(bytes)) };
   }
-  if (pathTo(schema, schema) !== null)
+  if (findFieldPath(schema, schema) !== null)
     yield { shape: "deep", make: () => nested(schema, operationsMax - 2) };
 }
 
 /** A message nested in itself, `levels` times. */
 function nested(schema: Message<unknown>, levels: number): unknown {
-  const path = pathTo(schema, schema) ?? [];
+  const path = findFieldPath(schema, schema) ?? [];
   let value: unknown = schema.empty;
   for (let level = 0; level < levels; level += 1) {
     for (const [message, name, { repeated }] of path.toReversed()) {
@@ -94,25 +106,25 @@ function nested(schema: Message<unknown>, levels: number): unknown {
 
 type Step = readonly [message: Message<unknown>, name: string, field: Field];
 
-/** The fields that lead from one message to another. */
-function pathTo(
+/** The path of nested fields from one message type to another, or null if there is none. */
+function findFieldPath(
   from: Message<unknown>,
   to: Message<unknown>,
-  seen = new Set<Message<unknown>>(),
+  visited = new Set<Message<unknown>>(),
 ): readonly Step[] | null {
-  seen.add(from);
+  visited.add(from);
   for (const field of from.fields) {
     if (typeof field.type !== "function") continue;
     const inner = field.type();
     const step: Step = [from, field.name, field];
     if (inner === to) return [step];
-    const rest = seen.has(inner) ? null : pathTo(inner, to, seen);
+    const rest = visited.has(inner) ? null : findFieldPath(inner, to, visited);
     if (rest !== null) return [step, ...rest];
   }
   return null;
 }
 
-/** Whether each of the fields excludes the others. */
+/** Whether the message's fields are mutually exclusive, as in a `oneof`. */
 function isChoice({ fields }: Message<unknown>): boolean {
   return fields.length > 1 && fields.every((field) => field.optional);
 }
@@ -125,38 +137,41 @@ const hasList = ({ fields }: Message<unknown>): boolean => fields.some((field) =
 /** @returns the number of alternatives for each choice, by the choice's name */
 function findChoices(
   schema: Message<unknown>,
-  seen = new Set<Message<unknown>>(),
+  visited = new Set<Message<unknown>>(),
 ): Map<string, number> {
-  const found = new Map<string, number>();
-  if (seen.has(schema)) return found;
-  seen.add(schema);
-  if (isChoice(schema)) found.set(choiceName(schema), schema.fields.length);
+  const choices = new Map<string, number>();
+  if (visited.has(schema)) return choices;
+  visited.add(schema);
+  if (isChoice(schema)) choices.set(choiceName(schema), schema.fields.length);
   for (const { name, type } of schema.fields) {
-    if (Array.isArray(type)) found.set(name, type.length);
+    if (Array.isArray(type)) choices.set(name, type.length);
     if (typeof type === "function") {
-      for (const [inner, count] of findChoices(type(), seen)) found.set(inner, count);
+      for (const [inner, count] of findChoices(type(), visited)) choices.set(inner, count);
     }
   }
-  return found;
+  return choices;
 }
 
 function fill(
   schema: Message<unknown>,
   options: FillOptions,
-  above: readonly Message<unknown>[] = [],
+  ancestors: readonly Message<unknown>[] = [],
 ): unknown {
   const { fields, empty } = schema;
   const value: Record<string, unknown> = { ...empty };
-  const within = [...above, schema];
+  const enclosingMessages = [...ancestors, schema];
   const picked = isChoice(schema) ? options.pick(choiceName(schema)) : null;
-  for (const [at, field] of fields.entries()) {
+  for (const [index, field] of fields.entries()) {
     const { name } = field;
-    if (picked !== null && at !== picked) continue;
-    const each = fieldValue(field, name, options, within);
-    if (each === undefined) continue;
-    if (!field.repeated) value[name] = each;
+    if (picked !== null && index !== picked) continue;
+    const element = fieldValue(field, name, options, enclosingMessages);
+    if (element === undefined) continue;
+    if (!field.repeated) value[name] = element;
     else
-      value[name] = Array.from({ length: options.countOf(encodedSize(field, each)) }, () => each);
+      value[name] = Array.from(
+        { length: options.countOf(encodedSize(field, element)) },
+        () => element,
+      );
   }
   return value;
 }
@@ -165,13 +180,13 @@ function fieldValue(
   { type }: Field,
   name: string,
   options: FillOptions,
-  within: readonly Message<unknown>[],
+  enclosingMessages: readonly Message<unknown>[],
 ): unknown {
   if (typeof type === "function") {
     const inner = type();
-    // A message is left out within itself: `nested` covers that.
-    if (within.includes(inner)) return undefined;
-    return fill(inner, options, within);
+    // Skip recursive fields, which the message made by `nested` covers.
+    if (enclosingMessages.includes(inner)) return undefined;
+    return fill(inner, options, enclosingMessages);
   }
   switch (type) {
     case "bytes":

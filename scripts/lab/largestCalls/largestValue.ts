@@ -19,12 +19,13 @@ export type Schema = {
   readonly exclusiveMaximum?: number;
 };
 
-/** For elements of a list without a maximum length: the smaller they are, the more fit. */
+/** The element size for a list without a maximum length. Smaller elements let more of them fit. */
 const smallBytes = 16;
 
 export function largestValue(schema: Schema, bytesMax: number): unknown {
   const choices = schema.anyOf ?? schema.oneOf;
-  if (choices !== undefined) return longest(choices.map((each) => largestValue(each, bytesMax)));
+  if (choices !== undefined)
+    return longest(choices.map((choice) => largestValue(choice, bytesMax)));
   if (schema.const !== undefined) return schema.const;
   if (schema.enum !== undefined) return longest(schema.enum);
   switch (schema.type) {
@@ -56,30 +57,31 @@ function largestText({ pattern, maxLength = Infinity }: Schema, bytesMax: number
   const length = Math.min(maxLength, Math.max(1, bytesMax - 2));
   const text = "a".repeat(length);
   if (pattern === undefined) return text;
-  // A text of a fixed length may be longer than its share.
+  // A pattern of fixed length may need more bytes than this string was given.
   return longestMatch(pattern, length) ?? longestMatch(pattern, 1_024) ?? text;
 }
 
 function largestList({ items = {}, maxItems }: Schema, bytesMax: number): readonly unknown[] {
-  const share = maxItems === undefined ? smallBytes : Math.floor(bytesMax / maxItems) - 1;
-  const each = largestValue(items, share);
-  const count = Math.max(0, Math.floor((bytesMax - 2) / (jsonSize(each) + 1)));
-  return Array.from({ length: Math.min(count, maxItems ?? count) }, () => each);
+  const bytesPerItem = maxItems === undefined ? smallBytes : Math.floor(bytesMax / maxItems) - 1;
+  const element = largestValue(items, bytesPerItem);
+  const count = Math.max(0, Math.floor((bytesMax - 2) / (jsonSize(element) + 1)));
+  return Array.from({ length: Math.min(count, maxItems ?? count) }, () => element);
 }
 
 function largestObject(schema: Schema, bytesMax: number): object {
   const { properties = {}, additionalProperties, propertyNames } = schema;
   const names = Object.keys(properties);
   const isOpen = additionalProperties !== undefined && additionalProperties !== false;
-  const share = Math.floor(bytesMax / (names.length + (isOpen ? 1 : 0) || 1));
-  const own = names.map((name) => {
-    return [name, largestValue(properties[name] ?? {}, share - name.length - 4)] as const;
+  const bytesPerItem = Math.floor(bytesMax / (names.length + (isOpen ? 1 : 0) || 1));
+  const declaredEntries = names.map((name) => {
+    return [name, largestValue(properties[name] ?? {}, bytesPerItem - name.length - 4)] as const;
   });
-  if (!isOpen) return Object.fromEntries(own);
+  if (!isOpen) return Object.fromEntries(declaredEntries);
   const valueSchema = additionalProperties === true ? {} : additionalProperties;
   const value = Object.keys(valueSchema).length === 0 ? 0 : largestValue(valueSchema, smallBytes);
-  const known = propertyNames?.enum?.map(String);
-  const count = Math.floor(share / (jsonSize(value) + 12));
-  const others = known ?? Array.from({ length: Math.max(0, count) }, (_, at) => `a${at}`);
-  return Object.fromEntries([...own, ...others.map((name) => [name, value])]);
+  const allowedNames = propertyNames?.enum?.map(String);
+  const count = Math.floor(bytesPerItem / (jsonSize(value) + 12));
+  const extraNames =
+    allowedNames ?? Array.from({ length: Math.max(0, count) }, (_, index) => `a${index}`);
+  return Object.fromEntries([...declaredEntries, ...extraNames.map((name) => [name, value])]);
 }

@@ -1,44 +1,47 @@
 /**
- * Finds a text that matches a schema's pattern, of about the requested length.
+ * Finds a string that matches a schema's pattern, of about the requested length.
  *
- * The pattern is read as a tree, and each part of it gives one text: a choice gives its longest one, a repetition as
- * many as there is room for. Parts that do not fit into such a tree, such as lookaheads, are skipped, so the result is
- * checked in the end.
+ * The pattern is parsed into a tree, and each node generates one string: an alternation generates its longest
+ * alternative, and a repetition repeats as often as fits. Unsupported constructs, such as lookaheads, are skipped, so
+ * the result is tested against the pattern at the end.
  */
 
 type PatternNode = {
-  /** Returns one matching text. @param times for repetitions without an upper bound */
+  /**
+   * Returns one matching string.
+   * @param times the repeat count for repetitions without an upper bound
+   */
   readonly write: (times: number) => string;
 };
 
-/** @returns null if this finds none */
+/** @returns null if no matching string was found */
 export function longestMatch(pattern: string, lengthMax: number): string | null {
-  const whole = new RegExp(pattern, "u");
+  const patternRegExp = new RegExp(pattern, "u");
   const { write } = readChoice(createReader(pattern));
   for (let times = lengthMax; times >= 1; times = Math.floor(times / 2)) {
     const text = write(times);
-    if (text.length <= lengthMax && whole.test(text)) return text;
+    if (text.length <= lengthMax && patternRegExp.test(text)) return text;
   }
-  return [write(0)].find((text) => text.length <= lengthMax && whole.test(text)) ?? null;
+  return [write(0)].find((text) => text.length <= lengthMax && patternRegExp.test(text)) ?? null;
 }
 
 type Reader = {
   peek(): string;
   next(): string;
-  /** Takes the text here that matches, if any does. */
-  take(what: RegExp): string | null;
+  /** Consumes and returns the text that matches at the current position, or returns null. */
+  take(regExp: RegExp): string | null;
 };
 
 function createReader(pattern: string): Reader {
-  let at = 0;
+  let position = 0;
   return {
-    peek: () => pattern[at] ?? "",
-    next: () => pattern[at++] ?? "",
-    take(what) {
-      const found = new RegExp(what.source, "y");
-      found.lastIndex = at;
-      const [text = null] = found.exec(pattern) ?? [];
-      at += text?.length ?? 0;
+    peek: () => pattern[position] ?? "",
+    next: () => pattern[position++] ?? "",
+    take(regExp) {
+      const stickyRegExp = new RegExp(regExp.source, "y");
+      stickyRegExp.lastIndex = position;
+      const [text = null] = stickyRegExp.exec(pattern) ?? [];
+      position += text?.length ?? 0;
       return text;
     },
   };
@@ -56,28 +59,28 @@ function readChoice(reader: Reader): PatternNode {
 }
 
 function readSequence(reader: Reader): PatternNode {
-  const parts: PatternNode[] = [];
+  const nodes: PatternNode[] = [];
   while (reader.peek() !== "" && reader.peek() !== "|" && reader.peek() !== ")") {
-    parts.push(readRepeated(reader));
+    nodes.push(readRepeated(reader));
   }
-  return { write: (times) => parts.map(({ write }) => write(times)).join("") };
+  return { write: (times) => nodes.map(({ write }) => write(times)).join("") };
 }
 
 function readRepeated(reader: Reader): PatternNode {
-  const { write } = readOne(reader);
+  const { write } = readAtom(reader);
   const repetition = reader.take(/[*+?]|\{\d+(?:,\d*)?\}/);
   if (repetition === null) return { write };
-  const [, least = "0", most] = /^\{(\d+)(?:,(\d*))?\}$/.exec(repetition) ?? [];
+  const [, minText = "0", maxText] = /^\{(\d+)(?:,(\d*))?\}$/.exec(repetition) ?? [];
   const exactly = repetition.startsWith("{") && !repetition.includes(",");
-  const min = repetition === "+" ? 1 : Number(least);
-  const max = exactly ? min : repetition === "?" ? 1 : Number(most || Number.POSITIVE_INFINITY);
+  const min = repetition === "+" ? 1 : Number(minText);
+  const max = exactly ? min : repetition === "?" ? 1 : Number(maxText || Number.POSITIVE_INFINITY);
   return {
-    // Repetitions within another are short: their product would be too long.
+    // Nested repetitions are kept short, because their lengths multiply.
     write: (times) => write(max > 1 ? 1 : times).repeat(Math.max(min, Math.min(max, times))),
   };
 }
 
-function readOne(reader: Reader): PatternNode {
+function readAtom(reader: Reader): PatternNode {
   if (reader.take(/[\^$]/) !== null) return { write: () => "" };
   if (reader.take(/\((?:\?[=!]|\?<[=!])/) !== null) {
     readChoice(reader);
@@ -89,12 +92,15 @@ function readOne(reader: Reader): PatternNode {
     reader.next();
     return inner;
   }
-  const one = reader.take(/\[(?:\\.|[^\]\\])*\]|\\x[0-9a-f]{2}|\\.|./s) ?? "";
-  const character = samples.find((each) => new RegExp(`^${one}$`, "u").test(each)) ?? "";
+  const atom = reader.take(/\[(?:\\.|[^\]\\])*\]|\\x[0-9a-f]{2}|\\.|./s) ?? "";
+  const character = samples.find((each) => new RegExp(`^${atom}$`, "u").test(each)) ?? "";
   return { write: () => character };
 }
 
-/** Letters first, then other characters that occur in patterns. */
+/**
+ * Candidate characters for a character class: a letter or digit if possible, and otherwise any printable ASCII
+ * character.
+ */
 const samples = [
   "a",
   "1",

@@ -19,7 +19,7 @@ type Route = { readonly method: string; readonly path: string; readonly operatio
 
 /** Maximum length of the URL, below the common limit for headers and URL. */
 const urlBytesMax = 14_000;
-/** Maximum body here. If a route allows more, one such call would take all of the time. */
+/** The largest body that is sent. If a route allows more, one call of that size would take up the whole test. */
 const bodyBytesCap = 8 * 1_024 * 1_024;
 
 export async function routeCalls(url: string): Promise<readonly LargeCall[]> {
@@ -29,7 +29,7 @@ export async function routeCalls(url: string): Promise<readonly LargeCall[]> {
       return { method: method.toUpperCase(), path, operation };
     }),
   );
-  const names = await knownNames(url, routes);
+  const names = await collectPathValues(url, routes);
   const calls: LargeCall[] = [];
   for (const route of routes) {
     const bodyBytesMax = await probeBodyLimit(url, route, names);
@@ -50,31 +50,31 @@ function generateCalls(
     changesNothing: method === "GET",
     isEndless: false,
   } as const;
-  const plain = fillPath(path, (name) => names.get(name) ?? "1");
-  const queries = (operation.parameters ?? []).filter((each) => each.in === "query");
+  const plainPath = fillPath(path, (name) => names.get(name) ?? "1");
+  const queries = (operation.parameters ?? []).filter((parameter) => parameter.in === "query");
   const buildQuery = (parameters: typeof queries): string => {
-    const share = Math.floor(urlBytesMax / parameters.length);
+    const bytesPerParameter = Math.floor(urlBytesMax / parameters.length);
     const pairs = parameters.map(({ name, schema }): [string, string] => {
-      return [name, String(largestValue(schema, share))];
+      return [name, String(largestValue(schema, bytesPerParameter))];
     });
-    return `${plain}?${new URLSearchParams(pairs).toString().slice(0, urlBytesMax)}`;
+    return `${plainPath}?${new URLSearchParams(pairs).toString().slice(0, urlBytesMax)}`;
   };
-  const inUrl: (readonly [shape: string, path: string])[] = [
-    ["as it is", plain],
-    ...queries.map((each) => [`with ${each.name}`, buildQuery([each])] as const),
+  const urlVariants: (readonly [shape: string, path: string])[] = [
+    ["as it is", plainPath],
+    ...queries.map((parameter) => [`with ${parameter.name}`, buildQuery([parameter])] as const),
   ];
-  if (queries.length > 1) inUrl.push(["with all of its query", buildQuery(queries)]);
+  if (queries.length > 1) urlVariants.push(["with all of its query", buildQuery(queries)]);
   if (path.includes("{")) {
     const count = path.split("{").length - 1;
-    const long = fillPath(path, () => "1".repeat(urlBytesMax / count));
-    inUrl.push(["a long path", long]);
+    const longPath = fillPath(path, () => "1".repeat(urlBytesMax / count));
+    urlVariants.push(["a long path", longPath]);
   }
   const [content] = Object.entries(operation.requestBody?.content ?? {});
   if (content === undefined) {
-    return inUrl.map(([shape, path]) => ({ ...common, shape, path, body: () => null }));
+    return urlVariants.map(([shape, path]) => ({ ...common, shape, path, body: () => null }));
   }
   const [type, { schema = {} }] = content;
-  const post = { ...common, path: plain };
+  const post = { ...common, path: plainPath };
   if (!type.includes("json")) {
     return [{ ...post, shape: "bytes", body: () => Buffer.alloc(bodyBytesMax, "a") }];
   }
@@ -83,7 +83,7 @@ function generateCalls(
   const fields = Object.keys(schema.properties ?? {});
   return [
     { ...post, shape: "as described", body: makeBody(schema) },
-    // Optional fields may exclude one another in ways that no schema states.
+    // Optional fields may be mutually exclusive in ways that the schema does not state.
     { ...post, shape: "required fields", body: makeBody(withoutOptional(schema)) },
     ...hostileTexts(fields, bodyBytesMax).map(({ shape, make }) => {
       return { ...post, shape, changesNothing: true, body: () => Buffer.from(make()) };
@@ -100,8 +100,8 @@ function fillPath(path: string, getParameter: (name: string) => string): string 
   return path.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(getParameter(name)));
 }
 
-/** Names from a node's responses, for paths that need one. */
-async function knownNames(
+/** Collects field values from a node's responses, to fill in path parameters of the same name. */
+async function collectPathValues(
   url: string,
   routes: readonly Route[],
 ): Promise<ReadonlyMap<string, string>> {
@@ -124,10 +124,13 @@ async function knownNames(
 }
 
 const responseMsMax = 10_000;
-/** No route allows a body of this length. The refusal says what is allowed. */
+/** No route allows a body of this length. The error message states the route's limit. */
 const tooLongBytes = 2 ** 40;
 
-/** @returns 1 MiB if the refusal has another reason */
+/**
+ * Finds a route's body size limit by announcing an oversized body.
+ * @returns 1 MiB if the request is rejected for another reason
+ */
 function probeBodyLimit(
   url: string,
   { method, path, operation }: Route,

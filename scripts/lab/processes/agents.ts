@@ -38,7 +38,7 @@ export function localAgents(
       const socket = socketPath(number);
       if (!existsSync(socket))
         throw new ChangeError(`${name}'s guest agent is already unreachable`);
-      // The agent goes on listening, under a name that nobody looks for.
+      // The agent keeps listening, but on a renamed socket that the node does not find.
       await rename(socket, `${socket}${hiddenSuffix}`);
       log(`${name}'s guest agent is unreachable`);
     },
@@ -53,7 +53,7 @@ export function localAgents(
   };
 }
 
-/** The part that runs the processes: in this process, or at the other end of a socket. */
+/** The launcher that runs the cluster's processes. It is either in this process or behind the control socket. */
 export type Starter = {
   execute(request: FaultRequest): Promise<void>;
   notes(): Promise<readonly NodeFaultLabel[]>;

@@ -12,7 +12,7 @@ import { agentlessMark, type Observation, type ObservedNode, observeNode } from 
 
 const chainTimeoutMs = 2_000;
 
-/** @param notes faults on single nodes that the starter knows of */
+/** @param notes the faults on individual nodes that the starter reports */
 export async function observe(
   record: ClusterRecord,
   notes: readonly NodeFaultLabel[],
@@ -27,25 +27,25 @@ export async function observe(
 }
 
 function describeNode(record: ClusterRecord, number: number, notes: readonly NodeFaultLabel[]) {
-  const own = notes.filter((note) => note.number === number);
+  const nodeFaults = notes.filter((note) => note.number === number);
   return {
     number,
     url: nodeUrl(record, number),
     process: readProcessState(record, nodeName(number)),
-    marks: [...(hasAgent(record, number) ? [] : [agentlessMark]), ...own],
+    marks: [...(hasAgent(record, number) ? [] : [agentlessMark]), ...nodeFaults],
   };
 }
 
 function readProcessState({ processes }: ClusterRecord, name: string): ObservedNode["process"] {
   const process = processes.find((each) => each.name === name);
   if (process === undefined || !isRunning(process)) return "down";
-  // If the system does not report it, the node is asked instead, and does not answer.
+  // If the operating system does not report the process state, a paused node shows up as running but unresponsive.
   return isStopped(process.pid) === true ? "paused" : "runs";
 }
 
 function hasAgent({ socketDir, processes }: ClusterRecord, number: number): boolean {
-  const served = processes.some(
+  const isAgentRunning = processes.some(
     (process) => /^(?:simulator|agent\d+)$/.test(process.name) && isRunning(process),
   );
-  return served && existsSync(guestSocket(socketDir, nodeName(number)));
+  return isAgentRunning && existsSync(guestSocket(socketDir, nodeName(number)));
 }

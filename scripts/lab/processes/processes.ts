@@ -52,7 +52,7 @@ export function openProcesses(
   };
   return {
     async observe() {
-      // A starter that is starting or stopping takes no requests. Then there are no faults by hand.
+      // A starter that is starting or stopping accepts no requests, and has no injected faults to report.
       const notes = await starter.notes().catch(() => []);
       return observe(requireRunningRecord(layout), notes);
     },
@@ -86,11 +86,12 @@ export function openProcesses(
 }
 
 function localClones(layout: Layout, { execute }: Starter): CloneFaults {
-  const runs = (number: number) =>
+  const isCloneRunning = (number: number) =>
     requireRunningRecord(layout).processes.some(({ name }) => name === cloneName(number));
   return {
     async prepare(number) {
-      if (runs(number)) throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
+      if (isCloneRunning(number))
+        throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
       await copyDisk(layout.nodeDir(nodeName(number)), cloneDisk(layout, number));
     },
     async start(number) {
@@ -101,7 +102,7 @@ function localClones(layout: Layout, { execute }: Starter): CloneFaults {
     },
     async endAll() {
       for (const { number } of requireRunningRecord(layout).nodes.filter((node) =>
-        runs(node.number),
+        isCloneRunning(node.number),
       )) {
         await execute({ kind: "node-fault", act: "end-clone", number });
       }
@@ -109,17 +110,17 @@ function localClones(layout: Layout, { execute }: Starter): CloneFaults {
   };
 }
 
-/** The disks of local nodes: folders. */
+/** Disk faults for local nodes, whose disks are folders. */
 export function localDisks(layout: Layout, log: (line: string) => void): DiskFaults {
   const diskPath = (number: number) => layout.nodeDir(nodeName(number));
   const savedPath = (number: number) => join(layout.savedDir, nodeName(number));
   return {
     async save(number) {
       // The new copy replaces the old one only once it is complete.
-      const next = `${savedPath(number)}.next`;
-      await copyDisk(diskPath(number), next);
+      const temporaryPath = `${savedPath(number)}.next`;
+      await copyDisk(diskPath(number), temporaryPath);
       await rm(savedPath(number), { recursive: true, force: true });
-      await rename(next, savedPath(number));
+      await rename(temporaryPath, savedPath(number));
       log(`${nodeName(number)}'s disk kept below ${layout.savedDir}`);
     },
     async requireSaved(number) {
@@ -133,7 +134,7 @@ export function localDisks(layout: Layout, log: (line: string) => void): DiskFau
   };
 }
 
-/** Copies into a folder of its own. Nobody may write to the disk meanwhile. */
+/** Copies a disk into a new folder, replacing any earlier copy. The disk must not be written meanwhile. */
 export async function copyDisk(from: string, to: string): Promise<void> {
   await rm(to, { recursive: true, force: true });
   await makePrivateFolder(to);

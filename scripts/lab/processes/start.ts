@@ -35,7 +35,7 @@ export async function startProcesses(
   const conditions = createDiskConditions(layout.faultsDir);
   const adaptNode: AdaptNode = (number, command) =>
     faultInjection.adaptNode(number, conditions.adapt(number, command));
-  const end = async (cluster: Cluster | null, keepDisks: boolean) => {
+  const shutDown = async (cluster: Cluster | null, keepDisks: boolean) => {
     await cluster?.stop();
     await faultInjection.close();
     await disks.close(keepDisks ? join(dataDir, "disks") : null);
@@ -45,7 +45,7 @@ export async function startProcesses(
     { ...options, ...faultInjection, adaptNode, dataDir: layout.dataDir },
     signal,
   ).catch(async (error: unknown) => {
-    await end(null, false);
+    await shutDown(null, false);
     throw error;
   });
   const cluster = openProcesses(layout, inProcessStarter(started), () => undefined);
@@ -68,7 +68,7 @@ export async function startProcesses(
         mandates: await cluster.chain.mandates().catch(unseen),
       };
     },
-    stop: (keepDisks) => end(started, keepDisks),
+    stop: (keepDisks) => shutDown(started, keepDisks),
   };
 }
 

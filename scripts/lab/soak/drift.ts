@@ -1,8 +1,8 @@
 /**
- * The drift of a series: the median slope between all pairs of its samples (Theil and Sen).
- * Outliers such as a slow response or a garbage collection hardly move it.
+ * Estimates the drift of a series as the median slope between all pairs of its samples (the Theil-Sen estimator).
+ * Outliers such as a slow response or a garbage collection hardly affect it.
  *
- * Pairs are made within one boot of one node: a restart empties memory, and says nothing of growth.
+ * Samples are paired only within one boot of one node, because a restart frees memory and would hide growth.
  */
 
 export type Point = { readonly seconds: number; readonly value: number; readonly boot: number };
@@ -41,7 +41,7 @@ export function computeDrift(points: readonly Point[]): Drift | null {
   };
 }
 
-/** Leaves out the time in which each boot warmed up: some caches and tables fill only once. */
+/** Drops each boot's warm-up period, in which some caches and tables fill for the first time. */
 export function dropWarmUp(points: readonly Point[], warmUpSeconds: number): readonly Point[] {
   const startSeconds = new Map<number, number>();
   for (const { boot, seconds } of points) {

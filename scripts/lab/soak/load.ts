@@ -1,4 +1,4 @@
-/** A steady, moderate load that accounts for each of its writes. */
+/** A steady, moderate load that tracks the outcome of each of its writes. */
 import { setTimeout as delay } from "node:timers/promises";
 import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
@@ -21,24 +21,27 @@ const paceMs = 50;
 const writesPerRead = 10;
 
 export function startLoad(urls: () => readonly string[], clients: number): Load {
-  const ending = new AbortController();
-  const { signal } = ending;
+  const abortController = new AbortController();
+  const { signal } = abortController;
   let stopping = false;
   let [started, sent, acknowledged] = [0, 0, 0];
 
-  const sending: typeof fetch = (url, init) => {
+  const countingFetch: typeof fetch = (url, init) => {
     if (init?.method === "POST") sent += 1;
     return fetch(url, init);
   };
 
-  async function client(position: number): Promise<void> {
+  async function runClient(position: number): Promise<void> {
     for (let turn = position; !stopping; turn++) {
-      const all = urls();
-      const first = turn % all.length;
-      // A client stays with the node that answers, so a new one starts at each node in turn.
-      const counter = createCounterClient([...all.slice(first), ...all.slice(0, first)], sending);
+      const allUrls = urls();
+      const first = turn % allUrls.length;
+      // A client sticks to the first node that responds, so create a new client that starts at each node in turn.
+      const counter = createCounterClient(
+        [...allUrls.slice(first), ...allUrls.slice(0, first)],
+        countingFetch,
+      );
       await counter.call("GET /counter", { signal }).catch(() => undefined);
-      for (let left = writesPerRead; left > 0 && !stopping; left--) {
+      for (let writesLeft = writesPerRead; writesLeft > 0 && !stopping; writesLeft--) {
         const dueMs = performance.now() + paceMs;
         started += 1;
         await counter.call("POST /increment", { signal, timeoutMs: Number.POSITIVE_INFINITY }).then(
@@ -52,12 +55,12 @@ export function startLoad(urls: () => readonly string[], clients: number): Load 
     }
   }
 
-  const running = Array.from({ length: clients }, (_, position) => client(position));
+  const running = Array.from({ length: clients }, (_, position) => runClient(position));
   return {
     async stop(timeoutMs) {
       stopping = true;
       await Promise.race([Promise.all(running), delay(timeoutMs, undefined, { ref: false })]);
-      ending.abort();
+      abortController.abort();
       await Promise.all(running);
       return { acknowledged, retries: sent - started, open: started - acknowledged };
     },

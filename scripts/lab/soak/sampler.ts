@@ -38,10 +38,10 @@ type TimedResponse = { readonly text: string; readonly tookMs: number };
 /** null: the node does not answer. */
 async function fetchTimed(url: string): Promise<TimedResponse | null> {
   try {
-    const sinceMs = performance.now();
+    const startedMs = performance.now();
     const response = await fetch(url, { signal: AbortSignal.timeout(requestTimeoutMs) });
     const text = await response.text();
-    return response.ok ? { text, tookMs: performance.now() - sinceMs } : null;
+    return response.ok ? { text, tookMs: performance.now() - startedMs } : null;
   } catch {
     return null;
   }
@@ -75,7 +75,7 @@ function directorySize(directory: string): number {
     .reduce((sum, { parentPath, name }) => sum + fileSize(join(parentPath, name)), 0);
 }
 
-/** A segment's file may be gone by now. */
+/** Returns 0 for a missing file, because a log segment may have been deleted since the folder was listed. */
 function fileSize(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }

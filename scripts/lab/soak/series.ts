@@ -5,7 +5,7 @@ export type Sample = Readonly<Record<SeriesName, number | null>> & {
   /** Time since the load began. */
   readonly seconds: number;
   readonly node: string;
-  /** Tells the boots of a node apart; null while the node does not run. */
+  /** Distinguishes the boots of a node. Null while the node is not running. */
   readonly pid: number | null;
 };
 
@@ -13,8 +13,8 @@ type Series = {
   readonly about: string;
   readonly unit: string;
   /**
-   * Growth over the measured time, by the fitted line, that still counts as none. It allows for
-   * what fills up and empties again, such as the log between two snapshots.
+   * The largest growth over the measured time, according to the fitted slope, that is still accepted. It allows for
+   * values that rise and fall again, such as the log's size between two snapshots.
    */
   readonly growthMax: number;
 };

@@ -1,4 +1,4 @@
-/** The verdict on a run: the drift of each node's series, and whether each write counted once. */
+/** The verdict on a soak run: the drift of each node's series, and whether each write was applied exactly once. */
 import { computeDrift, type Drift, dropWarmUp, type Point } from "./drift.ts";
 import type { Outcome } from "./load.ts";
 import { type Sample, type SeriesName, series, seriesNames } from "./series.ts";
@@ -18,7 +18,9 @@ export type WriteAudit = Outcome & {
   readonly verdict: "each counted once" | "acknowledged writes are lost" | "writes counted twice";
 };
 
-/** Tables that fill only once do so in this share of a run, or in half an hour. */
+/**
+ * The warm-up, in which caches and tables fill for the first time, lasts this share of a run, but at most half an hour.
+ */
 const warmUpShare = 0.25;
 const warmUpSecondsMax = 1_800;
 
@@ -51,12 +53,12 @@ function analyzeSeries(
 
 /** An unacknowledged write may or may not have been applied. */
 export function auditWrites(outcome: Outcome, before: number, after: number): WriteAudit {
-  const grown = after - before;
+  const counterIncrease = after - before;
   const { acknowledged, open } = outcome;
   const verdict =
-    grown < acknowledged
+    counterIncrease < acknowledged
       ? "acknowledged writes are lost"
-      : grown > acknowledged + open
+      : counterIncrease > acknowledged + open
         ? "writes counted twice"
         : "each counted once";
   return { ...outcome, before, after, verdict };

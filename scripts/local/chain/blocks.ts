@@ -1,4 +1,4 @@
-/** Controls the local chain's blocks, and makes a leader's call to the contract. */
+/** Controls the local chain's blocks, and calls the contract on behalf of a leader. */
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
@@ -8,24 +8,24 @@ import { membershipReader } from "../../contracts/membership.ts";
 import { openOutbox } from "../../contracts/outbox.ts";
 import { ChangeError } from "../../lib/failure.ts";
 
-/** Operations on the chain's blocks, whatever program runs the chain or stands in front of it. */
+/** Operations on the chain's blocks. They work whichever program runs the chain, and also through a proxy. */
 export type Blocks = {
-  /** `null`: a block per transaction, at once. */
+  /** `null` mines a block immediately for each transaction. */
   setBlockTime(seconds: number | null): Promise<void>;
   mine(blocks: number): Promise<void>;
   /**
-   * Reverts the last blocks and their transactions, as far as the fault model allows: never
-   * those that made the members, nor a cold start.
+   * Reverts the last blocks and their transactions, as far as the fault model allows. It never reverts a block that
+   * changed the membership or recorded a cold start.
    *
-   * @param how `reorg` puts as many empty blocks in their place, `rollback` none
+   * @param how `reorg` replaces the blocks with the same number of empty blocks, and `rollback` does not replace them
    * @returns the number of blocks that were reverted
    */
   revert(how: "reorg" | "rollback", blocks: number): Promise<number>;
-  /** The mandates that the chain shows as begun, in its order. */
+  /** The mandates that have started on the chain, in on-chain order. */
   mandates(): Promise<readonly number[]>;
 };
 
-/** Without these events, there is no cluster that could recover. */
+/** Blocks with these events are never reverted, because the cluster could not recover from losing them. */
 const irreversibleEvents = [
   "NodeRegistered",
   "MemberAdmitted",
@@ -51,7 +51,7 @@ export function createBlockControls(rpc: Endpoint, getContract: () => Promise<st
 
   return {
     async setBlockTime(seconds) {
-      // The order matters: an interval of 0 stops all mining, a block per transaction as well.
+      // The order matters: an interval of 0 stops all mining, including automine.
       await rpc.call("evm_setIntervalMining", [seconds ?? 0]);
       await rpc.call("evm_setAutomine", [seconds === null]);
       if (seconds === null) await rpc.call("evm_mine", []);
@@ -78,29 +78,29 @@ export function createBlockControls(rpc: Endpoint, getContract: () => Promise<st
 
 export type HandOver = {
   readonly contract: string;
-  /** Each is given by its client URL. */
+  /** The client URL of the leader. `successor` is a client URL too. */
   readonly leader: string;
   readonly successor: string;
 };
 
 /**
- * Makes the leader's call to the contract, in its name, so that another member leads.
+ * Calls `handOver` on the contract from the leader's account, so that another member becomes the leader.
  *
- * @throws Error saying why the contract refuses
+ * @throws Error with the reason if the contract rejects the call
  */
 export async function handOver(
   rpc: Endpoint,
   { contract, leader, successor }: HandOver,
 ): Promise<void> {
   const { mandate, members } = await membershipReader(rpc, contract).membership();
-  const seatAt = (url: string) => {
-    const seat = members.find(({ endpoint }) => endpoint === url);
-    if (seat !== undefined) return seat;
+  const findMember = (url: string) => {
+    const member = members.find(({ endpoint }) => endpoint === url);
+    if (member !== undefined) return member;
     throw new ChangeError(`the contract knows no member at ${url}`);
   };
-  const { wallet } = seatAt(leader);
+  const { wallet } = findMember(leader);
   const call = AbiFunction.fromAbi(membershipAbi, "handOver");
-  const data = AbiFunction.encodeData(call, [BigInt(mandate), seatAt(successor).slot]);
+  const data = AbiFunction.encodeData(call, [BigInt(mandate), findMember(successor).slot]);
   await impersonate(rpc, wallet, async () => {
     const outbox = await openOutbox(rpc, wallet);
     await outbox.send("hand over", { to: contract, data });
@@ -115,11 +115,11 @@ export async function fetchBlockNumber(rpc: Endpoint): Promise<number> {
 async function impersonate(
   rpc: Endpoint,
   account: string,
-  act: () => Promise<unknown>,
+  action: () => Promise<unknown>,
 ): Promise<void> {
   await rpc.call("anvil_impersonateAccount", [account]);
   try {
-    await act();
+    await action();
   } finally {
     await rpc.call("anvil_stopImpersonatingAccount", [account]);
   }

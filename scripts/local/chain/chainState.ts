@@ -1,8 +1,8 @@
 /**
- * The chain's state on disk, and a complete copy of it.
+ * The chain's state file, and an intact backup of it.
  *
- * anvil truncates its state file and rewrites it. If it is killed meanwhile, it leaves a torn
- * file, with which it would never start again.
+ * anvil truncates its state file and rewrites it. If it is killed meanwhile, it leaves a partially written (torn) file,
+ * and then cannot start again.
  */
 import { readFileSync, renameSync, statSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
@@ -10,9 +10,9 @@ import { open, rename } from "node:fs/promises";
 const copyIntervalMs = 5_000;
 
 /**
- * Replaces a torn state by the last complete copy. No anvil may run meanwhile.
+ * Replaces a torn state file with the last intact backup. anvil must not be running.
  *
- * @returns what was done, for people; `null`: nothing
+ * @returns a description of the repair, or `null` if none was needed
  */
 export function repairChainState(stateFile: string): string | null {
   if (!exists(stateFile) || isIntact(stateFile)) return null;
@@ -22,11 +22,11 @@ export function repairChainState(stateFile: string): string | null {
   return `${stateFile} was torn; went back to the last copy of it`;
 }
 
-/** Copies the state at intervals, whenever it is complete. Returns a function that ends this. */
+/** Backs up the state periodically, whenever it is intact. Returns a function that stops the backups. */
 export function keepChainStateCopied(stateFile: string): () => void {
   let copying: Promise<void> = Promise.resolve();
   const timer = setInterval(() => {
-    // A failed copy does no harm: the chain runs on the state itself.
+    // A failed backup is harmless, because the chain uses the original file.
     copying = copying.then(() => copyChainState(stateFile)).catch(() => undefined);
   }, copyIntervalMs);
   timer.unref();
@@ -38,15 +38,15 @@ export async function copyChainState(stateFile: string): Promise<void> {
   if (!exists(stateFile)) return;
   const text = readFileSync(stateFile, "utf8");
   if (!isJson(text)) return;
-  const next = `${backupPath(stateFile)}.next`;
-  const file = await open(next, "w");
+  const temporaryPath = `${backupPath(stateFile)}.next`;
+  const file = await open(temporaryPath, "w");
   try {
     await file.writeFile(text);
     await file.datasync();
   } finally {
     await file.close();
   }
-  await rename(next, backupPath(stateFile));
+  await rename(temporaryPath, backupPath(stateFile));
 }
 
 function backupPath(stateFile: string): string {

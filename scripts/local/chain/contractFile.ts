@@ -1,12 +1,15 @@
-/** The file in which the set-up leaves the contract's address. Nodes read it as environment (`node --env-file`). */
+/**
+ * The file to which the set-up writes the contract's address. Nodes load it as environment variables (`node
+ * --env-file`).
+ */
 import { readFileSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 
-/** Writes the file in one step, so that nobody finds half of it. */
+/** Writes the file atomically, so that no reader sees a partial file. */
 export async function writeContractFile(path: string, contract: string): Promise<void> {
-  const next = `${path}.next`;
-  await writeFile(next, `CONTRACT_ADDRESS=${contract}\n`);
-  await rename(next, path);
+  const temporaryPath = `${path}.next`;
+  await writeFile(temporaryPath, `CONTRACT_ADDRESS=${contract}\n`);
+  await rename(temporaryPath, path);
 }
 
 /** @returns `null` if there is no such file */

@@ -1,9 +1,9 @@
 /**
- * The set-up as a program of its own, for a cluster whose parts are containers. Writes the
- * contract's address into a file that the nodes read as environment (`node --env-file`).
+ * Runs the chain set-up as a standalone program, for a cluster of containers. Writes the contract's address to a file
+ * that the nodes load as environment variables (`node --env-file`).
  *
- * Environment: RPC_URL; AGENTS, comma-separated `name=endpoint`; CONTRACT_FILE.
- * Exit codes: 0 when the chain is ready, 1 when it cannot be, 2 when configured wrongly.
+ * Environment: RPC_URL; AGENTS, comma-separated `name=endpoint`; CONTRACT_FILE. Exit codes: 0 if the chain is ready, 1
+ * if the set-up failed, 2 if the configuration is invalid.
  */
 import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -13,15 +13,15 @@ import { readContractFile, writeContractFile } from "./contractFile.ts";
 import { setUp } from "./setup.ts";
 
 const timeoutMs = 60_000;
-const misconfigured = 2;
+const misconfiguredExitCode = 2;
 
-const agents = z
+const agentsSchema = z
   .string()
   .transform((text) => text.split(",").map((pair) => pair.split("=", 2)))
   .pipe(z.array(z.tuple([z.string().min(1), z.string().min(1)])).min(1));
 const environmentSchema = z.object({
   RPC_URL: z.url({ protocol: /^https?$/ }),
-  AGENTS: agents,
+  AGENTS: agentsSchema,
   CONTRACT_FILE: z.string().min(1),
 });
 
@@ -32,7 +32,7 @@ async function main(): Promise<number> {
   if (!environment.success) {
     for (const { path, message } of environment.error.issues)
       printLine(`${path.join(".")}: ${message}`);
-    return misconfigured;
+    return misconfiguredExitCode;
   }
   const { RPC_URL: rpcUrl, AGENTS: pairs, CONTRACT_FILE: contractFile } = environment.data;
   try {
@@ -44,8 +44,8 @@ async function main(): Promise<number> {
       timeoutMs,
     });
     if (deployment.deployed) await writeContractFile(contractFile, deployment.contract);
-    const what = deployment.deployed ? "deployed" : "found";
-    printLine(`contract ${deployment.contract} ${what} on chain ${deployment.chainId}`);
+    const outcome = deployment.deployed ? "deployed" : "found";
+    printLine(`contract ${deployment.contract} ${outcome} on chain ${deployment.chainId}`);
     const rpc = createRpcEndpoint(rpcUrl, 0, timeoutMs);
     const { jobBook, deploymentBook, governance } = await findContracts(rpc, deployment.contract);
     printLine(`job book ${jobBook}`);

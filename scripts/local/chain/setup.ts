@@ -1,10 +1,10 @@
 /**
- * Makes a chain ready for a cluster. Deploys the membership contract, its job book and its deployment book, and gives
- * every node wallet gas and a token, which the operator holds and lends to it. The operator is a development chain's
- * unlocked account; no key is needed or kept.
+ * Prepares a chain for a cluster. Deploys the membership contract, its job book and its deployment book. Funds every
+ * node's wallet and assigns it a token, which the operator continues to own. The operator is an unlocked account of a
+ * development chain, so no key is needed or stored.
  *
- * This is safe to repeat. With the contract's address it fills up wallets, and lends tokens only to nodes that never
- * registered, so that a revoked member stays revoked.
+ * This is safe to repeat. Given the address of an existing contract, it tops up the wallets, and assigns tokens only to
+ * nodes that never registered, so that a revoked member stays revoked.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import * as ContractAddress from "ox/ContractAddress";
@@ -36,7 +36,7 @@ export type SetUpRequest = {
   readonly agents: readonly AgentAddress[];
   /** The contract of an earlier set-up; `null` deploys one. */
   readonly contract: string | null;
-  /** The limit for the guest agents, and again for the transactions. */
+  /** The timeout for reaching the guest agents, and separately for mining the transactions. */
   readonly timeoutMs: number;
 };
 
@@ -55,7 +55,7 @@ export type SetUpNode = {
   readonly name: string;
   /** Lower case. */
   readonly wallet: string;
-  /** The contract's record before the set-up. */
+  /** The node's state in the contract before the set-up. */
   readonly before: NodeOnChain;
 };
 
@@ -68,14 +68,14 @@ export class SetUpError extends Error {
 /** Enough for years of registrations and votes on a development chain. */
 const funds = Value.fromEther("100");
 const fundsMin = Value.fromEther("1");
-/** More than the creation of any of them takes. */
+/** More gas than any of the contracts needs for its deployment. */
 const creationGas = 16_000_000n;
 /** Gas of a transfer to a wallet that is not a contract. */
 const transferGas = 21_000n;
-/** More than a cluster of today needs, so that members can be added later. */
+/** More members than a cluster needs at first, so that members can be added later. */
 const membersMax = 64;
 const callTimeoutMs = 10_000;
-const unknown: NodeOnChain = { standing: "none", tokenId: 0n };
+const unregisteredNode: NodeOnChain = { standing: "none", tokenId: 0n };
 
 const ownerFunctions = {
   setAppId: AbiFunction.fromAbi(membershipAbi, "setAppId"),
@@ -85,8 +85,8 @@ const ownerFunctions = {
 };
 
 /**
- * @throws SetUpError if the contract is gone, a transaction fails, or the agents are not of one app
- * @throws ChainError, EnclaveError if the chain or a guest agent does not answer
+ * @throws SetUpError if the contract no longer exists, a transaction fails, or the agents belong to different apps
+ * @throws ChainError, EnclaveError if the chain or a guest agent does not respond
  */
 export async function setUp(request: SetUpRequest): Promise<Deployment> {
   const { rpcUrl, agents, contract, timeoutMs } = request;
@@ -95,34 +95,34 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
     readCandidates(agents, timeoutMs),
     fetchQuantity(rpc, "eth_chainId", []),
   ]);
-  const first = requireOneApp(candidates);
+  const firstCandidate = requireOneApp(candidates);
   const outbox = await openOutbox(rpc);
 
-  const found = contract === null ? null : await requireContract(rpc, contract);
-  const address = found ?? (await deploy(outbox, first, candidates.length));
-  if (found === null) await configure(outbox, address, first);
-  const reader = found === null ? null : membershipReader(rpc, found);
+  const existingContract = contract === null ? null : await requireContract(rpc, contract);
+  const address = existingContract ?? (await deploy(outbox, firstCandidate, candidates.length));
+  if (existingContract === null) await configure(outbox, address, firstCandidate);
+  const reader = existingContract === null ? null : membershipReader(rpc, existingContract);
   const nodes = await Promise.all(candidates.map((candidate) => readNode(reader, candidate)));
   await grantTokens(rpc, outbox, address, nodes, reader);
   for (const node of nodes) await fund(rpc, outbox, node);
   for (const { kind, data } of await findMissingJobContracts(rpc, address)) {
     await outbox.send(`deploy the ${kind}`, { to: factory, data });
   }
-  const others = [
+  const otherContracts = [
     await findDevelopmentBook(rpc, address),
     ...(await findDevelopmentContracts(rpc, address)),
   ];
-  for (const { address: target, data } of await findMissingContracts(rpc, others)) {
-    // The gas is given because an estimate for the governance would need its token to be mined.
+  for (const { address: target, data } of await findMissingContracts(rpc, otherContracts)) {
+    // Set the gas explicitly: an estimate for the governance contract would fail until its token's deployment is mined.
     await outbox.send(`deploy ${target}`, { to: factory, data, gas: creationGas });
   }
   await outbox.settled(timeoutMs);
   return {
     chainId: Number(chainId),
     contract: address,
-    appId: first.appId,
+    appId: firstCandidate.appId,
     nodes,
-    deployed: found === null,
+    deployed: existingContract === null,
   };
 }
 
@@ -133,19 +133,19 @@ async function readNode(
   return {
     name,
     wallet: wallet.toLowerCase(),
-    before: (await reader?.node(wallet)) ?? unknown,
+    before: (await reader?.node(wallet)) ?? unregisteredNode,
   };
 }
 
 function requireOneApp(candidates: readonly Candidate[]): Candidate {
-  const [first, ...others] = candidates;
-  if (first === undefined) throw new SetUpError("a cluster has at least one member");
-  const mismatch = others.find(
-    ({ appId, kmsRoot }) => appId !== first.appId || kmsRoot !== first.kmsRoot,
+  const [firstCandidate, ...otherCandidates] = candidates;
+  if (firstCandidate === undefined) throw new SetUpError("a cluster has at least one member");
+  const mismatch = otherCandidates.find(
+    ({ appId, kmsRoot }) => appId !== firstCandidate.appId || kmsRoot !== firstCandidate.kmsRoot,
   );
-  if (mismatch === undefined) return first;
+  if (mismatch === undefined) return firstCandidate;
   throw new SetUpError(
-    `${mismatch.name} belongs to another app or KMS than ${first.name}: one contract admits one app`,
+    `${mismatch.name} belongs to another app or KMS than ${firstCandidate.name}: one contract admits one app`,
   );
 }
 
@@ -158,13 +158,20 @@ async function requireContract(rpc: Endpoint, contract: string): Promise<string>
   );
 }
 
-/** The address is known at once: later transactions need not wait for the block. */
-async function deploy(outbox: Outbox, first: Candidate, genesisSize: number): Promise<string> {
+/**
+ * Deploys the membership contract. Its address is computed from the nonce, so later transactions need not wait for it
+ * to be mined.
+ */
+async function deploy(
+  outbox: Outbox,
+  firstCandidate: Candidate,
+  genesisSize: number,
+): Promise<string> {
   const data = membershipCreation({
     name: "dstack cluster node access",
     symbol: "NODE",
     owner: outbox.from,
-    kmsRoot: first.kmsRoot as `0x${string}`,
+    kmsRoot: firstCandidate.kmsRoot as `0x${string}`,
     genesisSize,
     maxMembers: membersMax,
   });
@@ -184,13 +191,13 @@ async function configure(outbox: Outbox, address: string, app: Candidate): Promi
     gas: callGas,
     data: AbiFunction.encodeData(addComposeHash, [`0x${app.composeHash}`]),
   });
-  // Agents do not know their own device's id, and the ids of simulators mean nothing.
+  // Agents do not know their own device id, and simulated device ids are meaningless.
   await outbox.send("allow any device", {
     to: address,
     gas: callGas,
     data: AbiFunction.encodeData(setAllowAnyDevice, [true]),
   });
-  // The operator owns the contract until a vote accepts it.
+  // The operator remains the owner until a governance vote accepts the transfer.
   const timelock = computeTimelockAddress(developmentGovernanceCreation(address).address);
   await outbox.send("offer the contract to the votes", {
     to: address,
@@ -211,15 +218,15 @@ async function grantTokens(
   );
   if (newcomers.length === 0) return;
   const names = newcomers.map(({ name }) => name);
-  const spare =
+  const spareTokens =
     reader === null
       ? null
       : await chooseSpareTokens({ rpc, contract, operator: outbox.from, names });
-  let newest = (await reader?.tokenCount()) ?? 0n;
+  let lastTokenId = (await reader?.tokenCount()) ?? 0n;
   for (const { name, wallet } of newcomers) {
-    const free = spare?.get(name);
-    if (free === undefined) await mint(outbox, contract, name);
-    await lend(outbox, contract, { name, wallet, tokenId: free ?? ++newest });
+    const spareTokenId = spareTokens?.get(name);
+    if (spareTokenId === undefined) await mint(outbox, contract, name);
+    await lend(outbox, contract, { name, wallet, tokenId: spareTokenId ?? ++lastTokenId });
   }
 }
 

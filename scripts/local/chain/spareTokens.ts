@@ -1,6 +1,6 @@
 /**
- * Chooses the unused tokens that new nodes get. A member is known by the name of its token, which cannot be changed.
- * So a node gets a token with another name only if the operator cannot mint one.
+ * Chooses unused tokens for new nodes. A member is shown under the name of its token, which cannot be changed. So a
+ * node gets a token with a different name only if the operator cannot mint a new token.
  */
 import { createTokenNameFinder } from "../../../node/src/chain/contract/tokenNames.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -21,24 +21,24 @@ const consideredMax = 64;
 const searchLimits = { pauseMs: 0, scanRequestsMax: 10 };
 const searchMsMax = 10_000;
 
-/** @returns the token for each name. A node whose name is missing needs a new token. */
+/** @returns the chosen token for each name. A node whose name is not in the map needs a new token. */
 export async function chooseSpareTokens(
   request: SpareTokenRequest,
 ): Promise<ReadonlyMap<string, bigint>> {
   const { rpc, contract, operator, names } = request;
   const reader = membershipReader(rpc, contract);
-  const spare = await reader.spareTokens(operator, consideredMax);
-  if (spare.length === 0) return new Map();
-  const minted = await readNames(request, spare);
+  const spareTokenIds = await reader.spareTokens(operator, consideredMax);
+  if (spareTokenIds.length === 0) return new Map();
+  const tokenNames = await readNames(request, spareTokenIds);
   const chosen = new Map<string, bigint>();
   for (const name of names) {
-    const tokenId = spare.find((id) => minted.get(id) === name);
+    const tokenId = spareTokenIds.find((id) => tokenNames.get(id) === name);
     if (tokenId !== undefined) chosen.set(name, tokenId);
   }
   if ((await reader.owner()) === operator) return chosen;
-  const others = spare.filter((id) => ![...chosen.values()].includes(id));
-  for (const name of names.filter((one) => !chosen.has(one))) {
-    const tokenId = others.pop();
+  const unchosenTokens = spareTokenIds.filter((id) => ![...chosen.values()].includes(id));
+  for (const name of names.filter((nodeName) => !chosen.has(nodeName))) {
+    const tokenId = unchosenTokens.pop();
     if (tokenId !== undefined) chosen.set(name, tokenId);
   }
   return chosen;
@@ -49,8 +49,8 @@ async function readNames(
   tokenIds: readonly bigint[],
 ): Promise<ReadonlyMap<bigint, string>> {
   const names = new Map<bigint, string>();
-  const find = createTokenNameFinder(rpc, contract, searchLimits);
-  await find({
+  const findTokenNames = createTokenNameFinder(rpc, contract, searchLimits);
+  await findTokenNames({
     tokenIds,
     newestBlock: await fetchQuantity(rpc, "eth_blockNumber", []),
     onName: (tokenId, name) => names.set(tokenId, name),

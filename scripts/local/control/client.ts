@@ -24,15 +24,18 @@ export async function requestChange(
   request: ChangeRequest,
   onProgress: (line: string) => void,
 ): Promise<number | null> {
-  let changed: number | null = null;
+  let changedNode: number | null = null;
   for await (const response of sendRequest(request, layout)) {
     if (response.kind === "progress") onProgress(response.text);
-    if (response.kind === "changed") changed = response.number;
+    if (response.kind === "changed") changedNode = response.number;
   }
-  return changed;
+  return changedNode;
 }
 
-/** The faults on single nodes that the starter knows of. @throws ChangeError */
+/**
+ * Fetches the faults on individual nodes from the starter.
+ * @throws ChangeError
+ */
 export async function requestNotes(layout: Layout): Promise<readonly NodeFaultLabel[]> {
   const notes: NodeFaultLabel[] = [];
   for await (const response of sendRequest({ kind: "notes" }, layout)) {
@@ -43,7 +46,10 @@ export async function requestNotes(layout: Layout): Promise<readonly NodeFaultLa
   return notes;
 }
 
-/** Progress until the request is done. @throws ChangeError */
+/**
+ * Sends a request, and yields its progress messages until it is done.
+ * @throws ChangeError
+ */
 async function* sendRequest(
   request: ChangeRequest,
   layout: Layout,
@@ -63,7 +69,7 @@ async function* sendRequest(
   }
 }
 
-/** A broken connection ends the responses, as an orderly end does. */
+/** A broken connection ends the stream of responses in the same way as a clean close. */
 async function* readResponses(socket: Socket): AsyncGenerator<ChangeResponse> {
   try {
     for await (const line of createInterface({ input: socket })) {
@@ -79,7 +85,7 @@ function connectTo(path: string, layout: Layout): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);
     socket.once("connect", () => resolve(socket));
-    // Later errors simply end the responses.
+    // After the connection is established, an error just ends the stream of responses.
     socket.on("error", (error) => {
       const reason = `the cluster on ${layout.dataDir} takes no requests now (${error.message})`;
       reject(

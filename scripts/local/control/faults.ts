@@ -1,4 +1,4 @@
-/** Faults that only the parent of the processes can cause or end. Each is one step. */
+/** Faults that only the starter, as the parent of the processes, can inject or heal. Each is a single step. */
 
 import { ChangeError } from "../../lib/failure.ts";
 import { waitUntilStopped } from "../../lib/stopped.ts";
@@ -32,25 +32,25 @@ export function createFaults(
   const clones = createClones(levers, supervisor);
   return {
     async execute(request) {
-      const done = await execute(request);
-      report(`fault      ${done}`);
-      return done;
+      const description = await execute(request);
+      report(`fault      ${description}`);
+      return description;
     },
-    notes: () => cluster.positions().flatMap((position) => notesOn(position + 1)),
+    notes: () => cluster.positions().flatMap((position) => listNodeFaults(position + 1)),
   };
 
   function execute(request: FaultRequest): Promise<string> {
     if (request.kind === "node-fault") return applyNodeFault(request.act, request.number);
     if (request.kind === "part-fault") return applyClusterFault(request.act);
-    for (const number of request.numbers) nodeAt(number);
+    for (const number of request.numbers) requireNode(number);
     return requireFaultInjection(levers).applyFault(request);
   }
 
-  async function applyNodeFault(act: NodeAct, number: number): Promise<string> {
+  async function applyNodeFault(act: NodeAction, number: number): Promise<string> {
     // The clone's node may have left meanwhile.
     if (act === "end-clone") return clones.end(number);
     const name = nodeName(number);
-    const node = nodeAt(number);
+    const node = requireNode(number);
     if (act === "clone") return clones.start(number);
     if (act === "start") {
       if (node.pid() !== null) return `${name} runs already`;
@@ -65,15 +65,15 @@ export function createFaults(
     return `${name} ${done}`;
   }
 
-  function nodeAt(number: number) {
-    const present = cluster.positions();
+  function requireNode(number: number) {
+    const positions = cluster.positions();
     const node = cluster.nodes[number - 1];
-    if (node !== undefined && present.includes(number - 1)) return node;
-    const names = present.map((position) => nodeName(position + 1)).join(", ");
+    if (node !== undefined && positions.includes(number - 1)) return node;
+    const names = positions.map((position) => nodeName(position + 1)).join(", ");
     throw new ChangeError(`${nodeName(number)} is unknown; expected one of ${names}`);
   }
 
-  async function applyClusterFault(act: PartAct): Promise<string> {
+  async function applyClusterFault(act: ClusterAction): Promise<string> {
     switch (act) {
       case "stop-chain":
         await cluster.stopChain();
@@ -94,13 +94,13 @@ export function createFaults(
     }
   }
 
-  function notesOn(number: number): readonly NodeFaultLabel[] {
+  function listNodeFaults(number: number): readonly NodeFaultLabel[] {
     const marks = [...clones.marksOn(number), ...(levers?.marksOn(number) ?? [])];
     return marks.map((mark) => ({ number, ...mark }));
   }
 }
 
-/** Second processes of nodes. The supervisor ends them like the first ones. */
+/** Clones: second processes of nodes. The supervisor stops them in the same way as the originals. */
 function createClones(
   levers: FaultDependencies["levers"],
   supervisor: FaultDependencies["supervisor"],
@@ -131,8 +131,8 @@ export function cloneName(number: number): string {
   return `${nodeName(number)}-clone`;
 }
 
-type NodeAct = Extract<FaultRequest, { readonly kind: "node-fault" }>["act"];
-type PartAct = Extract<FaultRequest, { readonly kind: "part-fault" }>["act"];
+type NodeAction = Extract<FaultRequest, { readonly kind: "node-fault" }>["act"];
+type ClusterAction = Extract<FaultRequest, { readonly kind: "part-fault" }>["act"];
 
 const signalsByAction = {
   kill: ["SIGKILL", "killed"],

@@ -1,6 +1,6 @@
 /**
- * The messages between `dstack-cluster join`, `leave` and `fault` and the starter: one JSON document a line. The
- * request comes first, then progress, then the result.
+ * The messages that `dstack-cluster join`, `leave` and `fault` exchange with the starter, as one JSON document per
+ * line. The client sends a request, and the starter responds with progress messages and then the result.
  */
 import { z } from "zod";
 import { readJson } from "../../lib/readJson.ts";
@@ -16,7 +16,7 @@ const numbers = z.array(nodeNumber).min(1).readonly();
 export const clockOffMsMax = 1_000 * 86_400_000;
 export const linkDelayMsMax = 60_000;
 
-/** The behaviour of a node's RPC endpoint: it tells the truth, or one of these. */
+/** How a node's RPC endpoint behaves. "true" is correct behaviour, and every other value is a fault. */
 export const rpcBehaviours = [
   "true",
   "away",
@@ -26,9 +26,9 @@ export const rpcBehaviours = [
   "indexing",
   "late-logs",
   "lies-mandate",
-  /** Says that another member leads, or that the same one was named again. */
+  /** Reports a false new mandate, whose leader may be another member or the current leader. */
   "lies-leader",
-  /** Says that another member leads. */
+  /** Reports a false new mandate, whose leader is always another member. */
   "lies-successor",
   "lies-roster",
 ] as const;
@@ -36,7 +36,8 @@ export const rpcBehaviours = [
 /** Faults of a node's network, RPC endpoint or clock. They need a cluster that was started with `--faults`. */
 const environmentFaultSchemas = [
   /**
-   * Nothing passes between these nodes and the others, or only some others. If `oneWay`, these still hear them. Earlier partitions are healed, unless `stay` is set.
+   * Blocks all traffic between these nodes and the nodes in `from`, by default all other nodes. With `oneWay`, these
+   * nodes still receive but cannot send. Earlier partitions are healed, unless `stay` is set.
    */
   z.strictObject({
     kind: z.literal("partition"),
@@ -45,7 +46,9 @@ const environmentFaultSchemas = [
     oneWay: z.boolean(),
     stay: z.boolean().optional(),
   }),
-  /** Every chunk between these nodes and the others is delayed by `delayMs`, and by up to `jitterMs` more. */
+  /**
+   * Delays all traffic between these nodes and the other nodes by `delayMs`, plus a random time of up to `jitterMs`.
+   */
   z.strictObject({
     kind: z.literal("slow"),
     numbers,
@@ -53,22 +56,22 @@ const environmentFaultSchemas = [
     jitterMs: z.number().int().min(0).max(linkDelayMsMax).optional(),
     bytesPerSecond: z.number().int().positive().optional(),
   }),
-  /** As if this percentage of packets between these nodes and the others were lost. */
+  /** Simulates the loss of this percentage of packets between these nodes and the other nodes. */
   z.strictObject({
     kind: z.literal("lossy"),
     numbers,
     lossPercent: z.number().int().min(0).max(100),
   }),
-  /** Every connection between these nodes and the others ends at once. */
+  /** Resets every connection between these nodes and the other nodes. */
   z.strictObject({ kind: z.literal("reset"), numbers }),
   z.strictObject({
     kind: z.literal("rpc"),
     numbers,
     behaviour: z.enum(rpcBehaviours),
-    /** The member that a lie is about, counted in their order; after the last comes the first again. */
+    /** The index of the member that a false response is about, modulo the number of members. */
     nth: z.number().int().min(0).optional(),
   }),
-  /** 0: the clock is right. */
+  /** Shifts these nodes' wall clocks by `offMs`. An offset of 0 restores the correct time. */
   z.strictObject({
     kind: z.literal("clock"),
     numbers,
@@ -76,7 +79,7 @@ const environmentFaultSchemas = [
   }),
 ] as const;
 
-/** Faults that need the parent of the processes. Each is one step; `dstack-cluster fault` combines them. */
+/** Faults that only the starter can inject. Each is a single step, and `dstack-cluster fault` combines them. */
 const faultSchemas = [
   z.strictObject({
     kind: z.literal("node-fault"),
@@ -121,7 +124,7 @@ export const responseSchema = z.discriminatedUnion("kind", [
 export type RpcBehaviour = (typeof rpcBehaviours)[number];
 export type EnvironmentFaultRequest = z.infer<(typeof environmentFaultSchemas)[number]>;
 export type FaultRequest = z.infer<typeof faultSchema>;
-/** A fault on a node, for people. */
+/** A human-readable label for a fault on a node. */
 export type FaultLabel = {
   readonly text: string;
   /** Whether the node may fail to serve as long as the fault lasts. */
@@ -136,18 +139,18 @@ export const timeoutSecondsMax = timeoutMsMax / 1_000;
 
 /** @returns the request, or what is wrong with the line */
 export function parseRequest(line: string): ChangeRequest | string {
-  const read = readJson(line, requestSchema);
-  if (read.ok) return read.value;
+  const parsed = readJson(line, requestSchema);
+  if (parsed.ok) return parsed.value;
   return (
-    `the request cannot be read (${read.problem}); expected one line such as ` +
+    `the request cannot be read (${parsed.problem}); expected one line such as ` +
     '{"kind":"join","timeoutMs":null}'
   );
 }
 
 /** @returns `null` if the line is not a response */
 export function parseResponse(line: string): ChangeResponse | null {
-  const read = readJson(line, responseSchema);
-  return read.ok ? read.value : null;
+  const parsed = readJson(line, responseSchema);
+  return parsed.ok ? parsed.value : null;
 }
 
 export const cutOffMark: FaultLabel = { text: "cut off", hampers: true };

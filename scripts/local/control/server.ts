@@ -1,6 +1,6 @@
 /**
- * The socket on which a running cluster takes requests for changes of its members, and for faults. Only the starter's
- * own user can open it.
+ * The socket on which a running cluster accepts requests for membership changes and faults. Only the user who runs the
+ * starter can open it.
  */
 import { chmod, rm } from "node:fs/promises";
 import { createServer, type Socket } from "node:net";
@@ -13,7 +13,7 @@ import { type ChangeRequest, type ChangeResponse, parseRequest } from "./message
 export type RequestHandlers = { readonly changes: Changes; readonly faults: Faults };
 
 export type Control = {
-  /** Takes no more requests. Every waiting client has been told how its change ended. */
+  /** Stops accepting requests. Resolves once every waiting client has received the result of its change. */
   close(): Promise<void>;
 };
 
@@ -21,9 +21,9 @@ const requestBytesMax = 4_096;
 const requestTimeoutMs = 5_000;
 
 /**
- * Listens at `path`. A killed starter may have left a file there.
+ * Listens at `path`, replacing any socket file that a killed starter left there.
  *
- * @throws Error if it cannot
+ * @throws Error if it cannot listen
  */
 export async function openControl(path: string, handlers: RequestHandlers): Promise<Control> {
   await rm(path, { force: true });
@@ -46,15 +46,15 @@ export async function openControl(path: string, handlers: RequestHandlers): Prom
 }
 
 async function serve(socket: Socket, handlers: RequestHandlers): Promise<void> {
-  // A client that hangs up misses the response. Its change goes on, and the next client may ask.
-  const hungUp = new AbortController();
+  // A client that disconnects misses the response. Its change continues, and the next client may send a request.
+  const disconnected = new AbortController();
   socket.on("error", () => undefined);
-  socket.once("close", () => hungUp.abort());
+  socket.once("close", () => disconnected.abort());
   const respond = (response: ChangeResponse) => {
     if (socket.writable) socket.write(`${JSON.stringify(response)}\n`);
   };
   const line = await readFirstLine(socket);
-  if (line !== null) respond(await handleRequest(line, handlers, respond, hungUp.signal));
+  if (line !== null) respond(await handleRequest(line, handlers, respond, disconnected.signal));
   socket.end();
 }
 
@@ -69,7 +69,7 @@ async function handleRequest(
   try {
     const onProgress = (text: string) => respond({ kind: "progress", text });
     if (request.kind === "join" || request.kind === "leave") {
-      const number = await change(handlers.changes, request, { onProgress, abandoned });
+      const number = await changeMembership(handlers.changes, request, { onProgress, abandoned });
       respond({ kind: "changed", number });
     } else if (request.kind === "notes") {
       for (const note of handlers.faults.notes()) respond({ kind: "note", ...note });
@@ -82,7 +82,7 @@ async function handleRequest(
   }
 }
 
-async function change(
+async function changeMembership(
   changes: Changes,
   request: Extract<ChangeRequest, { readonly kind: "join" | "leave" }>,
   options: ChangeOptions,
@@ -97,20 +97,20 @@ async function change(
 function readFirstLine(socket: Socket): Promise<string | null> {
   return new Promise((resolve) => {
     let text = "";
-    const done = (line: string | null) => {
+    const finish = (line: string | null) => {
       socket.setTimeout(0);
       socket.removeAllListeners("data");
       socket.resume();
       resolve(line);
     };
     socket.setEncoding("utf8");
-    socket.setTimeout(requestTimeoutMs, () => done(null));
-    socket.once("close", () => done(null));
+    socket.setTimeout(requestTimeoutMs, () => finish(null));
+    socket.once("close", () => finish(null));
     socket.on("data", (chunk) => {
       text += chunk;
       const end = text.indexOf("\n");
-      if (end >= 0) done(text.slice(0, end));
-      else if (text.length > requestBytesMax) done(null);
+      if (end >= 0) finish(text.slice(0, end));
+      else if (text.length > requestBytesMax) finish(null);
     });
   });
 }

@@ -1,4 +1,4 @@
-/** The context of every change of the members. */
+/** The context of a membership change. */
 
 import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
@@ -7,7 +7,7 @@ export type MemberChange = {
   readonly context: Context;
   /** The number of the node that joins or leaves. */
   readonly number: number;
-  /** Reports progress to people. */
+  /** Reports a progress message. */
   readonly log: (line: string) => void;
   /** Aborted when the cluster stops. */
   readonly signal: AbortSignal;
@@ -23,19 +23,19 @@ export type WaitLimits = {
 /** Interval at which nodes and the contract are polled. */
 export const pollIntervalMs = 200;
 
-/** Reports lines about one node, and leaves out a repeated one. */
+/** Creates a logger for messages about one node. It skips a message that repeats the previous one. */
 export function createNodeLogger(
   number: number,
   log: (line: string) => void,
 ): (text: string) => void {
-  let last = "";
+  let lastText = "";
   return (text) => {
-    if (text !== last) log(`${nodeName(number).padEnd(10)} ${text}`);
-    last = text;
+    if (text !== lastText) log(`${nodeName(number).padEnd(10)} ${text}`);
+    lastText = text;
   };
 }
 
-/** The process that serves the guest agent of a node that joined later. */
+/** The name of the process that serves the guest agent of a node that joined later. */
 export function agentServiceName(number: number): string {
   return `agent${number}`;
 }

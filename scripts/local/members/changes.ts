@@ -1,4 +1,4 @@
-/** Changes of a running cluster's members. Only one is made at a time, whoever asks. */
+/** Membership changes of a running cluster. Only one change runs at a time, across all clients. */
 import { setTimeout as delay } from "node:timers/promises";
 import { ChangeError, describeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
@@ -12,7 +12,7 @@ import { addRecordedNode, requireNode } from "./recordedNodes.ts";
 import { requireToken } from "./token.ts";
 
 export type ChangeOptions = {
-  /** How long to wait; the change goes on afterwards. By default 60 s, more with slow blocks. */
+  /** How long to wait. The change continues after a timeout. The default is 60 s, or more with slow blocks. */
   readonly timeoutMs?: number | null | undefined;
   /** Aborted when the client no longer waits. This has the same effect as the time-out. */
   readonly abandoned?: AbortSignal | undefined;
@@ -32,7 +32,7 @@ export type Changes = {
   leave(number: number, options: LeaveOptions): Promise<void>;
   /** Continues departures that an earlier starter began. */
   resume(): void;
-  /** Called when the cluster stops. Waiting clients are told so. */
+  /** Called when the cluster stops. Waiting clients get an error. */
   close(): void;
 };
 
@@ -45,7 +45,9 @@ export function createChanges(context: Context): Changes {
   const exclusively = oneAtATime(signal);
   return {
     join: (options) =>
-      exclusively("a node joins", (rename) => joinNode(context, options, signal, rename)),
+      exclusively("a node joins", (setDescription) =>
+        joinNode(context, options, signal, setDescription),
+      ),
     leave: (number, options) =>
       exclusively(`${nodeName(number)} leaves`, () =>
         leaveNode(context, departures, number, options),
@@ -59,34 +61,36 @@ export function createChanges(context: Context): Changes {
   };
 }
 
-/** @param rename describes the change better, once more is known */
-type ChangeAction<Result> = (rename: (description: string) => void) => Promise<Result>;
+/** @param setDescription updates the change's description once more is known, such as the node's number */
+type ChangeAction<Result> = (setDescription: (description: string) => void) => Promise<Result>;
 
 function oneAtATime(signal: AbortSignal) {
-  let current: string | null = null;
-  const ended = rejectOnAbort(signal);
-  const rename = (description: string) => {
-    current = description;
+  let currentChange: string | null = null;
+  const aborted = rejectOnAbort(signal);
+  const setDescription = (description: string) => {
+    currentChange = description;
   };
   return async <Result>(description: string, action: ChangeAction<Result>): Promise<Result> => {
-    if (current !== null) {
-      throw new ChangeError(`one change at a time: ${current} now; try again once that is over`);
+    if (currentChange !== null) {
+      throw new ChangeError(
+        `one change at a time: ${currentChange} now; try again once that is over`,
+      );
     }
-    current = description;
+    currentChange = description;
     try {
-      return await Promise.race([action(rename), ended]);
+      return await Promise.race([action(setDescription), aborted]);
     } catch (error) {
       if (signal.aborted) throw signal.reason;
       throw error instanceof ChangeError
         ? error
         : new ChangeError(describeError(error), { cause: error });
     } finally {
-      current = null;
+      currentChange = null;
     }
   };
 }
 
-/** Rejects when the signal is aborted, so that waiting clients do not hold up the cluster's end. */
+/** Rejects when the signal is aborted, so that waiting clients do not delay the cluster's shutdown. */
 function rejectOnAbort(signal: AbortSignal): Promise<never> {
   const { promise, reject } = Promise.withResolvers<never>();
   promise.catch(() => undefined);
@@ -98,11 +102,11 @@ async function joinNode(
   context: Context,
   options: ChangeOptions,
   signal: AbortSignal,
-  rename: (description: string) => void,
+  setDescription: (description: string) => void,
 ): Promise<number> {
   await requireToken(context);
   const number = await addRecordedNode(context);
-  rename(`${nodeName(number)} joins`);
+  setDescription(`${nodeName(number)} joins`);
   const log = createNodeLogger(number, (line) => {
     context.report(line);
     options.onProgress?.(line);
@@ -125,15 +129,19 @@ async function leaveNode(
   const departure = departures.getOrStart(number, wallet);
   const onProgress = options.onProgress ?? (() => undefined);
   if (departure.lastText() !== "") createNodeLogger(number, onProgress)(departure.lastText());
-  const unfollow = departure.follow(onProgress);
+  const unsubscribe = departure.follow(onProgress);
   try {
-    await waitFor(departure, toWaitLimits(context, options), nodeName(number));
+    await waitForDeparture(departure, toWaitLimits(context, options), nodeName(number));
   } finally {
-    unfollow();
+    unsubscribe();
   }
 }
 
-async function waitFor(departure: Departure, limits: WaitLimits, name: string): Promise<void> {
+async function waitForDeparture(
+  departure: Departure,
+  limits: WaitLimits,
+  name: string,
+): Promise<void> {
   const { timeoutMs, abandoned } = limits;
   const finished = new AbortController();
   const signal = AbortSignal.any([finished.signal, abandoned]);
@@ -158,16 +166,16 @@ async function requireLeavable(
   const operator = createOperator(context);
   const { members, pending } = await operator.membership();
   const name = nodeName(number);
-  if (members.some((seat) => seat.wallet === wallet)) {
-    const stay = members.filter(
-      (seat) => seat.wallet !== wallet && !seat.departing && !seat.revoked,
+  if (members.some((member) => member.wallet === wallet)) {
+    const remainingMembers = members.filter(
+      (member) => member.wallet !== wallet && !member.departing && !member.revoked,
     );
-    if (stay.length > 0) return;
+    if (remainingMembers.length > 0) return;
     throw new ChangeError(
       `${name} is the last member that stays; \`npx dstack-cluster stop\` ends the whole cluster`,
     );
   }
-  if (forget || pending.some((seat) => seat.wallet === wallet)) return;
+  if (forget || pending.some((member) => member.wallet === wallet)) return;
   const { standing } = await operator.node(wallet);
   throw new ChangeError(
     `${name} is not a member (the contract says: ${standing}); --forget ends its process and ` +

@@ -1,6 +1,6 @@
 /**
- * Takes a node out. Its process runs on until the others have gone on without it: before that,
- * their agreement may still need it, and a restart of them all would wait for it.
+ * Removes a node from the cluster. Its process keeps running until the remaining members have committed an entry
+ * without it. Before that, they may still need it for a quorum, and a cold start would wait for it.
  */
 
 import { setTimeout as delay } from "node:timers/promises";
@@ -18,10 +18,10 @@ import { fetchStatus, hasCommittedInMandate, isLive } from "./status.ts";
 const graceMs = 3_500;
 
 /**
- * Resolves once the node is gone from the roster, from this machine and from the record.
+ * Resolves once the node has been removed from the roster, stopped, and removed from the record.
  *
- * @param wallet the node's, lower case
- * @throws Error saying why the operator cannot ask for its removal; then the node stays
+ * @param wallet the node's wallet address, in lower case
+ * @throws Error with the reason if the operator cannot request the removal; the node then stays
  */
 export async function depart(change: MemberChange, wallet: string): Promise<void> {
   const { context, number, log } = change;
@@ -35,15 +35,19 @@ export async function depart(change: MemberChange, wallet: string): Promise<void
   log(messagesByState[state]);
   // Ignores its exit code, which may ask for a restart: a restarted node would register again.
   context.supervisor.expectExit(nodeName(number));
-  // If a start resumes this departure, the node may have registered again, and have counted before.
+  // If this departure is resumed after a restart, the node may be pending again although it was a member before.
   const counted = isResumed || state !== "pending";
-  const left = await waitUntilRemoved(change, operator, { wallet, counted, removedBy: null });
-  await finish(change, operator, wallet, left);
+  const membershipAfter = await waitUntilRemoved(change, operator, {
+    wallet,
+    counted,
+    removedBy: null,
+  });
+  await finish(change, operator, wallet, membershipAfter);
 }
 
 type LeavingNode = {
   readonly wallet: string;
-  /** Whether a roster may have counted the node. A pending node that is dropped was in none. */
+  /** Whether the node may have been in a roster. A pending node that is dropped never was. */
   readonly counted: boolean;
   /** The first mandate seen without the node; `null` while it is a member. */
   readonly removedBy: number | null;
@@ -52,19 +56,19 @@ type LeavingNode = {
 async function waitUntilRemoved(
   { context, log, signal }: MemberChange,
   operator: Operator,
-  first: LeavingNode,
+  initialNode: LeavingNode,
 ): Promise<Membership> {
-  let leavingNode = first;
-  const { wallet } = first;
+  let leavingNode = initialNode;
+  const { wallet } = initialNode;
   for (;;) {
     const membership = await operator.membership().catch(() => null);
     if (membership === null) log("departing: waits for the chain to answer");
     else {
-      // This is refused only if something has changed since. The next poll shows that.
+      // This fails only if the membership has changed in the meantime, which the next poll will show.
       await requestRemovalIn(membership, operator, wallet).catch(() => undefined);
       leavingNode = updateLeavingNode(membership, leavingNode);
-      const waitsFor = await findObstacle(context, membership, leavingNode);
-      if (waitsFor === null) {
+      const obstacle = await findObstacle(context, membership, leavingNode);
+      if (obstacle === null) {
         log(
           leavingNode.counted
             ? `removed in mandate ${leavingNode.removedBy}`
@@ -72,7 +76,7 @@ async function waitUntilRemoved(
         );
         return membership;
       }
-      log(`departing: ${waitsFor}`);
+      log(`departing: ${obstacle}`);
     }
     await delay(pollIntervalMs, undefined, { signal });
   }
@@ -108,13 +112,13 @@ async function requestRemovalIn(
   wallet: string,
 ): Promise<MembershipState> {
   const member = members.find((seat) => seat.wallet === wallet);
-  const seat = member ?? pending.find((other) => other.wallet === wallet);
+  const seat = member ?? pending.find((pendingNode) => pendingNode.wallet === wallet);
   if (seat === undefined) return "absent";
   if (!seat.departing) await operator.retire(seat.tokenId);
   return member === undefined ? "pending" : "member";
 }
 
-/** @returns what the departure waits for; `null` if the node is out and nobody needs it */
+/** @returns what the departure is waiting for, or `null` if the node has been removed and no member needs it */
 async function findObstacle(
   context: Context,
   membership: Membership,
@@ -129,20 +133,20 @@ async function findObstacle(
   return `removed by mandate ${removedBy}; waits for the others to go on without it`;
 }
 
-/** The leader removes no node without which the others would lack a quorum of live members. */
+/** The leader does not remove a node if the remaining live members would not form a quorum. */
 async function whyStillMember(
   { record }: Context,
   { members }: Membership,
   wallet: string,
 ): Promise<string> {
-  const others = members.filter((seat) => seat.wallet !== wallet);
-  const statuses = await Promise.all(others.map(({ endpoint }) => fetchStatus(endpoint)));
-  const notLive = others.filter((_, position) => !isLive(statuses[position] ?? null));
-  const needed = quorumSize(others.length);
-  if (others.length - notLive.length >= needed) return "waits for the leader to remove it";
+  const otherMembers = members.filter((seat) => seat.wallet !== wallet);
+  const statuses = await Promise.all(otherMembers.map(({ endpoint }) => fetchStatus(endpoint)));
+  const notLive = otherMembers.filter((_, position) => !isLive(statuses[position] ?? null));
+  const needed = quorumSize(otherMembers.length);
+  if (otherMembers.length - notLive.length >= needed) return "waits for the leader to remove it";
   const names = new Map(record().nodes.map((node) => [node.wallet, nodeName(node.number)]));
   const list = notLive.map((seat) => names.get(seat.wallet) ?? `token-${seat.tokenId}`).join(", ");
-  return `waits until a quorum without it is live, ${needed} of ${others.length}; not live: ${list}`;
+  return `waits until a quorum without it is live, ${needed} of ${otherMembers.length}; not live: ${list}`;
 }
 
 async function finish(
@@ -153,10 +157,10 @@ async function finish(
 ): Promise<void> {
   const { supervisor, layout } = context;
   const name = nodeName(number);
-  const ended = supervisor.isRunning(name) ? "process ended" : "had ended before";
+  const processOutcome = supervisor.isRunning(name) ? "process ended" : "had ended before";
   await supervisor.stop([name], graceMs);
   await supervisor.stop([agentServiceName(number)], graceMs);
-  log(`${ended}; its disk stays in ${layout.nodeDir(name)}`);
+  log(`${processOutcome}; its disk stays in ${layout.nodeDir(name)}`);
   const containers = await endWorkloads(layout, number).catch((error: unknown) => {
     log(describeError(error));
     return [];

@@ -10,7 +10,7 @@ export type Departure = {
   readonly done: Promise<void>;
   /** The last line that was reported; empty at first. */
   lastText(): string;
-  /** Passes on each line from now on. Returns a function that ends this. */
+  /** Calls `listener` with each further line. Returns a function that unsubscribes. */
   follow(listener: (line: string) => void): () => void;
 };
 
@@ -25,13 +25,13 @@ export function createDepartures(context: Context, signal: AbortSignal): Departu
 
   function start(number: number, wallet: string): Departure {
     const listeners = new Set<(line: string) => void>();
-    let last = "";
+    let lastText = "";
     const broadcast = createNodeLogger(number, (line) => {
       context.report(line);
       for (const listener of listeners) listener(line);
     });
     const log = (text: string) => {
-      last = text;
+      lastText = text;
       broadcast(text);
     };
     const done = depart({ context, number, log, signal }, wallet).finally(() =>
@@ -42,7 +42,7 @@ export function createDepartures(context: Context, signal: AbortSignal): Departu
     });
     return {
       done,
-      lastText: () => last,
+      lastText: () => lastText,
       follow(listener) {
         listeners.add(listener);
         return () => listeners.delete(listener);
@@ -52,9 +52,9 @@ export function createDepartures(context: Context, signal: AbortSignal): Departu
 
   return {
     getOrStart(number, wallet) {
-      const found = inProgress.get(number) ?? start(number, wallet);
-      inProgress.set(number, found);
-      return found;
+      const departure = inProgress.get(number) ?? start(number, wallet);
+      inProgress.set(number, departure);
+      return departure;
     },
     isInProgress: (number) => inProgress.has(number),
   };

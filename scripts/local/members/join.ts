@@ -1,4 +1,4 @@
-/** Adds a node: its guest agent, its token, its process, and the wait until it is a member. */
+/** Adds a node: starts its guest agent, assigns it a token, starts its process, and waits until it is a member. */
 
 import { setTimeout as delay } from "node:timers/promises";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
@@ -35,12 +35,15 @@ export async function join(change: MemberChange, limits: WaitLimits): Promise<vo
     log(await describeAdmission(context, name, wallet));
   } catch (error) {
     signal.throwIfAborted();
-    if (!context.supervisor.isRunning(name)) await undo(change);
+    if (!context.supervisor.isRunning(name)) await undoJoin(change);
     throw new ChangeError(describeError(error), { cause: error });
   }
 }
 
-/** @returns the node's wallet, with gas and a token */
+/**
+ * Funds the node's wallet and assigns it a token.
+ * @returns the wallet's address
+ */
 async function provisionWallet({ context, number, log }: MemberChange): Promise<string> {
   const { socketDir, basePort, deployment } = context.record();
   const name = nodeName(number);
@@ -65,14 +68,14 @@ async function waitUntilMember(
   const { timeoutMs, abandoned } = limits;
   const { context, number, log, signal } = change;
   const [name, url] = [nodeName(number), nodeUrl(context.record(), number)];
-  const until = performance.now() + timeoutMs;
+  const deadlineMs = performance.now() + timeoutMs;
   for (;;) {
     context.supervisor.requireRunning(name);
     const status = await fetchStatus(url);
     if (isLive(status) && (await serves(url))) return;
     const progress = await describeProgress(status, wallet);
     log(progress);
-    if (abandoned.aborted || performance.now() > until) {
+    if (abandoned.aborted || performance.now() > deadlineMs) {
       throw new ChangeError(
         `${name} is not a member after ${timeoutMs / 1_000} s: ${progress}; it goes on by itself, ` +
           `see ${url}/status and ${context.layout.log(name)}`,
@@ -106,8 +109,8 @@ async function describeAdmission(context: Context, name: string, wallet: string)
   return `admitted in mandate ${mandate}: member ${rank} of ${count}, quorum ${quorumSize(count)}`;
 }
 
-/** Removes a node that never ran, or ended before it was a member. Only its disk stays. */
-async function undo({ context, number, log }: MemberChange): Promise<void> {
+/** Removes a node that never started, or exited before it became a member. Only its disk is kept. */
+async function undoJoin({ context, number, log }: MemberChange): Promise<void> {
   const wallet = context.record().nodes.find((node) => node.number === number)?.wallet ?? null;
   try {
     const operator = createOperator(context);

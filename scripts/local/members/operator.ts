@@ -1,4 +1,4 @@
-/** The operator's calls to the contract: its reads, and its requests with the tokens it holds. */
+/** The operator's calls to the contract: reads, and transactions for the tokens that the operator owns. */
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type MembershipReader, membershipReader } from "../../contracts/membership.ts";
 import { type Outbox, openOutbox } from "../../contracts/outbox.ts";
@@ -9,7 +9,10 @@ import type { Context } from "../context.ts";
 import { blockDelayMs, startTimeoutMs } from "../nodes.ts";
 
 export type Operator = MembershipReader & {
-  /** Resolves once it is mined. @throws Error saying why it was refused */
+  /**
+   * Requests the removal of the token's node, and resolves once the transaction is mined.
+   * @throws Error with the reason if it is rejected
+   */
   retire(tokenId: bigint): Promise<void>;
   takeBack(tokenId: bigint): Promise<void>;
 };
@@ -21,9 +24,9 @@ export function createOperator(context: Context): Operator {
   if (deployment === null) throw new ChangeError("there is no contract yet: the cluster starts");
   const { contract } = deployment;
   const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, callTimeoutMs);
-  const sendAndWait = async (act: (outbox: Outbox) => Promise<void>) => {
+  const sendAndWait = async (sendTransactions: (outbox: Outbox) => Promise<void>) => {
     const outbox = await openOutbox(rpc);
-    await act(outbox);
+    await sendTransactions(outbox);
     await outbox.settled(startTimeoutMs + blockDelayMs(context));
   };
   return {

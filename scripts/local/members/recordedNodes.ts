@@ -13,9 +13,9 @@ import { nodeNumbers, type RecordedNode } from "../../target/record.ts";
 import type { Context } from "../context.ts";
 
 /**
- * Takes the next number, if its ports are free.
+ * Records a new node with the next node number, if its ports are free.
  *
- * @throws ChangeError if there is no room for more nodes
+ * @throws ChangeError if the maximum number of nodes is reached
  * @throws StartError naming the ports that are in use
  */
 export async function addRecordedNode({ record, update }: Context): Promise<number> {
@@ -60,7 +60,7 @@ export function updateRecordedNode(
   return update({ nodes });
 }
 
-/** Removes the node from the record. Its number stays taken. */
+/** Removes the node from the record. Its number is never reused. */
 export function removeRecordedNode({ record, update }: Context, number: number): Promise<void> {
   return update({ nodes: record().nodes.filter((node) => node.number !== number) });
 }

@@ -1,4 +1,4 @@
-/** Reads over HTTP what nodes report of themselves and each other, for changes of members. */
+/** Reads over HTTP the status that nodes report for themselves and each other. Membership changes use it. */
 import { z } from "zod";
 import { get } from "../../target/request.ts";
 
@@ -29,10 +29,10 @@ export async function fetchStatus(url: string, timeoutMs?: number): Promise<Node
 }
 
 /**
- * How many entries a member or a pending node lacks, by the knowledge of the node at `url`.
+ * How many entries a member or a pending node lags behind, according to the node at `url`.
  *
- * @param wallet lower case
- * @returns `null` if it does not know
+ * @param wallet the lagging node's wallet address, in lower case
+ * @returns `null` if the node at `url` does not know
  */
 export async function fetchLag(url: string, wallet: string): Promise<number | null> {
   const rows = rowsSchema.safeParse(await fetchJson(`${url}/members`)).data ?? [];
@@ -40,9 +40,9 @@ export async function fetchLag(url: string, wallet: string): Promise<number | nu
 }
 
 /**
- * Whether the node at `url` holds a committed entry that an active leader of `mandate`, or of a
- * later one, appended. Only then does its log alone show, after a restart, that the roster of that
- * mandate has replaced the ones before.
+ * Whether the node at `url` holds a committed entry that was appended by an active leader of `mandate` or of a later
+ * mandate. Only then does the node's log alone show, after a restart, that this mandate's roster has replaced the
+ * earlier rosters.
  */
 export async function hasCommittedInMandate(url: string, mandate: number): Promise<boolean> {
   const status = await fetchStatus(url);
@@ -52,7 +52,7 @@ export async function hasCommittedInMandate(url: string, mandate: number): Promi
   return entry !== undefined && entry.term === status.term && entry.kind !== "term-start";
 }
 
-/** Whether the node takes part as a member, by its own account. */
+/** Whether the node reports itself as a leader or a follower. */
 export function isLive(status: NodeStatus | null): status is NodeStatus {
   return status?.role === "leader" || status?.role === "follower";
 }

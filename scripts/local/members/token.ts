@@ -1,4 +1,7 @@
-/** Checks that there is a token for the next node. If votes own the contract, they have to mint it before. */
+/**
+ * Checks that a token is available for the next node. If governance owns the contract, a proposal must mint the token
+ * first.
+ */
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import {
   computeTimelockAddress,
@@ -20,7 +23,7 @@ import type { Context } from "../context.ts";
 
 const callTimeoutMs = 5_000;
 
-/** @throws ChangeError with the command that proposes it */
+/** @throws ChangeError if no token is available, with the command that proposes minting one */
 export async function requireToken({ record, layout }: Context): Promise<void> {
   const { basePort, deployment, lastNumber } = record();
   if (deployment === null) throw new ChangeError("there is no contract yet: the cluster starts");
@@ -39,16 +42,16 @@ export async function requireToken({ record, layout }: Context): Promise<void> {
         `expected it to call ${contract} ${formatCallArguments(data)}`,
     );
   }
-  const minting = { to: contract, data };
+  const mintCall = { to: contract, data };
   const { governor } = await readGovernanceAddresses(rpc, governance);
-  const proposed = await findProposal(minting, governor, rpc);
-  const where = formatDataDirOption(layout);
-  const next =
+  const proposed = await findProposal(mintCall, governor, rpc);
+  const dataDirOption = formatDataDirOption(layout);
+  const nextStep =
     proposed === null
-      ? `Propose it:\n  ${formatProposeCommand([minting], where)}`
-      : `That is proposed. To have it done once it is voted for:\n  npx dstack-cluster governance carry ${proposed} --wait${where}`;
+      ? `Propose it:\n  ${formatProposeCommand([mintCall], dataDirOption)}`
+      : `That is proposed. To have it done once it is voted for:\n  npx dstack-cluster governance carry ${proposed} --wait${dataDirOption}`;
   throw new ChangeError(
-    `${name} needs a token, which only votes can mint: they own the contract. ${next}\n` +
+    `${name} needs a token, which only votes can mint: they own the contract. ${nextStep}\n` +
       "Once that proposal has passed and is executed, run this again",
   );
 }

@@ -1,32 +1,31 @@
 /**
- * Is loaded into a node before all else (`node --import`), and shifts its wall clock by the value
- * in a file. The monotonic clock is left alone, as when an operator or a time server sets a
- * machine's clock.
+ * Preloaded into a node (`node --import`) to shift its wall clock by the value in a file. The monotonic clock is not
+ * changed, just as when an operator or a time server sets a machine's clock.
  *
- * Environment: CHAOS_CLOCK, the file's path; it holds a number of milliseconds.
+ * The environment variable CHAOS_CLOCK is the path of that file, which holds a number of milliseconds.
  */
 import { readFileSync } from "node:fs";
 
 const pollIntervalMs = 50;
 const RealDate = Date;
 const { CHAOS_CLOCK: path } = process.env;
-let offMs = 0;
+let offsetMs = 0;
 
 function readOffset(): void {
   try {
-    offMs = Number(readFileSync(path ?? "", "utf8")) || 0;
+    offsetMs = Number(readFileSync(path ?? "", "utf8")) || 0;
   } catch {
-    offMs = 0;
+    offsetMs = 0;
   }
 }
 
 class ShiftedDate extends RealDate {
   constructor(...args: readonly unknown[]) {
-    super(...((args.length === 0 ? [RealDate.now() + offMs] : args) as [number]));
+    super(...((args.length === 0 ? [RealDate.now() + offsetMs] : args) as [number]));
   }
 
   static override now(): number {
-    return RealDate.now() + offMs;
+    return RealDate.now() + offsetMs;
   }
 }
 

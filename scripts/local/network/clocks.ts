@@ -1,4 +1,4 @@
-/** Sets the nodes' wall clocks, which `clockPreload.ts` reads. */
+/** Shifts the nodes' wall clocks, through the files that `clockPreload.ts` reads. */
 import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -10,7 +10,7 @@ import type { FaultLabel } from "../control/messages.ts";
 
 export type Clocks = {
   adapt(number: number, command: Command): Command;
-  /** @param offMs how far the clock is ahead; 0 is right */
+  /** @param offMs how far the clock is ahead; 0 restores the correct time */
   set(number: number, offMs: number): Promise<void>;
   heal(): Promise<void>;
   marksOn(number: number): readonly FaultLabel[];
@@ -24,17 +24,17 @@ export function clockFileName(number: number): string {
   return `${nodeName(number)}.clock`;
 }
 
-/** @param folder made when the first clock is set */
+/** @param folder the folder for the clock files, which is created when the first clock is set */
 export function createClocks(folder: string): Clocks {
   const offsets = new Map<number, number>();
   const filePath = (number: number) => join(folder, clockFileName(number));
 
   async function set(number: number, offMs: number): Promise<void> {
     await makeFolder(folder);
-    // Replaced in one step, so that nobody reads half a number.
-    const next = `${filePath(number)}.next`;
-    await writeFile(next, String(offMs));
-    await rename(next, filePath(number));
+    // Replace the file atomically, so that a node never reads a partial number.
+    const temporaryPath = `${filePath(number)}.next`;
+    await writeFile(temporaryPath, String(offMs));
+    await rename(temporaryPath, filePath(number));
     offsets.set(number, offMs);
   }
 

@@ -11,7 +11,7 @@ export type Endpoints = {
   /** The RPC URL for that node. */
   nodeUrl(number: number): string;
   adapt(number: number, command: Command): Command;
-  /** @param nth the member that a lie is about, from 0, in their order, again and again */
+  /** @param nth the index of the member that a false response is about, modulo the number of members */
   set(number: number, behaviour: RpcBehaviour, nth?: number): void;
   heal(): void;
   marksOn(number: number): readonly FaultLabel[];
@@ -36,13 +36,13 @@ export const rpcDescriptions: Readonly<Record<RpcBehaviour, string>> = {
 };
 
 /**
- * @param chainUrl known once the first node starts
- * @param at the host name by which nodes reach it
+ * @param chainUrl returns the chain's URL, which is known once the first node starts
+ * @param proxyHost the host name by which nodes reach the proxy
  */
-export async function openEndpoints(chainUrl: () => string, at = host): Promise<Endpoints> {
+export async function openEndpoints(chainUrl: () => string, proxyHost = host): Promise<Endpoints> {
   const behaviours = new Map<number, RpcBehaviour>();
   const proxy = await startRpcProxy({
-    host: at,
+    host: proxyHost,
     get upstream() {
       return chainUrl();
     },

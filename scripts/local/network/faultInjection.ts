@@ -29,12 +29,12 @@ export type FaultInjectionHandle = {
   close(): Promise<void>;
 };
 
-/** Above all ports of a cluster. */
+/** The offset of a clone's HTTP port. It puts the port above all other ports of the cluster. */
 const cloneHttpOffset = 500;
 
 /**
  * @param logError called if a proxy cannot listen
- * @throws StartError if the system cannot tell which node dials
+ * @throws StartError if this operating system cannot show which node opened a connection
  */
 export async function openFaultInjection(
   layout: Layout,
@@ -52,7 +52,10 @@ export async function openFaultInjection(
   const injectors = [links, endpoints, clocks];
   return {
     adaptNode(number, command) {
-      const adapted = injectors.reduce((each, injector) => injector.adapt(number, each), command);
+      const adapted = injectors.reduce(
+        (adaptedCommand, injector) => injector.adapt(number, adaptedCommand),
+        command,
+      );
       commands.set(number, adapted);
       return adapted;
     },
@@ -68,7 +71,8 @@ export async function openFaultInjection(
     onDelivery: links.onDelivery,
     async close() {
       await Promise.all([links.close(), endpoints.close()]);
-      // Only if this process has started a node: another cluster may run there.
+      // Remove the folder only if this process started a node, because it may otherwise belong to another running
+      // cluster.
       if (commands.size > 0) await rm(layout.faultsDir, { recursive: true, force: true });
     },
   };
@@ -83,11 +87,11 @@ async function applyFault(
   const names = request.numbers.map(nodeName).join(", ");
   switch (request.kind) {
     case "partition": {
-      const others = request.from?.map(nodeName).join(", ") ?? "the others";
+      const otherSide = request.from?.map(nodeName).join(", ") ?? "the others";
       links.change((faults) => faults.partition(request));
       return request.oneWay
-        ? `nothing from ${names} reaches ${others}`
-        : `${names} cut off from ${others}`;
+        ? `nothing from ${names} reaches ${otherSide}`
+        : `${names} cut off from ${otherSide}`;
     }
     case "slow": {
       const { numbers, delayMs, jitterMs = 0, bytesPerSecond = null } = request;
@@ -116,7 +120,7 @@ export function cloneDisk(layout: Layout, number: number): string {
   return join(layout.faultsDir, cloneName(number));
 }
 
-/** The clone's own URL. Its member's URL leads to the original. */
+/** The clone's own URL. The member's advertised URL reaches the original. */
 export function cloneUrl({ basePort, tls }: ClusterRecord, number: number): string {
   return `${tls ? "https" : "http"}://${host}:${cloneHttpPort(basePort, number)}`;
 }

@@ -1,4 +1,4 @@
-/** Lies about the contract, which an endpoint tells one node. */
+/** False responses about the contract, which a faulty RPC endpoint returns to one node. */
 import type { Abi } from "ox/Abi";
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
@@ -14,34 +14,34 @@ type Cluster = CallResult<"cluster">;
 export const lieNames = ["mandate", "leader", "successor", "roster"] as const;
 export type LieName = (typeof lieNames)[number];
 
-/** @param nth the member that the lie is about */
+/** @param nth the index of the member that the false response is about */
 export function createLie(name: LieName, nth: number): Lie {
   let falsified: Cluster | null = null;
   return falsifyResult("cluster", (truth) => {
-    // The lie stays the same as long as it lasts.
-    falsified ??= changed(name, nth, truth);
+    // Return the same false result for as long as the fault lasts.
+    falsified ??= falsifyCluster(name, nth, truth);
     return falsified;
   });
 }
 
-function changed(name: LieName, nth: number, truth: Cluster): Cluster {
+function falsifyCluster(name: LieName, nth: number, truth: Cluster): Cluster {
   const { members } = truth;
-  const about = members[nth % members.length];
-  if (about === undefined) return truth;
+  const targetMember = members[nth % members.length];
+  if (targetMember === undefined) return truth;
   switch (name) {
     case "mandate":
       return { ...truth, mandate: truth.mandate + 7n };
     case "leader":
-      return { ...truth, mandate: truth.mandate + 1n, leader: about.slot };
+      return { ...truth, mandate: truth.mandate + 1n, leader: targetMember.slot };
     case "successor": {
-      const others = members.filter(({ slot }) => slot !== truth.leader);
-      const leader = others[nth % others.length]?.slot ?? truth.leader;
+      const nonLeaders = members.filter(({ slot }) => slot !== truth.leader);
+      const leader = nonLeaders[nth % nonLeaders.length]?.slot ?? truth.leader;
       return { ...truth, mandate: truth.mandate + 1n, leader };
     }
     case "roster": {
-      const rest = members.filter((member) => member !== about);
-      const leader = rest[0]?.slot ?? truth.leader;
-      return { ...truth, mandate: truth.mandate + 1n, leader, members: rest };
+      const remainingMembers = members.filter((member) => member !== targetMember);
+      const leader = remainingMembers[0]?.slot ?? truth.leader;
+      return { ...truth, mandate: truth.mandate + 1n, leader, members: remainingMembers };
     }
     default:
       return name satisfies never;
@@ -49,9 +49,9 @@ function changed(name: LieName, nth: number, truth: Cluster): Cluster {
 }
 
 /**
- * Changes the results of one of the contract's functions. All other responses are true.
+ * Changes the results of one of the contract's functions. All other responses are passed through unchanged.
  *
- * @param change gets the true result
+ * @param change receives the real result, and returns the false one
  */
 export function falsifyResult<Name extends Functions["name"]>(
   name: Name,
@@ -64,10 +64,10 @@ export function falsifyResult<Name extends Functions["name"]>(
     if (call.method !== "eth_call" || !request?.data?.startsWith(selector)) return truth;
     const response = JSON.parse(truth) as { readonly result?: `0x${string}` };
     if (response.result === undefined) return truth;
-    const changed = change(
+    const falseResult = change(
       AbiFunction.decodeResult(definition, response.result) as CallResult<Name>,
     );
-    const result = AbiFunction.encodeResult(definition, changed as never);
+    const result = AbiFunction.encodeResult(definition, falseResult as never);
     return JSON.stringify({ ...response, result });
   };
 }

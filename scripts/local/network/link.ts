@@ -1,15 +1,15 @@
 /** The state of the link from one node to another, in one direction. */
 
 export type LinkState = {
-  /** Nothing passes, and nobody is told. Bytes wait where a real network would send them again. */
+  /** The link silently blocks all traffic. The proxy buffers the bytes that a real network would retransmit. */
   readonly cut: boolean;
   /** Delay of every chunk. */
   readonly delayMs: number;
   /** Maximum of an additional random delay for each chunk. */
   readonly jitterMs: number;
   /**
-   * Probability that a chunk is delayed as by lost packets: TCP loses no bytes, but sends them
-   * again after a time-out that doubles each time.
+   * The probability that a chunk is delayed by simulated packet loss. TCP loses no bytes, but retransmits them after a
+   * timeout that doubles each time.
    */
   readonly loss: number;
   /** `null`: no limit. */
@@ -27,27 +27,27 @@ export const openLink: LinkState = {
 export type Link = {
   state(): LinkState;
   set(state: LinkState): void;
-  /** Called after each change. Returns a function that ends this. */
+  /** Calls `listener` after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
-  /** Called before bytes are handed to the receiving end. Returns a function that ends this. */
+  /** Calls `listener` just before bytes are delivered to the receiver. Returns a function that unsubscribes. */
   onDelivery(listener: (bytes: number) => void): () => void;
   delivering(bytes: number): void;
 };
 
 export function createLink(): Link {
   let current = openLink;
-  const changes = new Set<() => void>();
-  const deliveries = new Set<(bytes: number) => void>();
+  const changeListeners = new Set<() => void>();
+  const deliveryListeners = new Set<(bytes: number) => void>();
   return {
     state: () => current,
     set(state) {
       current = state;
-      for (const listener of [...changes]) listener();
+      for (const listener of [...changeListeners]) listener();
     },
-    onChange: (listener) => subscribe(changes, listener),
-    onDelivery: (listener) => subscribe(deliveries, listener),
+    onChange: (listener) => subscribe(changeListeners, listener),
+    onDelivery: (listener) => subscribe(deliveryListeners, listener),
     delivering(bytes) {
-      for (const listener of [...deliveries]) listener(bytes);
+      for (const listener of [...deliveryListeners]) listener(bytes);
     },
   };
 }
@@ -57,16 +57,19 @@ function subscribe<T>(listeners: Set<T>, listener: T): () => void {
   return () => listeners.delete(listener);
 }
 
-/** A first retransmission comes after 200 ms (Linux's minimum), each next after twice as long. */
+/** The first retransmission comes after 200 ms (Linux's minimum), and the timeout doubles for each further one. */
 const retransmitMs = 200;
 const retransmissionsMax = 5;
 
-/** How long a chunk is delayed on a lossy link. @param random 0 ≤ x < 1 */
+/**
+ * Computes how long a chunk is delayed on a lossy link.
+ * @param random returns a number from 0 up to, but excluding, 1
+ */
 export function stallMs(loss: number, random: () => number): number {
-  let [held, next] = [0, retransmitMs];
+  let [totalDelayMs, timeoutMs] = [0, retransmitMs];
   for (let count = 0; count < retransmissionsMax && random() < loss; count += 1) {
-    held += next;
-    next *= 2;
+    totalDelayMs += timeoutMs;
+    timeoutMs *= 2;
   }
-  return held;
+  return totalDelayMs;
 }

@@ -1,16 +1,19 @@
-/** The faults of the links between nodes. Each direction combines the faults of its two ends. */
+/**
+ * The faults of the links between nodes. The state of a link in each direction combines the faults of the nodes at its
+ * two ends.
+ */
 
 import { nodeName } from "../../target/addresses.ts";
 import type { FaultLabel } from "../control/messages.ts";
 import { cutOffMark } from "../control/messages.ts";
 import { type LinkState, openLink } from "./link.ts";
 
-const unheardMark: FaultLabel = { text: "not heard", hampers: true };
+const oneWayMark: FaultLabel = { text: "not heard", hampers: true };
 
 export type LinkFaults = {
-  /** Replaces earlier partitions, unless they are to stay. */
+  /** Replaces earlier partitions, unless `stay` is set. */
   partition(cut: Partition): void;
-  slow(numbers: readonly number[], by: Slowness): void;
+  slow(numbers: readonly number[], settings: Slowness): void;
   /** @param loss 0 to 1 */
   lossy(numbers: readonly number[], loss: number): void;
   heal(): void;
@@ -22,9 +25,9 @@ export type Partition = {
   readonly numbers: readonly number[];
   /** The nodes on the other side; all others by default. */
   readonly from?: readonly number[] | undefined;
-  /** The nodes that are cut off still hear the others. */
+  /** The nodes that are cut off can still receive, but cannot send. */
   readonly oneWay: boolean;
-  /** Whether earlier partitions stay. */
+  /** Whether earlier partitions remain in place. */
   readonly stay?: boolean | undefined;
 };
 
@@ -39,8 +42,8 @@ export function createLinkFaults(): LinkFaults {
     partition(cut) {
       cuts = cut.stay === true ? [...cuts, cut] : [cut];
     },
-    slow(numbers, by) {
-      for (const number of numbers) slowness.set(number, by);
+    slow(numbers, settings) {
+      for (const number of numbers) slowness.set(number, settings);
     },
     lossy(numbers, loss) {
       for (const number of numbers) losses.set(number, loss);
@@ -55,7 +58,7 @@ export function createLinkFaults(): LinkFaults {
         (cut) => isBlocked(cut, from, to) || (!cut.oneWay && isBlocked(cut, to, from)),
       ),
       loss: Math.max(losses.get(from) ?? 0, losses.get(to) ?? 0),
-      ...slower(slowness.get(from) ?? openLink, slowness.get(to) ?? openLink),
+      ...pickSlower(slowness.get(from) ?? openLink, slowness.get(to) ?? openLink),
     }),
     marksOn(number) {
       const [delayMs, loss] = [slowness.get(number)?.delayMs ?? 0, losses.get(number) ?? 0];
@@ -68,18 +71,18 @@ export function createLinkFaults(): LinkFaults {
   };
 }
 
-/** Whether the second node no longer hears the first one. */
-function isBlocked({ numbers, from: others }: Partition, from: number, to: number): boolean {
-  return numbers.includes(from) && (others?.includes(to) ?? !numbers.includes(to));
+/** Whether the partition blocks messages from node `from` to node `to`. */
+function isBlocked({ numbers, from: otherSide }: Partition, from: number, to: number): boolean {
+  return numbers.includes(from) && (otherSide?.includes(to) ?? !numbers.includes(to));
 }
 
 function toLabel({ oneWay, from }: Partition): FaultLabel {
-  const { text, hampers } = oneWay ? unheardMark : cutOffMark;
+  const { text, hampers } = oneWay ? oneWayMark : cutOffMark;
   if (from === undefined) return { text, hampers };
   return { text: `${text} ${oneWay ? "by" : "from"} ${from.map(nodeName).join(", ")}`, hampers };
 }
 
-function slower(a: Slowness, b: Slowness): Slowness {
+function pickSlower(a: Slowness, b: Slowness): Slowness {
   const { delayMs, jitterMs, bytesPerSecond } = a.delayMs > b.delayMs ? a : b;
   return { delayMs, jitterMs, bytesPerSecond };
 }

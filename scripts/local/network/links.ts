@@ -1,8 +1,8 @@
 /**
  * A proxy in the path between the nodes.
  *
- * Nodes advertise the same endpoints with and without it, because those are on the chain. The proxy
- * listens there, and each node on another port behind it.
+ * Nodes advertise the same endpoints with and without the proxy, because the endpoints are stored on the chain. So the
+ * proxy listens on the advertised ports, and each node listens on another port behind it.
  */
 
 import type { Command } from "../../lib/child.ts";
@@ -16,25 +16,31 @@ import { startPeerProxy } from "./peerProxy.ts";
 import { findSocketOwner } from "./socketOwner.ts";
 
 export type Links = {
-  /** Puts the node behind the proxy, from its start on. */
+  /** Changes the node's start command so that the node runs behind the proxy. */
   adapt(number: number, command: Command): Command;
   change(mutate: (faults: LinkFaults) => void): void;
-  /** Ends every connection between these nodes and all others. */
+  /** Resets every connection between these nodes and all other nodes. */
   reset(numbers: readonly number[]): void;
-  /** Called before one node's bytes are handed to the other. Returns a function that ends this. */
+  /**
+   * Calls `listener` just before bytes from node `from` are delivered to node `to`. Returns a function that
+   * unsubscribes.
+   */
   onDelivery(from: number, to: number, listener: () => void): () => void;
   heal(): void;
   marksOn(number: number): readonly FaultLabel[];
   close(): Promise<void>;
 };
 
-/** Above the peer ports of all possible numbers. */
-const behindOffset = 100;
-/** Above the ports behind the proxy. */
-const cloneOffset = 200;
+/**
+ * The offset of the port on which a node listens behind the proxy. It puts that port above the peer ports of all
+ * possible nodes.
+ */
+const backendPortOffset = 100;
+/** The offset of a clone's peer port. It puts that port above the ports behind the proxy. */
+const clonePortOffset = 200;
 
 /**
- * @param getRecord returns the cluster's record, from the first node's start on
+ * @param getRecord returns the cluster's record, which exists once the first node starts
  * @param onError called if the proxy cannot listen
  */
 export async function openLinks(
@@ -43,7 +49,7 @@ export async function openLinks(
 ): Promise<Links> {
   const proxied = new Set<number>();
   const faults = createLinkFaults();
-  let turn = 0;
+  let connectionCount = 0;
   const proxy = await startPeerProxy({
     host,
     count: 0,
@@ -56,8 +62,10 @@ export async function openLinks(
     const { basePort, processes } = getRecord();
     const { peer } = getNodePorts(basePort, number);
     const hasClone = processes.some(({ name }) => name === cloneName(number));
-    turn += 1;
-    return hasClone && turn % 2 === 0 ? clonePeerPort(basePort, number) : peer + behindOffset;
+    connectionCount += 1;
+    return hasClone && connectionCount % 2 === 0
+      ? clonePeerPort(basePort, number)
+      : peer + backendPortOffset;
   }
 
   function change(mutate: (faults: LinkFaults) => void): void {
@@ -74,38 +82,41 @@ export async function openLinks(
       const port = getNodePorts(getRecord().basePort, number).peer;
       if (!proxied.has(number)) {
         proxied.add(number);
-        // Only now has the launcher checked that the port is free.
+        // Open the proxy's port only now, after the launcher has checked that it is free.
         proxy.open(number, port).catch((error: unknown) => onError(number, error));
         change(() => undefined);
       }
-      return { ...command, env: { ...command.env, PEER_PORT: String(port + behindOffset) } };
+      return { ...command, env: { ...command.env, PEER_PORT: String(port + backendPortOffset) } };
     },
     change,
     reset(numbers) {
       for (const a of numbers) for (const b of proxied) proxy.reset(a, b);
     },
     onDelivery: (from, to, listener) => proxy.link(from, to).onDelivery(listener),
-    heal: () => change((each) => each.heal()),
+    heal: () => change((linkFaults) => linkFaults.heal()),
     marksOn: faults.marksOn,
     close: () => proxy.close(),
   };
 }
 
 export function clonePeerPort(basePort: number, number: number): number {
-  return getNodePorts(basePort, number).peer + cloneOffset;
+  return getNodePorts(basePort, number).peer + clonePortOffset;
 }
 
-/** Uses the record: nobody can ask the supervisor before the cluster has started. */
+/**
+ * Finds the node that opened a connection. It uses the record, because the supervisor is not available until the
+ * cluster has started.
+ */
 function findDialler(
   ports: { readonly local: number; readonly remote: number },
   { nodes, processes }: ClusterRecord,
 ): number | null {
-  const numbers = new Map<number, number>();
+  const numbersByPid = new Map<number, number>();
   for (const { number } of nodes) {
     const names = [nodeName(number), cloneName(number)];
-    const own = processes.filter(({ name }) => names.includes(name));
-    for (const { pid } of own) numbers.set(pid, number);
+    const nodeProcesses = processes.filter(({ name }) => names.includes(name));
+    for (const { pid } of nodeProcesses) numbersByPid.set(pid, number);
   }
-  const pid = findSocketOwner(ports, numbers.keys());
-  return pid === null ? null : (numbers.get(pid) ?? null);
+  const pid = findSocketOwner(ports, numbersByPid.keys());
+  return pid === null ? null : (numbersByPid.get(pid) ?? null);
 }

@@ -1,6 +1,6 @@
 /**
- * A proxy between nodes. Each advertises a port of this proxy and listens on another one, so every
- * byte between two nodes passes a link that can be cut, slowed or made lossy.
+ * A proxy between nodes. Each node advertises a port of this proxy and listens on a different port, so all traffic
+ * between two nodes passes through a link that can be cut, slowed or made lossy.
  */
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -10,20 +10,20 @@ import { pipe } from "./pipe.ts";
 /** Nodes are identified by whole numbers of the caller's choice. */
 export type PeerProxyOptions = {
   readonly host: string;
-  /** The number of first nodes. They count from 0, and each gets a free port. */
+  /** The number of initial nodes. They are numbered from 0, and each gets a free port. */
   readonly count: number;
   readonly listensAt: (node: number) => number;
-  /** The node that dialled: its process holds the other end. */
+  /** Returns the node that opened the connection with these ports, or null if it is not a node. */
   readonly dialler: (ports: { readonly local: number; readonly remote: number }) => number | null;
 };
 
 export type PeerProxy = {
-  /** The ports that the first nodes advertise. */
+  /** The ports that the initial nodes advertise. */
   readonly ports: readonly number[];
   /** Adds a node, which advertises that port. */
   open(node: number, port: number): Promise<void>;
   link(from: number, to: number): Link;
-  /** Ends every connection between the two, with a reset. */
+  /** Resets every connection between the two nodes. */
   reset(a: number, b: number): void;
   close(): Promise<void>;
 };
@@ -41,37 +41,45 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
   }
 
   function link(from: number, to: number): Link {
-    const way = `${from} to ${to}`;
-    const known = links.get(way) ?? createLink();
-    links.set(way, known);
-    return known;
+    const linkKey = `${from} to ${to}`;
+    const existingLink = links.get(linkKey) ?? createLink();
+    links.set(linkKey, existingLink);
+    return existingLink;
   }
 
   function accept(socket: Socket, to: number): void {
     socket.on("error", () => undefined);
     const ports = { local: socket.remotePort ?? 0, remote: socket.localPort ?? 0 };
     const from = options.dialler(ports);
-    // A caller that is not a node, or is gone by now, has no link.
+    // Reject a connection whose client is not a node, or has already exited.
     if (from === null) {
       socket.destroy();
       return;
     }
-    join({ socket, from, to });
+    forwardConnection({ socket, from, to });
   }
 
-  function join({ socket, from, to }: { socket: Socket; from: number; to: number }): void {
-    const onward = connect({
+  function forwardConnection({
+    socket,
+    from,
+    to,
+  }: {
+    socket: Socket;
+    from: number;
+    to: number;
+  }): void {
+    const upstream = connect({
       host,
       port: options.listensAt(to),
       noDelay: true,
       allowHalfOpen: true,
     });
-    onward.on("error", () => undefined);
-    const connection = { a: from, b: to, ends: [socket, onward] };
+    upstream.on("error", () => undefined);
+    const connection = { a: from, b: to, ends: [socket, upstream] };
     connections.add(connection);
-    onward.on("close", () => connections.delete(connection));
-    pipe(socket, onward, link(from, to));
-    pipe(onward, socket, link(to, from));
+    upstream.on("close", () => connections.delete(connection));
+    pipe(socket, upstream, link(from, to));
+    pipe(upstream, socket, link(to, from));
   }
 
   const ports = await Promise.all(servers.map((server) => listen(server, host)));
@@ -84,9 +92,10 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
     },
     link,
     reset(a, b) {
-      for (const each of connections) {
-        const between = (each.a === a && each.b === b) || (each.a === b && each.b === a);
-        if (between) for (const end of each.ends) end.resetAndDestroy();
+      for (const connection of connections) {
+        const isBetweenNodes =
+          (connection.a === a && connection.b === b) || (connection.a === b && connection.b === a);
+        if (isBetweenNodes) for (const end of connection.ends) end.resetAndDestroy();
       }
     },
     async close() {
@@ -104,7 +113,7 @@ export async function listen(server: Server, host: string, port = 0): Promise<nu
 }
 
 async function closeServer(server: Server): Promise<void> {
-  const done = once(server, "close");
+  const closed = once(server, "close");
   server.close();
-  await done;
+  await closed;
 }

@@ -1,48 +1,48 @@
 /**
- * One direction of a connection, which passes a link.
+ * Forwards one direction of a connection through a link.
  *
- * Invariant: bytes arrive complete and in order, whatever the link does. The end of one side
- * reaches the other by the same way, so not while the link is cut.
+ * Invariant: bytes arrive complete and in order, whatever the link's state. A close by the sender is queued like data,
+ * so it does not reach the receiver while the link is cut.
  */
 import type { Socket } from "node:net";
 import { type Link, stallMs } from "./link.ts";
 
-/** Bytes, or how the sending side ended: in order, or because its process ended. */
+/** Data, or the way in which the sender closed: "end" for a clean close, and "gone" if its process exited. */
 type ChunkOrClose = Buffer | "end" | "gone";
 type QueuedItem = { readonly chunk: ChunkOrClose; readonly dueMs: number };
 
-/** Maximum of waiting bytes. Beyond it the sender's own buffers fill, as with any slow receiver. */
+/** The maximum number of queued bytes. Above it, the sender's own buffers fill up, as with any slow receiver. */
 const waitingBytesMax = 256 * 1024;
 
 export function pipe(from: Socket, to: Socket, link: Link): void {
   const queue: QueuedItem[] = [];
   let waitingBytes = 0;
-  let [dueMs, freeMs] = [0, 0];
+  let [dueMs, linkFreeAtMs] = [0, 0];
   let timer: NodeJS.Timeout | null = null;
 
   function enqueue(chunk: ChunkOrClose): void {
     dueMs = Math.max(dueMs, arrivalMs(typeof chunk === "string" ? 0 : chunk.length));
     queue.push({ chunk, dueMs });
-    release();
+    deliverDueChunks();
   }
 
   function arrivalMs(bytes: number): number {
     const { delayMs, jitterMs, loss, bytesPerSecond } = link.state();
     const nowMs = performance.now();
     if (bytesPerSecond !== null) {
-      freeMs = Math.max(freeMs, nowMs) + (1_000 * bytes) / bytesPerSecond;
+      linkFreeAtMs = Math.max(linkFreeAtMs, nowMs) + (1_000 * bytes) / bytesPerSecond;
     }
-    const held = stallMs(loss, Math.random) + delayMs + jitterMs * Math.random();
-    return Math.max(nowMs, bytesPerSecond === null ? 0 : freeMs) + held;
+    const extraDelayMs = stallMs(loss, Math.random) + delayMs + jitterMs * Math.random();
+    return Math.max(nowMs, bytesPerSecond === null ? 0 : linkFreeAtMs) + extraDelayMs;
   }
 
-  function release(): void {
+  function deliverDueChunks(): void {
     if (timer !== null) clearTimeout(timer);
     timer = null;
     for (let next = queue[0]; next !== undefined && !link.state().cut; next = queue[0]) {
-      const inMs = next.dueMs - performance.now();
-      if (inMs > 0.5) {
-        timer = setTimeout(release, inMs);
+      const remainingMs = next.dueMs - performance.now();
+      if (remainingMs > 0.5) {
+        timer = setTimeout(deliverDueChunks, remainingMs);
         return;
       }
       queue.shift();
@@ -69,7 +69,7 @@ export function pipe(from: Socket, to: Socket, link: Link): void {
   to.on("drain", () => from.resume());
   from.on("end", () => enqueue("end"));
   from.on("close", () => enqueue("gone"));
-  const unsubscribe = link.onChange(release);
+  const unsubscribe = link.onChange(deliverDueChunks);
   to.on("close", () => {
     unsubscribe();
     if (timer !== null) clearTimeout(timer);

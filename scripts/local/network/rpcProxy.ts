@@ -1,18 +1,21 @@
-/** A proxy between nodes and chain. For each node it forwards calls, or is unreachable, is slow, or lies. */
+/**
+ * An RPC proxy between the nodes and the chain. For each node, it can forward calls unchanged, be unreachable, respond
+ * slowly, or return false responses.
+ */
 import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import { z } from "zod";
 import { listen } from "./peerProxy.ts";
 
 export type RpcCall = { readonly method: string; readonly params: readonly unknown[] };
-/** Turns the JSON text of the true response into the false one. */
+/** Turns the JSON text of the real response into a false response. */
 export type Lie = (call: RpcCall, truth: string) => string;
 /** Returns the response's JSON text, changed or replaced. With `null` the call is never answered. */
 export type Tamper = (call: RpcCall, response: () => Promise<string>) => Promise<string | null>;
 export type RpcMode =
   | { readonly kind: "true" }
-  /** Connections end at once. */
+  /** Connections are closed immediately. */
   | { readonly kind: "away" }
-  /** Calls are taken and never answered. */
+  /** Calls are accepted but never answered. */
   | { readonly kind: "hangs" }
   | { readonly kind: "slow"; readonly ms: number }
   | { readonly kind: "provider"; readonly tamper: Tamper }
@@ -35,7 +38,7 @@ export async function startRpcProxy(options: {
 }): Promise<RpcProxy> {
   const { host } = options;
   const modes = new Map<number, RpcMode>();
-  // A chain that was restarted closes kept connections, which must not look like one more fault.
+  // No keep-alive: a restarted chain closes pooled connections, which would look like an additional fault.
   const agent = new Agent({ keepAlive: false });
   const server = createServer((incoming, response) => {
     const node = Number(incoming.url?.slice(1));

@@ -10,8 +10,8 @@ export const canFindSocketOwners = process.platform === "linux";
 
 /**
  * @param ports the connection's ports, as its owner sees them
- * @param pids processes whose descriptors are searched
- * @returns `null` if none of them holds it, or it is gone already
+ * @param pids the processes whose descriptors are searched
+ * @returns `null` if none of these processes owns the socket, or it is already closed
  */
 export function findSocketOwner(
   ports: { readonly local: number; readonly remote: number },
@@ -20,7 +20,7 @@ export function findSocketOwner(
   const inode = findInode(ports);
   if (inode === null) return null;
   const socketLink = `socket:[${inode}]`;
-  for (const pid of pids) if (holds(pid, socketLink)) return pid;
+  for (const pid of pids) if (ownsSocket(pid, socketLink)) return pid;
   return null;
 }
 
@@ -40,7 +40,7 @@ function parsePort(address: string | undefined): number {
   return Number.parseInt(address?.split(":")[1] ?? "", 16);
 }
 
-function holds(pid: number, socketLink: string): boolean {
+function ownsSocket(pid: number, socketLink: string): boolean {
   try {
     const folder = `/proc/${pid}/fd`;
     return readdirSync(folder).some((name) => readLinkOrNull(`${folder}/${name}`) === socketLink);

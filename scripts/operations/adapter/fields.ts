@@ -27,7 +27,7 @@ export function parseFields<Schema extends z.ZodType>(
 
 const text = z.string().optional();
 const amount = z.number().positive().optional();
-/** In wei. Larger numbers than JavaScript's arrive here as their digits. */
+/** In wei. Numbers that are too large for JavaScript arrive here as strings of digits. */
 const reward = z
   .union([z.int().min(0), z.string().regex(/^\d{1,77}$/)], "expected a whole number of wei")
   .transform(BigInt)
@@ -67,7 +67,7 @@ const hardware = z.object({
   gpu: z.union([z.boolean(), z.string()]).optional(),
 });
 
-/** Without figures, a job needs and a worker has one core and 512 MB. */
+/** If the client gives no figures, the default for both jobs and workers is one core and 512 MB. */
 export function toCapabilities(input: z.output<typeof hardware>) {
   const inMb = (gb: number | undefined) => gb && Math.ceil(gb * 1_024);
   return {
@@ -104,7 +104,7 @@ export const job = z.object({
   reward_amount: reward,
   deadline: seconds.optional(),
   min_reputation: z.int().optional(),
-  // Strict, because a worker without what the job needs would be paid for it.
+  // Unknown fields are refused, because ignoring a requirement would pay a worker that does not meet it.
   required_capabilities: jsonText(hardware.strict()),
   requirements: jsonText(hardware.strict()),
   sla_tier: z
@@ -112,7 +112,7 @@ export const job = z.object({
     .transform((name) => tiers[name])
     .optional(),
   cpu_required: amount,
-  /** In GB below 512, else in MB. */
+  /** A value below 512 is in GB. Any other value is in MB. */
   memory_required: amount.transform((input) => vramInMb(input) as number | undefined),
   gpu_required: z.number().min(0).optional(),
 });
@@ -128,7 +128,7 @@ export const change = z.object({
 });
 export type Change = z.output<typeof change>;
 
-/** StarkNet's words are too short for a CID, so it may come in two parts. */
+/** A StarkNet field element is too short for a CID, so clients may send a CID in two parts. */
 export function joinCid(whole?: string, first = "", second = ""): readonly string[] {
   const cid = whole ?? first + second;
   return cid === "" ? [] : [cid];

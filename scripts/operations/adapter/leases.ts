@@ -23,14 +23,16 @@ export function createLeaseRenewer(
     await market.signedCall("POST /api/v1/workers/heartbeat").catch(() => undefined);
   }
 
-  /** Renews the claim until the cluster reports that it is over: at the latest at the job's deadline. */
+  /**
+   * Renews the claim until the cluster reports that it has ended, which happens at the job's deadline at the latest.
+   */
   function renew(id: string, fence: number): void {
     const claim = `${id}/${fence}`;
     if (timers.has(claim) || stopSignal.aborted) return;
     const timer = setTimeout(async () => {
-      const isHeld = await sendJobHeartbeat(id, fence);
+      const isStillClaimed = await sendJobHeartbeat(id, fence);
       timers.delete(claim);
-      if (isHeld) renew(id, fence);
+      if (isStillClaimed) renew(id, fence);
     }, heartbeatMs);
     timers.set(claim, timer);
   }

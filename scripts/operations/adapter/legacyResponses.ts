@@ -10,13 +10,13 @@ type Job = ReturnType<typeof toJobView>;
 export const isLegacyPath = (path: string): boolean =>
   /^\/api\/(?!v1\/)|^\/api\/v1\/(jobs|workers|events)(\/|$)/.test(path);
 
-/** Fog Compute's lists come in an object, under the last word of their path. */
-const wrapped = /^\/api\/(?:scheduler\/(jobs|nodes)|idle-compute\/(devices))$/;
+/** Fog Compute expects each list wrapped in an object, with the last segment of the path as the key. */
+const wrappedListPath = /^\/api\/(?:scheduler\/(jobs|nodes)|idle-compute\/(devices))$/;
 
 export function toLegacyResponse(path: string, body: unknown): unknown {
   const convert = (item: unknown) => inBothCases(withLegacyFields(path, item));
   if (!Array.isArray(body)) return convert(body);
-  const name = wrapped.exec(path)?.slice(1).join("");
+  const name = wrappedListPath.exec(path)?.slice(1).join("");
   return name === undefined ? body.map(convert) : { [name]: body.map(convert), total: body.length };
 }
 
@@ -30,14 +30,16 @@ function withLegacyFields(path: string, body: unknown): unknown {
 
 const toIsoTime = (ms: number): string | null => new Date(ms).toJSON();
 
-const completed = { submitted: "completed", confirmed: "completed" };
-/** VeriFrame has no word for a job that runs, and Fog Compute calls an open one pending. */
+const completedStatuses = { submitted: "completed", confirmed: "completed" };
+/** VeriFrame has no status for a running job, and Fog Compute calls an open job "pending". */
 function legacyStatuses(path: string): Readonly<Record<string, string>> {
-  // An offer waits for the client to assign the job.
+  // A job that is offered to a worker is shown as open, because the client still has to assign it.
   if (path.endsWith("/available")) return { assigned: "open" };
   if (path.startsWith("/api/v1/"))
-    return { ...completed, preparing: "assigned", running: "assigned" };
-  return path.startsWith("/api/scheduler/") ? { ...completed, open: "pending" } : completed;
+    return { ...completedStatuses, preparing: "assigned", running: "assigned" };
+  return path.startsWith("/api/scheduler/")
+    ? { ...completedStatuses, open: "pending" }
+    : completedStatuses;
 }
 
 function toLegacyJob(path: string, job: Job) {
@@ -56,7 +58,7 @@ function toLegacyJob(path: string, job: Job) {
     result_cid: result,
     result_cid_part1: result,
     full_result_cid: result,
-    // Those clients expect a number, which may be rounded. `reward` is exact.
+    // Legacy clients expect a number, which may be rounded. `reward` is exact.
     reward_amount: Number(job.reward),
     quality_score: job.quality,
     created_at: toIsoTime(job.createdMs),

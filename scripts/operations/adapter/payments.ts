@@ -10,14 +10,17 @@ import { refuse } from "./fields.ts";
 export type Payments = ReturnType<typeof createPayments>;
 type Log = (message: string) => void;
 type Job = { readonly id: string };
-type Post = (account: Account) => Promise<Job>;
+type PostJob = (account: Account) => Promise<Job>;
 
 export function createPayments(account: Account, log: Log) {
-  /** The outcome of each post, by the client's name for it. A client that repeats a call must not pay twice. */
+  /**
+   * The outcome of each job submission, keyed by the client's identifier for it. A client that repeats a call must not
+   * pay twice.
+   */
   const outcomes = new Map<string, string>();
-  const running = new Set<Promise<unknown>>();
+  const postsInFlight = new Set<Promise<unknown>>();
 
-  async function pay(names: readonly string[], post: Post): Promise<Job> {
+  async function pay(names: readonly string[], post: PostJob): Promise<Job> {
     for (const name of names) {
       const outcome = outcomes.get(name);
       if (outcome !== undefined) refuse(409, "job.exists", `${name} is not paid again: ${outcome}`);
@@ -39,7 +42,7 @@ export function createPayments(account: Account, log: Log) {
       const isRefused = error instanceof RefusedError || error instanceof UsageError;
       if (isSent && !isRefused) {
         record(describeError(error));
-        // The client may be gone.
+        // Log the error too, because the client may have disconnected.
         log(`a post may have been paid: ${describeError(error)}`);
         throw error;
       }
@@ -50,16 +53,19 @@ export function createPayments(account: Account, log: Log) {
   }
 
   return {
-    /** @param names by which the client knows this post */
-    once(names: readonly string[], post: Post): Promise<Job> {
+    /**
+     * Funds and posts a job at most once.
+     * @param names the client's identifiers for this submission
+     */
+    once(names: readonly string[], post: PostJob): Promise<Job> {
       const paid = pay(names, post);
-      running.add(paid);
-      return paid.finally(() => running.delete(paid));
+      postsInFlight.add(paid);
+      return paid.finally(() => postsInFlight.delete(paid));
     },
-    /** Waits for the posts in flight. */
+    /** Waits for the job submissions that are in flight. */
     async finish(): Promise<void> {
-      if (running.size > 0) log("it ends once the jobs that it has paid for are posted");
-      await Promise.allSettled(running);
+      if (postsInFlight.size > 0) log("it ends once the jobs that it has paid for are posted");
+      await Promise.allSettled(postsInFlight);
     },
   };
 }

@@ -30,12 +30,12 @@ import type { WriteHandler } from "./writes.ts";
 export type ServerOptions = Program & {
   readonly members: readonly string[];
   readonly token?: string;
-  /** Origins whose pages may use it. */
+  /** The origins whose web pages may call the adapter. */
   readonly origin: readonly string[];
   /** The address of the adapter's key. */
   readonly address: string;
   readonly writes: Readonly<Record<string, WriteHandler>>;
-  /** Called when the key's worker polls for jobs. */
+  /** Called when the worker that uses the adapter's key polls for jobs. */
   readonly onPoll: () => Promise<void>;
   readonly ending: AbortSignal;
 };
@@ -72,9 +72,9 @@ export function createServer(settings: ServerOptions): Server {
   app.get("/api/v1/events/summary/stats", (context) => forward(options, context, { search: "" }));
   app.get("/api/v1/events", (context) => forward(options, context, eventsOverrides(context)));
   app.get("*", (context) => forward(options, context));
-  // These change nothing.
+  // These POST requests only read.
   app.post("/api/:what{nodes|jobs}/query", (context) => forward(options, context));
-  // These need no signature.
+  // These requests need no signature.
   app.post("/api/benchmarks/:what{start|stop}", (context) => forward(options, context));
   app.post("/api/betanet/deploy", (context) => forward(options, context));
   app.notFound(({ req }) => {
@@ -97,10 +97,10 @@ export function createServer(settings: ServerOptions): Server {
 }
 
 /**
- * Browsers name a page's site in `Origin`, or else say in `Sec-Fetch-Site` that a page asks. Another `Host` means that
- * somebody has pointed a name at this machine (DNS rebinding).
+ * Browsers name a page's site in `Origin`, or else indicate in `Sec-Fetch-Site` that a page sent the request. A `Host`
+ * other than localhost means that somebody has pointed a DNS name at this machine (DNS rebinding).
  *
- * @returns null if the request is admitted
+ * @returns the reason for refusing the request, or null if it is admitted
  */
 function checkOrigin(
   { origin: origins }: ServerOptions,
@@ -116,7 +116,7 @@ function checkOrigin(
     : "the request comes from a web page: expected one of the adapter's --origin";
 }
 
-/** Whole numbers that JavaScript would round stay text, as rewards in wei need. */
+/** Integers that JavaScript would round are kept as strings, because rewards in wei must be exact. */
 function parseBody(body: string): Fields {
   const parseNumber = (digits: string) =>
     /^\d+$/.test(digits) && !Number.isSafeInteger(Number(digits)) ? digits : Number(digits);
@@ -125,7 +125,7 @@ function parseBody(body: string): Fields {
   return refuse(400, "request.invalid", "the body: expected a JSON object");
 }
 
-/** Those clients read `detail`, and only in `application/json`. */
+/** Legacy clients read the `detail` field, and only if the content type is `application/json`. */
 function toErrorResponse(error: Error): Response {
   if (error instanceof RequestError) {
     const { status, body } = problemResponse(error);
@@ -133,17 +133,20 @@ function toErrorResponse(error: Error): Response {
   }
   const isInvalid = error instanceof UsageError || error instanceof JsonError;
   const outcome = error instanceof CallError ? error.outcome : "indefinite";
-  const own = isInvalid
+  const fallbackProblem = isInvalid
     ? { status: 400, code: "request.invalid", outcome: "definite" }
     : { status: 502, code: "adapter.failed", outcome };
   const problem = {
     detail: error.message,
-    ...(error instanceof RefusedError ? error.problem : own),
+    ...(error instanceof RefusedError ? error.problem : fallbackProblem),
   };
   return Response.json(problem, { status: problem.status });
 }
 
-/** The client's worker runs one program, whatever a job names. So it sees only the jobs of that program. */
+/**
+ * The client's worker always runs the same program, whichever program a job names. So only the jobs for that program
+ * are listed.
+ */
 async function listAvailableJobs(options: ServerContext, context: Context): Promise<Response> {
   const worker = context.req.query("worker_address") ?? context.req.query("worker");
   if (worker?.toLowerCase() === options.address) await options.onPoll();
@@ -174,8 +177,8 @@ async function forward(
   { req }: Context,
   overrides: ForwardOverrides = {},
 ): Promise<Response> {
-  const sent = new URL(req.url);
-  const { path = sent.pathname, search = sent.search, isWanted } = overrides;
+  const requestUrl = new URL(req.url);
+  const { path = requestUrl.pathname, search = requestUrl.search, isWanted } = overrides;
   const headers = {
     accept: req.header("accept") ?? "*/*",
     "content-type": "application/json",
@@ -213,8 +216,8 @@ async function forward(
   }
 
   const response = await failover.send(sendToMember).catch((cause: unknown) => {
-    const last = unavailable.at(-1);
-    if (last !== undefined) return last;
+    const lastUnavailable = unavailable.at(-1);
+    if (lastUnavailable !== undefined) return lastUnavailable;
     throw new Error(`no member answers: ${describeError(cause)}`, { cause });
   });
   const { status, ok } = response;
@@ -222,9 +225,10 @@ async function forward(
   if (!type.includes("json") || !isLegacyPath(req.path)) {
     return new Response(response.body, { status, headers: { "content-type": type } });
   }
-  const own: unknown = await response.json();
-  const wanted = isWanted && Array.isArray(own) ? own.filter(isWanted) : own;
-  return Response.json(ok ? toLegacyResponse(req.path, wanted) : own, { status });
+  const responseBody: unknown = await response.json();
+  const filteredBody =
+    isWanted && Array.isArray(responseBody) ? responseBody.filter(isWanted) : responseBody;
+  return Response.json(ok ? toLegacyResponse(req.path, filteredBody) : responseBody, { status });
 }
 
 /** Aborts an event stream when its member becomes unhealthy, so that the client reconnects. */
@@ -247,19 +251,21 @@ function relay(
 ): void {
   const { failover, token } = options;
   const { url = "" } = request;
-  const end = (status: string) => socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n`);
+  const rejectUpgrade = (status: string) =>
+    socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n`);
   socket.on("error", () => socket.destroy());
   const refusal = checkOrigin(options, (name) => request.headers[name]?.toString());
-  if (refusal !== null || !/^\/[^#]*$/.test(url)) return void end("403 Forbidden");
+  if (refusal !== null || !/^\/[^#]*$/.test(url)) return void rejectUpgrade("403 Forbidden");
   const headers = token === undefined ? {} : { authorization: token };
-  const gone = new AbortController();
-  socket.once("close", () => gone.abort());
+  const clientClosed = new AbortController();
+  socket.once("close", () => clientClosed.abort());
 
-  async function join(member: string, signal: AbortSignal): Promise<void> {
+  async function connectToMember(member: string, signal: AbortSignal): Promise<void> {
     const memberUrl = new URL(member).origin + url;
     const source = new WebSocket(memberUrl, { headers, handshakeTimeout: responseMsMax });
     source.on("error", () => source.terminate());
-    // Its first message may come together with the handshake, so this cannot wait for the promise.
+    // The member's first message may arrive together with the handshake, so the listeners must be added here, not after
+    // the promise resolves.
     source.once("open", () => {
       const health = failover.watch(member);
       health.signal.addEventListener("abort", () => source.terminate());
@@ -273,7 +279,9 @@ function relay(
     });
   }
 
-  failover.send(join, { signal: gone.signal }).catch(() => end("502 Bad Gateway"));
+  failover
+    .send(connectToMember, { signal: clientClosed.signal })
+    .catch(() => rejectUpgrade("502 Bad Gateway"));
 }
 
 function forwardMessages(source: WebSocket, client: WebSocket): void {

@@ -28,8 +28,8 @@ type Adapter = {
 };
 type Job = ReturnType<typeof toJobView>;
 
-/** For jobs without a deadline. The slowest tier begins within a day. */
-const dueSeconds = 2 * 86_400;
+/** The time allowed for jobs that name no deadline. Jobs of the slowest tier start within a day. */
+const defaultDeadlineSeconds = 2 * 86_400;
 const reviewSeconds = 3_600;
 
 /** @returns the handlers, by route */
@@ -51,15 +51,17 @@ export function createWriteHandlers(adapter: Adapter): Readonly<Record<string, W
   };
 }
 
-/** Those clients send null for a field without a value. */
+/** Drops null fields before parsing, because legacy clients send null for a field without a value. */
 function defineWrite<Schema extends z.ZodObject>(
   schema: Schema,
   run: (input: z.output<Schema>, id: string, key?: string) => Promise<object>,
 ): WriteHandler {
   return async (input, id, key) => {
-    const sent = Object.entries(input).filter(([, value]) => value !== null);
-    const ignored = sent.flatMap(([name]) => (Object.hasOwn(schema.shape, name) ? [] : name));
-    const result = await run(parseFields(schema, Object.fromEntries(sent)), id, key);
+    const nonNullEntries = Object.entries(input).filter(([, value]) => value !== null);
+    const ignored = nonNullEntries.flatMap(([name]) =>
+      Object.hasOwn(schema.shape, name) ? [] : name,
+    );
+    const result = await run(parseFields(schema, Object.fromEntries(nonNullEntries)), id, key);
     return { ...result, success: true, ...(ignored.length > 0 && { ignored }) };
   };
 }
@@ -74,14 +76,17 @@ function workerWrites({
   program,
 }: Adapter): Readonly<Record<string, WriteHandler>> {
   const kinds = { docker: program.module === undefined, wasm: program.module !== undefined };
-  const register = (hardware: Parameters<typeof toCapabilities>[0], more: object) => {
+  const register = (hardware: Parameters<typeof toCapabilities>[0], extraFields: object) => {
     const capabilities = { ...toCapabilities(hardware), ...kinds };
-    return market.signedCall<object>("POST /api/v1/workers/register", { capabilities, ...more });
+    return market.signedCall<object>("POST /api/v1/workers/register", {
+      capabilities,
+      ...extraFields,
+    });
   };
   const devices = "/api/idle-compute/devices";
-  const own = { address: market.address };
+  const addressParams = { address: market.address };
   let deviceId: string | null = null;
-  /** The cluster knows a device by its address, so a second one would replace the first. */
+  /** The cluster identifies a device by its address, so a second device on this adapter would replace the first. */
   async function asDevice(id: string, call: () => Promise<object>) {
     if (deviceId !== null && deviceId !== id && id.toLowerCase() !== market.address) {
       refuse(409, "device.other", `this adapter is the device ${deviceId}: expected one for ${id}`);
@@ -91,7 +96,7 @@ function workerWrites({
     return { ...result, deviceId: id };
   }
   const sendHeartbeat = (free: boolean) =>
-    market.signedCall<object>(`POST ${devices}/:address/heartbeat`, { free }, own);
+    market.signedCall<object>(`POST ${devices}/:address/heartbeat`, { free }, addressParams);
   return {
     "POST /api/v1/workers/register": defineWrite(fields.worker, (input) => {
       requireOwnAddress(market, "address", input.address);
@@ -117,7 +122,7 @@ function workerWrites({
     ),
     [`DELETE ${devices}/:id`]: defineWrite(fields.deviceHeartbeat.pick({}), async (_input, id) => {
       const result = await asDevice(id, () =>
-        market.signedCall(`DELETE ${devices}/:address`, {}, own),
+        market.signedCall(`DELETE ${devices}/:address`, {}, addressParams),
       );
       deviceId = null;
       return result;
@@ -151,7 +156,7 @@ function createPostHandler({
         ...input.required_capabilities,
         ...input.requirements,
       }),
-      deadline: input.deadline ?? Math.floor(Date.now() / 1_000) + dueSeconds,
+      deadline: input.deadline ?? Math.floor(Date.now() / 1_000) + defaultDeadlineSeconds,
       minReputation: input.min_reputation,
       tier: input.sla_tier,
       reviewSeconds,
@@ -174,7 +179,7 @@ function createPostHandler({
 const fetchJob = (market: Market, id: string): Promise<Job> =>
   market.ask("GET /api/v1/jobs/:id", { params: { id } });
 
-/** The same status means one call for the job's creator, and others for its worker. The adapter may be both. */
+/** A status change translates to different calls for the job's creator and for its worker. The adapter may be both. */
 async function changeJobStatus(
   { parts: { market }, leases }: Adapter,
   jobId: string,
@@ -185,14 +190,18 @@ async function changeJobStatus(
   const { status, worker_address: worker = market.address, quality_score: quality } = input;
   const isCreator = job.creator === market.address;
   const isClaimed = job.worker === market.address && job.fence !== null;
-  const setStatus = (to: string | undefined, more: object = {}) =>
-    market.signedCall<Job>("PUT /api/jobs/:id/status", { status: to, ...more }, { id });
-  /** Claims the job, unless that has happened. */
-  async function asWorker(to: string, more: object = {}): Promise<Job> {
+  const setStatus = (newStatus: string | undefined, extraFields: object = {}) =>
+    market.signedCall<Job>(
+      "PUT /api/jobs/:id/status",
+      { status: newStatus, ...extraFields },
+      { id },
+    );
+  /** Sets the status as the job's worker. Claims the job first if it is not claimed yet. */
+  async function asWorker(newStatus: string, extraFields: object = {}): Promise<Job> {
     requireOwnAddress(market, "worker_address", worker);
     const { fence } = isClaimed ? job : await setStatus("preparing");
     if (fence !== null) leases.renew(id, fence);
-    return await setStatus(to, { fence, ...more });
+    return await setStatus(newStatus, { fence, ...extraFields });
   }
 
   if (
@@ -206,9 +215,10 @@ async function changeJobStatus(
     case "assigned":
     case "preparing":
     case "running": {
-      const isOwn = worker.toLowerCase() === market.address;
-      if (!isOwn || (isCreator && job.status === "open")) await setStatus("assigned", { worker });
-      if (isOwn) await asWorker("running");
+      const isAdapterWorker = worker.toLowerCase() === market.address;
+      if (!isAdapterWorker || (isCreator && job.status === "open"))
+        await setStatus("assigned", { worker });
+      if (isAdapterWorker) await asWorker("running");
       return await fetchJob(market, id);
     }
     case "completed":
@@ -220,9 +230,9 @@ async function changeJobStatus(
       }
       if (isSubmitted && !isCreator)
         requireOwnAddress(market, "the job's worker", job.worker ?? "");
-      const done = isSubmitted ? job : await asWorker("completed", { result, exitCode: 0 });
-      const isRated = isCreator && quality !== undefined && done.status === "submitted";
-      return isRated ? await setStatus("confirmed", { quality }) : done;
+      const submittedJob = isSubmitted ? job : await asWorker("completed", { result, exitCode: 0 });
+      const isRated = isCreator && quality !== undefined && submittedJob.status === "submitted";
+      return isRated ? await setStatus("confirmed", { quality }) : submittedJob;
     }
     case "failed":
       return await asWorker(status, { error: input.error ?? "its worker gave no reason" });

@@ -20,9 +20,9 @@ export type IdentityFiles = { readonly cert: string; readonly key: string };
  * @throws UsageError if the files are unusable at the start
  */
 export function createIdentityLoader(files: IdentityFiles): () => Identity {
-  let last: Identity;
+  let lastValidIdentity: Identity;
   try {
-    last = readIdentity(files);
+    lastValidIdentity = readIdentity(files);
   } catch (error) {
     const expected = "expected a certificate and its private key, both as PEM";
     throw new UsageError(
@@ -31,11 +31,11 @@ export function createIdentityLoader(files: IdentityFiles): () => Identity {
   }
   return () => {
     try {
-      last = readIdentity(files);
+      lastValidIdentity = readIdentity(files);
     } catch (error) {
       printError(`${files.cert} is not read again: ${describeError(error)}`);
     }
-    return last;
+    return lastValidIdentity;
   };
 }
 
@@ -43,7 +43,7 @@ function readIdentity(files: IdentityFiles): Identity {
   return parseIdentity(readPem(files.cert), readPem(files.key));
 }
 
-/** Both are PEM. */
+/** `cert` and `key` are both in PEM format. */
 export function parseIdentity(cert: string, key: string): Identity {
   const endsMs = Date.parse(new X509Certificate(cert).validTo);
   return { secureContext: createSecureContext({ cert, key }), endsMs };

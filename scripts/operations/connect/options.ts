@@ -4,16 +4,16 @@ import type { IdentityFiles } from "./identity.ts";
 
 export type ConnectOptions = VerifyOptions & {
   readonly port: number;
-  /** null: members get no certificate. */
+  /** The client certificate and key; null if none is presented to members. */
   readonly identity: IdentityFiles | null;
-  /** null: it leads to all members that pass. */
+  /** The options for a tunnel to the node in the same CVM; null for a tunnel to all members that pass verification. */
   readonly own: OwnOptions | null;
 };
 
 export type OwnOptions = {
   /** The port of the node on this machine. */
   readonly nodePort: number;
-  /** undefined: dstack's own guest agent. */
+  /** The guest agent's endpoint; undefined for dstack's default. */
   readonly agent: string | undefined;
   readonly secrets: readonly string[];
   readonly secretsDir: string;

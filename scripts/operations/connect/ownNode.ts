@@ -1,10 +1,12 @@
 /**
- * `connect --own`: connects the programs in a member's CVM to its node, as the members' own app.
+ * `connect --own`: connects the programs in a member's CVM to the node in that CVM, authenticated as the members' own
+ * app.
  *
- * It never fails over to another member. Without its node a machine's shared ports are closed, so its programs should lose
- * their locks to machines that can be reached.
+ * It never fails over to another member. While its node is down, a machine's shared ports are closed, so its programs
+ * should lose their locks to machines that are reachable.
  *
- * Safety assumes: only programs of the measured compose file listen on the loopback. So the node is not verified.
+ * Safety assumes: only programs of the measured compose file listen on the loopback interface. The node is therefore
+ * not verified.
  */
 import type { Server, Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
@@ -22,13 +24,13 @@ import { writeSecrets } from "./secrets.ts";
 import { openTunnel } from "./tunnel.ts";
 
 const retryMs = 1_000;
-/** A new password of root revokes all certificates. Programs notice that for at most this long. */
+/** Changing root's password revokes all certificates. Programs are refused for at most this long afterwards. */
 const checkEveryMs = 5_000;
 /** Half of a certificate's lifetime. */
 const renewBeforeMs = 1_800_000;
 
 /**
- * Waits for the node, and listens once that accepts it.
+ * Waits until the node accepts the tunnel's identity, and then starts listening.
  *
  * @throws EnclaveError if the secrets cannot be derived; Error if the port is taken
  */
@@ -41,33 +43,37 @@ export async function connectToOwn(
   const node = new URL(`https://${host}:${options.nodePort}`);
   const clients = new Set<Socket>();
   let identity: Identity | null = null;
-  let problem: string | null = null;
+  let lastProblem: string | null = null;
 
   async function signIn(): Promise<void> {
-    const isDue = identity !== null && identity.endsMs - Date.now() < renewBeforeMs;
-    const presented = isDue ? null : identity;
-    // While permissions are off, there are no certificates, and none is needed.
-    if (await isAccepted(node, presented)) {
-      identity = presented;
+    const needsRenewal = identity !== null && identity.endsMs - Date.now() < renewBeforeMs;
+    const presentedIdentity = needsRenewal ? null : identity;
+    // While access control is disabled, no certificates are issued, and none is needed.
+    if (await isAccepted(node, presentedIdentity)) {
+      identity = presentedIdentity;
       return;
     }
     const { certificate, key } = await admit(node, { agent: options.agent, user: ownApp });
     identity = parseIdentity(certificate, key);
-    // A connection keeps the certificate that it began with, and these would be refused for ever.
-    if (!isDue) for (const client of clients) client.destroy();
+    // A connection keeps the certificate of its handshake, so the open connections would be refused forever.
+    if (!needsRenewal) for (const client of clients) client.destroy();
   }
 
   /**
    * Logs each problem once.
-   * @returns whether it is signed in
+   * @returns whether signing in succeeded
    */
   async function trySignIn(): Promise<boolean> {
-    const found = await signIn().then(() => null, describeError);
-    if (found !== problem) {
-      printError(found === null ? "the node answers" : `waiting for a node with TLS: ${found}`);
+    const currentProblem = await signIn().then(() => null, describeError);
+    if (currentProblem !== lastProblem) {
+      printError(
+        currentProblem === null
+          ? "the node answers"
+          : `waiting for a node with TLS: ${currentProblem}`,
+      );
     }
-    problem = found;
-    return found === null;
+    lastProblem = currentProblem;
+    return currentProblem === null;
   }
 
   while (!(await trySignIn())) await pause(retryMs);
@@ -80,7 +86,10 @@ export async function connectToOwn(
   });
 }
 
-/** @throws Error if the node fails for another reason */
+/**
+ * Whether the node accepts a request with this identity.
+ * @throws Error if the request fails for a reason other than authentication
+ */
 async function isAccepted(node: URL, identity: Identity | null): Promise<boolean> {
   const range = { key: btoa(ownAppPrefix), serializable: true, count_only: true };
   try {

@@ -5,7 +5,10 @@
  * connections only after it has failed twice in a row while another member was healthy.
  */
 
-/** The result of one round of checks: why each member is unhealthy, or null, by its endpoint. */
+/**
+ * The result of one round of health checks. Maps each member's endpoint to the reason why it is unhealthy, or to null
+ * if it is healthy.
+ */
 export type Checks = ReadonlyMap<string, string | null>;
 
 export type Rotation = {
@@ -32,13 +35,13 @@ export function createRotation(report: (message: string) => void): Rotation {
     }
     if (wasNoneHealthy) report("A member is healthy again.");
     for (const [endpoint, reason] of checks) {
-      const before = failures.get(endpoint);
+      const previousFailures = failures.get(endpoint);
       if (reason === null) {
         if (failures.delete(endpoint))
           report(`${endpoint} is healthy again, and gets connections.`);
       } else {
-        if (before === undefined) report(`${endpoint} is left out: ${reason}`);
-        failures.set(endpoint, (before ?? 0) + 1);
+        if (previousFailures === undefined) report(`${endpoint} is left out: ${reason}`);
+        failures.set(endpoint, (previousFailures ?? 0) + 1);
       }
     }
     return [...checks.keys()].filter((endpoint) => (failures.get(endpoint) ?? 0) >= failuresMax);

@@ -1,6 +1,7 @@
 /**
- * Passwords for the programs in a member's CVM. dstack derives each from the app's key and its name, so all members
- * have the same, and it is never sent anywhere. The programs read files, and need no access to the guest agent.
+ * Passwords for the programs in a member's CVM. dstack derives each password from the app's key and the password's
+ * name, so all members have the same password, and it is never sent anywhere. The programs read the passwords from
+ * files, and need no access to the guest agent.
  */
 import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,7 +9,10 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import type { OwnOptions } from "./options.ts";
 
-/** Databases keep their passwords, so this must never change. No key of a node has a path that begins like it. */
+/**
+ * The prefix of the key derivation path. Databases store their passwords, so it must never change. None of the node's
+ * own keys has a path with this prefix.
+ */
 const pathPrefix = "members-app/secret/";
 
 /** @throws EnclaveError */
@@ -20,7 +24,7 @@ export async function writeSecrets({
   for (const name of secrets) {
     const { key } = await createGuestAgent(agent).key(`${pathPrefix}${name}`, "secret");
     await makeFolder(secretsDir);
-    // Programs of any user wait for the file, and must not find half of it.
+    // Write atomically: programs of any user wait for the file, and must not read a partly written one.
     const file = join(secretsDir, name);
     await writeFile(`${file}.new`, Buffer.from(key).toString("hex"), { mode: 0o644 });
     await rename(`${file}.new`, file);

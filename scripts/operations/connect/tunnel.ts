@@ -19,7 +19,7 @@ import { createRotation } from "./rotation.ts";
 export type Member = {
   /** An https URL. */
   readonly endpoint: string;
-  /** Hash of its TLS key, as curl takes it. */
+  /** The hash of the member's TLS key, in curl's format for pinned keys. */
   readonly pin: string;
 };
 
@@ -36,12 +36,12 @@ export type HealthChecks = {
   readonly report: (message: string) => void;
 };
 
-/** Limit for a connection and its handshake, before the next member is tried. */
+/** Timeout for connecting and the TLS handshake, after which the next member is tried. */
 const connectTimeoutMs = 3_000;
 /** The longest timer that Node.js allows. */
 const timerMsMax = 2 ** 31 - 1;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
-const preface = "PRI";
+const http2Preface = "PRI";
 
 /**
  * @param identity called for each connection; null: no client certificate
@@ -51,17 +51,17 @@ const preface = "PRI";
  */
 export async function openTunnel(
   port: number,
-  first: TrustedMembers,
-  verify: (before: readonly Member[]) => Promise<TrustedMembers>,
+  initialMembers: TrustedMembers,
+  verify: (previousMembers: readonly Member[]) => Promise<TrustedMembers>,
   identity: () => Identity | null = () => null,
   health: HealthChecks | null = null,
 ): Promise<Server> {
-  const open = new Map<Socket, Member>();
+  const openConnections = new Map<Socket, Member>();
   const rotation = createRotation((message) => health?.report(message));
-  /** The last unexpected key of each member. Each is verified once. */
-  const otherKeys = new Map<string, string>();
-  let { members, againMs } = first;
-  let turn = 0;
+  /** The last unexpected TLS key of each member. Each such key triggers only one verification. */
+  const unexpectedKeys = new Map<string, string>();
+  let { members, againMs } = initialMembers;
+  let roundRobinIndex = 0;
   let verifying: Promise<void> | null = null;
   let timer = setTimeout(reverify, againMs).unref();
 
@@ -79,9 +79,9 @@ export async function openTunnel(
     return verifying;
   }
 
-  function updateTrusted(found: TrustedMembers): void {
-    ({ members, againMs } = found);
-    for (const [socket, { pin }] of open) if (!isTrusted(pin)) socket.destroy();
+  function updateTrusted(trusted: TrustedMembers): void {
+    ({ members, againMs } = trusted);
+    for (const [socket, { pin }] of openConnections) if (!isTrusted(pin)) socket.destroy();
   }
 
   function isTrusted(pin: string): boolean {
@@ -94,17 +94,18 @@ export async function openTunnel(
       const reason = await checkPinned(member, clientIdentity).catch((error: unknown) => {
         if (!(error instanceof OtherKeyError)) return describeError(error);
         // A verification in flight may have seen the old key.
-        if (verifying === null && otherKeys.get(member.endpoint) !== error.message) {
-          otherKeys.set(member.endpoint, error.message);
+        if (verifying === null && unexpectedKeys.get(member.endpoint) !== error.message) {
+          unexpectedKeys.set(member.endpoint, error.message);
           void reverify();
         }
         return "it has another TLS key, which is not verified yet";
       });
       return [member.endpoint, reason] as const;
     });
-    const ended = rotation.update(new Map(await Promise.all(checks)));
-    // Their clients reconnect, and get a healthy member.
-    for (const [socket, { endpoint }] of open) if (ended.includes(endpoint)) socket.destroy();
+    const failedEndpoints = rotation.update(new Map(await Promise.all(checks)));
+    // The clients of these connections reconnect, and get a healthy member.
+    for (const [socket, { endpoint }] of openConnections)
+      if (failedEndpoints.includes(endpoint)) socket.destroy();
   }
 
   async function keepChecking(everyMs: number): Promise<void> {
@@ -119,11 +120,11 @@ export async function openTunnel(
   function nextOrder(): readonly Member[] {
     const excluded = members.filter(({ endpoint }) => rotation.isExcluded(endpoint));
     const healthy = members.filter((member) => !excluded.includes(member));
-    turn = (turn + 1) % Math.max(1, healthy.length);
-    return [...healthy.slice(turn), ...healthy.slice(0, turn), ...excluded];
+    roundRobinIndex = (roundRobinIndex + 1) % Math.max(1, healthy.length);
+    return [...healthy.slice(roundRobinIndex), ...healthy.slice(0, roundRobinIndex), ...excluded];
   }
 
-  /** @returns null: no trusted member answers */
+  /** @returns null if no trusted member responds */
   async function connectToMember(protocol: string): Promise<Socket | null> {
     const clientIdentity = identity();
     for (const { endpoint, pin } of nextOrder()) {
@@ -132,12 +133,12 @@ export async function openTunnel(
         const tlsOptions = { pin, protocol, signal, secureContext: clientIdentity?.secureContext };
         const socket = await connectTls(new URL(endpoint), tlsOptions);
         if (clientIdentity !== null) closeOnExpiry(clientIdentity, socket);
-        open.set(socket, { endpoint, pin });
-        socket.once("close", () => open.delete(socket));
+        openConnections.set(socket, { endpoint, pin });
+        socket.once("close", () => openConnections.delete(socket));
         if (isTrusted(pin)) return socket;
         socket.destroy();
       } catch (error) {
-        // The member has restarted. The others serve meanwhile.
+        // A different key means that the member has restarted. The other members serve while it is verified again.
         if (error instanceof OtherKeyError) void reverify();
       }
     }
@@ -146,7 +147,7 @@ export async function openTunnel(
 
   async function forwardClient(client: Socket, firstBytes: Buffer): Promise<void> {
     const protocol =
-      firstBytes.toString("latin1", 0, preface.length) === preface ? "h2" : "http/1.1";
+      firstBytes.toString("latin1", 0, http2Preface.length) === http2Preface ? "h2" : "http/1.1";
     const member =
       (await connectToMember(protocol)) ?? (await reverify().then(() => connectToMember(protocol)));
     if (member === null || client.destroyed) {
@@ -173,7 +174,7 @@ export async function openTunnel(
 }
 
 /**
- * Checks a member's health over a connection like those of clients.
+ * Checks a member's health over the same kind of connection that clients get.
  *
  * @returns why it is unhealthy; null if it is healthy
  * @throws OtherKeyError; Error if it cannot be reached
@@ -193,13 +194,16 @@ async function checkPinned(
 
 /** Members refuse an expired certificate. The client reconnects with the next one. */
 function closeOnExpiry({ endsMs }: Identity, socket: Socket): void {
-  const leftMs = endsMs - Date.now();
-  if (leftMs <= 0) return;
-  const timer = setTimeout(() => socket.destroy(), Math.min(leftMs, timerMsMax)).unref();
+  const remainingMs = endsMs - Date.now();
+  if (remainingMs <= 0) return;
+  const timer = setTimeout(() => socket.destroy(), Math.min(remainingMs, timerMsMax)).unref();
   socket.once("close", () => clearTimeout(timer));
 }
 
-/** Listens on the loopback alone. @throws Error if the port is taken */
+/**
+ * Listens on the loopback interface only.
+ * @throws Error if the port is taken
+ */
 export async function listen(server: Server, port: number): Promise<void> {
   server.listen(port, host);
   await once(server, "listening").catch((error: NodeJS.ErrnoException) => {

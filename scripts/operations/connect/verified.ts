@@ -10,11 +10,11 @@ import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
 
 /** Time between two verifications. Members re-attest one another equally often. */
 const againMs = 300_000;
-/** Used while a member does not pass, as during a restart. */
+/** Time between two verifications while a member fails verification, for example during a restart. */
 const retryMs = 30_000;
 const healthEveryMs = 1_000;
 
-/** @returns a sentence about the members that pass */
+/** @returns a sentence about the members that pass verification */
 export async function connectToVerified({
   port,
   identity: files,
@@ -24,17 +24,20 @@ export async function connectToVerified({
   const report = await verifyAndNameFailures(options);
   let summary = formatSummary(report);
   if (!isAccepted(report)) throw new Error(formatRefusal(report));
-  const first = selectTrusted(report, []);
-  if (first.members.length === 0) {
+  const initialMembers = selectTrusted(report, []);
+  if (initialMembers.members.length === 0) {
     throw new Error("no member has a TLS key of its enclave: expected nodes with TLS=attested");
   }
   const reverify = async (before: readonly Member[]) => {
-    const next = await verifyAndNameFailures(options);
-    if (formatSummary(next) !== summary) printError(formatSummary(next));
-    summary = formatSummary(next);
-    return selectTrusted(next, before);
+    const newReport = await verifyAndNameFailures(options);
+    if (formatSummary(newReport) !== summary) printError(formatSummary(newReport));
+    summary = formatSummary(newReport);
+    return selectTrusted(newReport, before);
   };
-  await openTunnel(port, first, reverify, identity, { everyMs: healthEveryMs, report: printError });
+  await openTunnel(port, initialMembers, reverify, identity, {
+    everyMs: healthEveryMs,
+    report: printError,
+  });
   return summary;
 }
 

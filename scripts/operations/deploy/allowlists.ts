@@ -11,7 +11,7 @@ export type Allowlists = {
   readonly composeHashes: readonly Bytes32[];
   readonly allowAnyDevice: boolean;
   readonly devices: readonly Bytes32[];
-  /** Whether images are listed at all: if none is, any may run. */
+  /** Whether the list of OS images is enforced. If no image is listed, any image may run. */
   readonly restrictsOsImages: boolean;
   readonly osImages: readonly Bytes32[];
 };
@@ -20,12 +20,12 @@ export type Allowlists = {
 export type Measurements = {
   readonly composeHash: Bytes32;
   readonly deviceId: Bytes32;
-  /** null: the machine measured none. */
+  /** null if the machine did not measure its OS image. */
   readonly osImageHash: Bytes32 | null;
 };
 
 export type RunningMember = {
-  /** The user's name for it. */
+  /** The user's name for the member. */
   readonly name: string;
   readonly runs: Measurements | { readonly unknown: string };
 };
@@ -53,7 +53,10 @@ export function isNarrower(after: Allowlists, before: Allowlists): boolean {
   );
 }
 
-/** The entries that the lists lack for a run: the option of `deploy` that adds it, and its value. */
+/**
+ * Lists what the allowlists lack for these measurements, as the `deploy` options (with values) that would add the
+ * entries.
+ */
 export function findMissingEntries(run: Measurements, lists: Allowlists): readonly string[] {
   const { composeHash, deviceId, osImageHash } = run;
   const isImageAllowed =
@@ -79,9 +82,13 @@ export function findMembersAtRisk(
           "expected it to answer, or --despite-silence",
       ];
     }
-    const allowed = findMissingEntries(runs, before);
-    const lost = findMissingEntries(runs, after).filter((entry) => !allowed.includes(entry));
-    if (lost.length === 0) return [];
-    return [`${name} would be removed for what it runs: expected ${lost.join(" ")} as well`];
+    const alreadyMissing = findMissingEntries(runs, before);
+    const newlyMissing = findMissingEntries(runs, after).filter(
+      (entry) => !alreadyMissing.includes(entry),
+    );
+    if (newlyMissing.length === 0) return [];
+    return [
+      `${name} would be removed for what it runs: expected ${newlyMissing.join(" ")} as well`,
+    ];
   });
 }

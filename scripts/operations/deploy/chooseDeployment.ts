@@ -19,7 +19,7 @@ export function chooseDeployment(
       `--rpc leads to chain ${chainId}, and ${options.dir} is of chain ${before.chainId}`,
     );
   }
-  const isSame = options.contract === undefined || options.contract === before?.contract;
+  const isSameContract = options.contract === undefined || options.contract === before?.contract;
   return {
     chainId,
     kms: options.kms ?? before?.kms ?? throwMissing("--kms, dstack's KMS contract"),
@@ -36,20 +36,20 @@ export function chooseDeployment(
     instances: before?.instances ?? {},
     jobBook: options.jobBook || (before?.jobBook ?? false),
     founder: chooseFounder(before?.founder ?? null, options),
-    contracts: isSame ? (before?.contracts ?? {}) : {},
+    contracts: isSameContract ? (before?.contracts ?? {}) : {},
     lost: union(before?.lost ?? [], findWallets(before?.members ?? {}, options.remove)),
   };
 }
 
-export function union<Entry>(some: readonly Entry[], others: readonly Entry[]): Entry[] {
-  return [...new Set([...some, ...others])];
+export function union<Entry>(first: readonly Entry[], second: readonly Entry[]): Entry[] {
+  return [...new Set([...first, ...second])];
 }
 
 function checkValues(values: ClusterValues): Deployment["values"] {
   if ("CONTRACT_ADDRESS" in values) {
     throw new UsageError("CONTRACT_ADDRESS follows from the deployment; expected --contract");
   }
-  // Any valid address will do here: the contract's own comes later.
+  // Any valid address will do here, because the contract's real address is determined later.
   const problems = findValueProblems({ ...values, CONTRACT_ADDRESS: `0x${"11".repeat(20)}` });
   if (problems.length > 0) throw new UsageError(problems.join("\nerror: "));
   return values;
@@ -64,7 +64,9 @@ function chooseFurtherServices(
   return file === false || furtherServices === undefined ? {} : { furtherServices };
 }
 
-/** Without a gateway, members' files would be written that no node accepts. */
+/**
+ * The first deployment must name a gateway or opt out. Otherwise no node would accept the members' environment files.
+ */
 function chooseGateway(before: Deployment | null, { gateway }: DeployOptions): string | null {
   if (gateway === false) return null;
   if (gateway !== undefined) return gateway;
@@ -80,8 +82,8 @@ function chooseDevices(
   if (anyDevice === true && device.length > 0) {
     throw new UsageError("--any-device allows each --device already: expected one of them");
   }
-  const listed = before === "any" ? [] : before;
-  return (anyDevice ?? before === "any") ? "any" : union(listed, device);
+  const listedDevices = before === "any" ? [] : before;
+  return (anyDevice ?? before === "any") ? "any" : union(listedDevices, device);
 }
 
 function chooseMembers(
@@ -101,8 +103,11 @@ function chooseMembers(
     throw new UsageError(`there are ${staying.length} members already: use --remove to remove one`);
   }
   // The number of a removed member is never reused.
-  const newest = Math.max(0, ...known.map((name) => Number(name.replace("node", ""))));
-  const added = Array.from({ length: count - staying.length }, (_, at) => newest + at + 1);
+  const highestNumber = Math.max(0, ...known.map((name) => Number(name.replace("node", ""))));
+  const added = Array.from(
+    { length: count - staying.length },
+    (_, index) => highestNumber + index + 1,
+  );
   const names = [...staying, ...added.map((number) => `node${number}`)];
   const unknown = Object.keys(member).find((name) => !names.includes(name));
   if (unknown !== undefined) {
@@ -111,7 +116,7 @@ function chooseMembers(
   return Object.fromEntries(names.map((name) => [name, before[name] ?? null]));
 }
 
-/** The tokens cannot be given twice. */
+/** The founder cannot change, because the voting tokens are handed out only once. */
 function chooseFounder(before: Address | null, { governed }: DeployOptions): Address | null {
   if (governed === undefined || before === null || governed === before)
     return before ?? governed ?? null;
@@ -122,6 +127,6 @@ function findWallets(members: Deployment["members"], names: readonly string[]): 
   return names.flatMap((name) => members[name] ?? []);
 }
 
-function throwMissing(what: string): never {
-  throw new UsageError(`this is the folder's first deployment: expected ${what}`);
+function throwMissing(missingOption: string): never {
+  throw new UsageError(`this is the folder's first deployment: expected ${missingOption}`);
 }

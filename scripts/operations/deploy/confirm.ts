@@ -4,7 +4,7 @@ import { UsageError } from "../../lib/command.ts";
 import { humanStream } from "../../lib/terminal.ts";
 
 /**
- * @param option the option that agrees beforehand
+ * @param option the command-line option that skips the question
  * @throws UsageError if there is no terminal to ask on
  */
 export async function confirm(

@@ -8,7 +8,7 @@ import { formatPlan, stepsToJson } from "./report.ts";
 import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
 
 export type SendOptions = Pick<SendStepsOptions, "signer"> & {
-  /** Wei per gas, the most that is bid. */
+  /** The maximum gas price to bid, in wei per gas. */
   readonly price: bigint;
   /** Whether to send without asking. */
   readonly yes: boolean;
@@ -23,10 +23,14 @@ export async function confirmAndSend(
 ): Promise<Result> {
   const document = { ...about, missing: stepsToJson(steps, price) };
   printLine(formatPlan(steps, price, "To be sent"));
-  const own = filterSendable(steps, signer);
-  if (own.length > 0 && !yes && !(await confirm(`Send ${own.length} of these?`))) {
+  const sendableSteps = filterSendable(steps, signer);
+  if (
+    sendableSteps.length > 0 &&
+    !yes &&
+    !(await confirm(`Send ${sendableSteps.length} of these?`))
+  ) {
     return { exitCode: exitCodes.notDone, document, text: "Nothing was sent." };
   }
-  const left = await sendSteps(rpc, steps, { signer, log: printLine });
-  return { exitCode: left.length === 0 ? exitCodes.done : exitCodes.notDone, document };
+  const unsentSteps = await sendSteps(rpc, steps, { signer, log: printLine });
+  return { exitCode: unsentSteps.length === 0 ? exitCodes.done : exitCodes.notDone, document };
 }

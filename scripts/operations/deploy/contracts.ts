@@ -21,9 +21,9 @@ export async function locateContracts(
   rpc: Endpoint,
   deployment: DeploymentWithContract,
 ): Promise<DeploymentWithContract> {
-  const found = await findWantedContracts(rpc, deployment);
+  const wantedContracts = await findWantedContracts(rpc, deployment);
   const contracts = await Promise.all(
-    found.map(async ({ kind, address }) => {
+    wantedContracts.map(async ({ kind, address }) => {
       const { [kind]: recorded = address } = deployment.contracts;
       return [kind, (await hasCode(rpc, recorded)) ? recorded : address] as const;
     }),
@@ -31,16 +31,18 @@ export async function locateContracts(
   return { ...deployment, contracts: Object.fromEntries(contracts) };
 }
 
-/** In the order in which to create them. */
+/** Returns the contracts that do not exist yet, in the order in which to create them. */
 export async function missingContracts(
   rpc: Endpoint,
   deployment: DeploymentWithContract,
 ): Promise<readonly Contract[]> {
   const { contracts } = deployment;
   const wanted = await findWantedContracts(rpc, deployment);
-  // Contracts at other addresses exist already.
-  const here = wanted.filter(({ kind, address }) => (contracts[kind] ?? address) === address);
-  return await findMissingContracts(rpc, here);
+  // A contract whose recorded address differs from the derived one exists already.
+  const atDerivedAddress = wanted.filter(
+    ({ kind, address }) => (contracts[kind] ?? address) === address,
+  );
+  return await findMissingContracts(rpc, atDerivedAddress);
 }
 
 async function findWantedContracts(

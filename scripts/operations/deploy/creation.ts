@@ -1,8 +1,8 @@
 /**
- * Creates the membership contract by a factory that has the same address on nearly every chain. So
- * the contract's address follows from its content and from a random number in its folder, not from
- * the sender or the time of the transaction. Whatever else the account sends, the contract at that
- * address is this deployment's, and it is created only once, however often that is requested.
+ * Creates the membership contract through a CREATE2 factory that has the same address on nearly every chain. The
+ * contract's address therefore depends on its code and on a random salt in the deployment's folder, not on the sender
+ * or the time of the transaction. Whatever else the account sends, the contract at that address belongs to this
+ * deployment, and it is created only once, however often that is requested.
  *
  * @see https://github.com/Arachnid/deterministic-deployment-proxy; EIP-1014
  */
@@ -12,7 +12,7 @@ import { factory } from "../../contracts/factory.ts";
 import { membershipCreation } from "../../contracts/membershipCreation.ts";
 import type { Address, Creation } from "./deployment.ts";
 
-/** More than a cluster of today needs, so that members can be added later. */
+/** Larger than current clusters need, so that members can be added later. */
 const maxMembers = 64;
 
 export type MembershipParameters = Creation & {

@@ -1,6 +1,6 @@
 /**
- * `deployment.json`: a user's decisions about one deployment, which no chain has. It is in a folder
- * that the user keeps, and holds no secret. All else is read from the chain each time.
+ * `deployment.json` stores the user's decisions about one deployment that are not on the chain. It is in a folder that
+ * the user keeps, and holds no secret. Everything else is read from the chain on each run.
  */
 
 import { rename, writeFile } from "node:fs/promises";
@@ -15,7 +15,7 @@ export const address = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{40}$
 const bytes32 = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{64}$/)]);
 
 const creation = z.strictObject({
-  /** Random, so that no other deployment has this contract. */
+  /** Random, so that no other deployment gets the same contract address. */
   salt: bytes32,
   owner: address,
 });
@@ -26,14 +26,17 @@ const schema = z.strictObject({
   kms: address,
   /** The membership contract, whose address is the app id; null: not decided yet. */
   contract: address.nullable(),
-  /** Arguments for its creation; absent once it exists. */
+  /** The arguments for creating the membership contract; absent once it exists. */
   creation: creation.optional(),
   release: z.string(),
-  /** Values by the names of a node's variables, without CONTRACT_ADDRESS. */
+  /** The values of the nodes' environment variables, by name, without CONTRACT_ADDRESS. */
   values: z.record(z.string(), z.string()),
-  /** The content of the file of `--with`; absent: nodes run alone. */
+  /** The content of the compose file given with `--with`; absent if nodes run without further services. */
   furtherServices: furtherServicesSchema.optional(),
-  /** Domain of the dstack gateway in front of the CVMs; null: none, or each member's file has it. */
+  /**
+   * The domain of the dstack gateway in front of the CVMs; null if there is no gateway, or if each member's environment
+   * file names it.
+   */
   gateway: z.string().nullable(),
   /** "any", or a list of devices. */
   devices: z.union([z.literal("any"), z.array(bytes32)]),
@@ -44,11 +47,14 @@ const schema = z.strictObject({
   members: z.record(z.string(), address.nullable()),
   /** Instance ids by the members' names, for nodes that have not reported their wallets yet. */
   instances: z.record(z.string(), z.string().regex(/^[0-9a-f]{40}$/)).default({}),
-  /** Whether it has a contract that holds rewards for jobs. */
+  /** Whether the deployment has a job book, the contract that holds the rewards of jobs. */
   jobBook: z.boolean().default(false),
-  /** The account that got the tokens for voting; null: an owner alone decides. */
+  /** The account that received the voting tokens; null if there is no governance and the owner decides alone. */
   founder: address.nullable().default(null),
-  /** Addresses of the contracts that were created for it: a later version would create others. */
+  /**
+   * The addresses of the contracts that were created for this deployment. They are recorded because a later version
+   * would derive different addresses.
+   */
   contracts: z
     .strictObject({
       receiptVerifier: address,
@@ -69,22 +75,27 @@ export type Deployment = Readonly<z.infer<typeof schema>>;
 
 export const fileNames = { deployment: "deployment.json", appCompose: "app-compose.json" } as const;
 
-/** The name under which the deployment lists a member, and has minted its token; `null` if it does not list it. */
+/**
+ * The name under which the deployment lists a member and has minted its token, or `null` if the wallet is not listed.
+ */
 export function memberName(members: Deployment["members"], wallet: string): string | null {
-  return Object.entries(members).find(([, known]) => known === wallet)?.[0] ?? null;
+  return Object.entries(members).find(([, memberWallet]) => memberWallet === wallet)?.[0] ?? null;
 }
 
-/** @returns null if there is none. @throws Error if it cannot be read */
+/**
+ * @returns null if the folder has no deployment file.
+ * @throws Error if the file cannot be read
+ */
 export async function readDeployment(folder: string): Promise<Deployment | null> {
   const path = join(folder, fileNames.deployment);
   const text = readTextIfExists(path);
   if (text === null) return null;
-  const read = readJson(text, schema);
-  if (read.ok) return read.value;
-  throw new Error(`${path} cannot be used: ${read.problem}`);
+  const parsed = readJson(text, schema);
+  if (parsed.ok) return parsed.value;
+  throw new Error(`${path} cannot be used: ${parsed.problem}`);
 }
 
-/** Replaces the file in one step, so that nobody sees half of it. */
+/** Replaces the file atomically, so that nobody reads a partly written file. */
 export async function writeDeployment(folder: string, deployment: Deployment): Promise<void> {
   await makeFolder(folder);
   const path = join(folder, fileNames.deployment);

@@ -1,4 +1,7 @@
-/** The files that start members, in the deployment's folder: one app-compose.json, and an environment for each. */
+/**
+ * The files in the deployment's folder that are needed to start members: one app-compose.json, and one environment file
+ * for each member.
+ */
 
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,17 +16,20 @@ import { hostFiles } from "./hosts.ts";
 export type AppCompose = { readonly text: string; readonly hash: Bytes32 };
 type Deployed = Deployment & { readonly contract: Address };
 
-/** @param record the file of the releases. @throws RecordError, UsageError */
+/**
+ * @param record the path of the file that lists the releases.
+ * @throws RecordError, UsageError
+ */
 export async function buildAppCompose(
   record: string,
   { release, values, contract, furtherServices }: Deployed,
 ): Promise<AppCompose> {
-  const all = { ...values, CONTRACT_ADDRESS: contract };
-  const text = await renderReleaseAppCompose({ record, release }, all, furtherServices);
+  const allValues = { ...values, CONTRACT_ADDRESS: contract };
+  const text = await renderReleaseAppCompose({ record, release }, allValues, furtherServices);
   return { text, hash: `0x${computeComposeHash(Buffer.from(text))}` };
 }
 
-/** @param before the deployment for which the folder's files were made; null: it had none */
+/** @param before the deployment for which the folder's files were last written; null if there was none */
 export async function writeFiles(
   folder: string,
   deployment: Deployed,
@@ -31,7 +37,7 @@ export async function writeFiles(
   before: Pick<Deployment, "gateway"> | null,
 ): Promise<void> {
   await makeFolder(folder);
-  // Members' files hold API keys. The rest is worth keeping in a repository.
+  // The members' environment files hold API keys. The other files are worth keeping in a repository.
   await writeFile(join(folder, ".gitignore"), "*.env\n");
   await writeFile(join(folder, fileNames.appCompose), text);
   for (const [name, content] of hostFiles(deployment, text)) {
@@ -46,7 +52,7 @@ export async function writeFiles(
   }
 }
 
-/** Values by name; none if there is no such file. */
+/** Reads a member's environment file as values by name. The result is empty if the file does not exist. */
 export async function readEnvironment(
   folder: string,
   name: string,
@@ -56,7 +62,10 @@ export async function readEnvironment(
   return Object.fromEntries(pairs.map(([, key = "", value = ""]) => [key, value.trim()]));
 }
 
-/** The environment that the member's node will get. The next deployment fills in what its file leaves empty. */
+/**
+ * The environment that the member's node will get, including the values that the next deployment fills in where the
+ * member's file is empty.
+ */
 export async function resolveEnvironment(
   folder: string,
   name: string,
@@ -80,8 +89,8 @@ function gatewayValues(gateway: string | null): Readonly<Record<string, string>>
 }
 
 /**
- * Has all variables that the file allows, in its order, and no others. With another environment, vmm-cli.py makes
- * another `allowed_envs`, and so another compose hash.
+ * Lists exactly the variables that app-compose.json allows, in the same order. With any other list, vmm-cli.py would
+ * generate a different `allowed_envs`, and so a different compose hash.
  */
 function emptyEnvironment(appCompose: string): string {
   const { allowed_envs } = parseAppCompose(Buffer.from(appCompose));
@@ -89,14 +98,14 @@ function emptyEnvironment(appCompose: string): string {
   return names.map((name) => `${name}=\n`).join("");
 }
 
-/** Keeps a user's changes and keys: only empty values, and those that we wrote, are replaced. */
+/** Keeps the user's changes and API keys: only empty values, and values that this program wrote, are replaced. */
 function fillEnvironment(
   environment: string,
   values: Readonly<Record<string, string>>,
   previousGateway: string | null,
 ): string {
   return environment.replace(/^(\w+)=(.*)$/gm, (line, name: string, value: string) => {
-    const isOurs = value === "" || (name === "GATEWAY_DOMAIN" && value === previousGateway);
-    return isOurs && name in values ? `${name}=${values[name]}` : line;
+    const isReplaceable = value === "" || (name === "GATEWAY_DOMAIN" && value === previousGateway);
+    return isReplaceable && name in values ? `${name}=${values[name]}` : line;
   });
 }

@@ -31,15 +31,15 @@ const nodeGas = {
 const dayMs = 86_400_000;
 
 /**
- * A node's gas in a day if it alone leads, restarts once and deposes a leader once. All nodes of a
- * calm cluster together use less, apart from their registration.
+ * The gas that a node uses in a day if it leads all day, restarts once and deposes a leader once. All nodes of a stable
+ * cluster together use less, apart from their registration.
  */
 export function dailyGas(anchorEveryMs: number | null): bigint {
   const anchors = anchorEveryMs === null ? 0 : Math.ceil(dayMs / anchorEveryMs);
   return nodeGas.announceBoot + nodeGas.submitNoConfidence + BigInt(anchors) * nodeGas.anchor;
 }
 
-/** Gas for a node's full wallet: its registration, and this many days. */
+/** The gas that a fully funded wallet pays for: the node's registration, and `days` days of operation. */
 export function walletGas(days: number, anchorEveryMs: number | null): bigint {
   return nodeGas.register + BigInt(days) * dailyGas(anchorEveryMs);
 }
@@ -54,7 +54,7 @@ export function transactionCostMax({ TRANSACTION_GWEI_MAX }: ClusterValues): big
 /**
  * An endpoint may report any gas price, which could drain the account.
  *
- * @param price wei per gas, the most that is bid
+ * @param price the maximum gas price to bid, in wei per gas
  * @throws Error if no node of the cluster could register at that price
  */
 export function requireAffordable(price: bigint, values: ClusterValues): void {

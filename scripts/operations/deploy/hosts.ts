@@ -1,9 +1,9 @@
 /**
- * Scripts with the commands that start a member's CVM: with dstack's own `vmm-cli.py` on a host of one's own, and with
- * `phala` on Phala Cloud, if that has a KMS on the cluster's chain.
+ * Generates the scripts that start a member's CVM: one uses dstack's `vmm-cli.py` on a self-hosted machine, and one
+ * uses `phala` on Phala Cloud, if Phala Cloud has a KMS on the cluster's chain.
  *
- * @see https://github.com/Dstack-TEE/dstack, vmm/src/vmm-cli.py
- * @see https://github.com/Phala-Network/phala-cloud, cli/docs/deploy.md
+ * @see https://github.com/Dstack-TEE/dstack, vmm/src/vmm-cli.py @see https://github.com/Phala-Network/phala-cloud,
+ * cli/docs/deploy.md
  */
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
@@ -19,7 +19,10 @@ export function hasPhalaKms(chainId: number): boolean {
   return chainId in phalaKms;
 }
 
-/** The files' names and contents. @param appCompose its text */
+/**
+ * Returns the files' names and contents.
+ * @param appCompose the text of app-compose.json
+ */
 export function hostFiles(
   deployment: Deployed,
   appCompose: string,
@@ -34,7 +37,10 @@ export function hostFiles(
   ];
 }
 
-/** Both scripts refuse a member whose file would stop its node, before anybody pays for a machine. */
+/**
+ * Shell code for both scripts. It refuses an environment file with which the node would not start, before anybody pays
+ * for a machine.
+ */
 function memberCheck({ values }: Deployed): string {
   const { RPC_URLS = "" } = values;
   const keys = countKeysNeeded([RPC_URLS]) > 0 ? " RPC_KEYS" : "";
@@ -84,7 +90,9 @@ exec vmm-cli.py deploy --name "$1" --app-id ${deployment.contract.slice(2)} \\
 `;
 }
 
-/** Phala Cloud writes an app-compose.json of its own, so the hash that it prints is the one that counts there. */
+/**
+ * Phala Cloud generates its own app-compose.json, so the contract must allow the compose hash that Phala Cloud prints.
+ */
 function phalaScript(deployment: Deployed, chain: string): string {
   return `#!/bin/sh
 # Starts a member's CVM on Phala Cloud: sh phala.sh node1

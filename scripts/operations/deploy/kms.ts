@@ -1,6 +1,6 @@
 /**
- * dstack's KMS contract, `DstackKms`: the origin of root keys, the apps that it knows, and the OS
- * images on which it lets them boot.
+ * Reads dstack's KMS contract, `DstackKms`. It publishes the root keys, the registered apps, and the OS images on which
+ * apps may boot.
  *
  * @see https://github.com/Dstack-TEE/dstack, kms/auth-eth
  */
@@ -22,7 +22,10 @@ const abi = Abi.from([
 ]);
 
 export type KmsReader = {
-  /** The account of the secp256k1 root, in lower case. @throws Error if it names no such key */
+  /**
+   * The address of the secp256k1 root key, in lower case.
+   * @throws Error if the contract does not publish such a key
+   */
   root(): Promise<AddressText>;
   isRegistered(app: AddressText): Promise<boolean>;
   allowsOsImage(osImageHash: Bytes32): Promise<boolean>;
@@ -37,8 +40,8 @@ export function kmsReader(
   const contract = { address: kms, abi, blockTag };
   const refuse = (error: unknown): never => {
     if (!lacksFunction(error)) throw error;
-    const why = error instanceof RpcRefusal ? error.message : "no such contract answers there";
-    throw new Error(`${kms} is not dstack's KMS contract on this chain: ${why}`);
+    const reason = error instanceof RpcRefusal ? error.message : "no such contract answers there";
+    throw new Error(`${kms} is not dstack's KMS contract on this chain: ${reason}`);
   };
   return {
     async root() {
@@ -56,16 +59,16 @@ export function encodeRegisterApp(app: AddressText): `0x${string}` {
   return AbiFunction.encodeData(abi, "registerApp", [app]);
 }
 
-/** @param key as the KMS publishes it, compressed, or uncompressed */
+/** @param key the public key as the KMS publishes it, either compressed or uncompressed */
 export function rootKeyToAddress(key: `0x${string}`): AddressText {
   try {
     const point = secp256k1.Point.fromHex(key.slice(2));
     const publicKey = PublicKey.fromHex(`0x${point.toHex(false)}`);
     return Address.fromPublicKey(publicKey).toLowerCase() as AddressText;
   } catch (error) {
-    const found = key === "0x" ? "none" : key;
+    const actual = key === "0x" ? "none" : key;
     throw new Error(
-      `the KMS contract's kmsInfo names no secp256k1 root key: expected 33 bytes, found ${found}`,
+      `the KMS contract's kmsInfo names no secp256k1 root key: expected 33 bytes, found ${actual}`,
       { cause: error },
     );
   }

@@ -6,7 +6,7 @@ import { viemAt } from "../../lib/viem.ts";
 import type { Allowlists } from "./allowlists.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 
-/** The lists contain only the entries that were asked about. */
+/** The allowlists contain only the entries that were in the query. */
 export type Membership = Allowlists & {
   readonly owner: Address;
   /** The account that ownership was offered to; zero: none. */
@@ -17,7 +17,7 @@ export type Membership = Allowlists & {
   readonly mandate: number;
   /** The number of tokens. Their ids count from 1. */
   readonly tokenCount: bigint;
-  /** The tokens of the nodes that were asked about. */
+  /** The tokens of the nodes that were in the query. */
   readonly tokens: readonly Token[];
   /** By wallet. */
   readonly nodes: ReadonlyMap<Address, NodeOnChain>;
@@ -35,8 +35,8 @@ export type MembershipQuery = {
 
 export type BlockTag = "latest" | "finalized";
 
-/** The contract's function for each list. */
-const lists = {
+/** The name of the contract's getter for each allowlist. */
+const allowlistGetters = {
   composeHashes: "allowedComposeHashes",
   devices: "allowedDeviceIds",
   osImages: "allowedOsImages",
@@ -48,7 +48,7 @@ export async function readMembership(
   contract: Address,
   query: MembershipQuery,
 ): Promise<Membership> {
-  const getter = async (functionName: "owner" | "pendingOwner" | "kmsRoot" | "appId") => {
+  const readAddress = async (functionName: "owner" | "pendingOwner" | "kmsRoot" | "appId") => {
     const read = { address: contract, abi: membershipAbi, functionName };
     return (await viemAt(rpc).readContract(read)).toLowerCase() as Address;
   };
@@ -61,10 +61,10 @@ export async function readMembership(
   const ids = nodes.map(([, { tokenId }]) => tokenId).filter((id) => id !== 0n);
   return {
     mandate,
-    owner: await getter("owner"),
-    kmsRoot: await getter("kmsRoot"),
-    pendingOwner: await getter("pendingOwner"),
-    appId: await getter("appId"),
+    owner: await readAddress("owner"),
+    kmsRoot: await readAddress("kmsRoot"),
+    pendingOwner: await readAddress("pendingOwner"),
+    appId: await readAddress("appId"),
     ...(await readAllowlists(rpc, contract, query)),
     tokenCount: await reader.tokenCount(),
     tokens: await Promise.all(ids.map((id) => reader.token(id))),
@@ -79,23 +79,25 @@ export async function readMembership(
 export async function readAllowlists(
   rpc: Endpoint,
   contract: Address,
-  query: Pick<MembershipQuery, keyof typeof lists>,
+  query: Pick<MembershipQuery, keyof typeof allowlistGetters>,
   blockTag: BlockTag = "latest",
 ): Promise<Allowlists> {
   const { readContract } = viemAt(rpc);
-  const at = { address: contract, abi: membershipAbi, blockTag };
-  const allowed = async (list: keyof typeof lists) => {
+  const readOptions = { address: contract, abi: membershipAbi, blockTag };
+  const filterAllowed = async (list: keyof typeof allowlistGetters) => {
     const results = await Promise.all(
-      query[list].map((entry) => readContract({ ...at, functionName: lists[list], args: [entry] })),
+      query[list].map((entry) =>
+        readContract({ ...readOptions, functionName: allowlistGetters[list], args: [entry] }),
+      ),
     );
     return query[list].filter((_, index) => results[index]);
   };
   return {
-    allowAnyDevice: await readContract({ ...at, functionName: "allowAnyDevice" }),
-    restrictsOsImages: (await readContract({ ...at, functionName: "osImageCount" })) > 0n,
-    composeHashes: await allowed("composeHashes"),
-    devices: await allowed("devices"),
-    osImages: await allowed("osImages"),
+    allowAnyDevice: await readContract({ ...readOptions, functionName: "allowAnyDevice" }),
+    restrictsOsImages: (await readContract({ ...readOptions, functionName: "osImageCount" })) > 0n,
+    composeHashes: await filterAllowed("composeHashes"),
+    devices: await filterAllowed("devices"),
+    osImages: await filterAllowed("osImages"),
   };
 }
 

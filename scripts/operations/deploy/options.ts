@@ -7,7 +7,7 @@ import type { MemberIdentifiers } from "./wallets.ts";
 export type DeployOptions = SignerOptions & {
   readonly values: ClusterValues;
   readonly dir: string;
-  /** "": the rehearsal starts a chain of its own. */
+  /** The chain's URL. If it is empty, the rehearsal starts its own chain. */
   readonly rpc: string;
   readonly record: string;
   readonly dryRun: boolean;
@@ -16,10 +16,10 @@ export type DeployOptions = SignerOptions & {
   /** Try everything on a development chain. */
   readonly rehearse: boolean;
   readonly prune: boolean;
-  /** Whether to wait until changes are final; absent: where Phala Cloud has a KMS. */
+  /** Whether to wait until changes are final. By default, it waits on chains where Phala Cloud has a KMS. */
   readonly wait?: boolean;
   readonly release?: string;
-  /** A compose file with further services; false: none any more; absent: as before. */
+  /** A compose file with further services. `false` removes them. If absent, they stay as they were. */
   readonly with?: string | false;
   readonly kms?: Address;
   readonly contract?: Address;
@@ -33,9 +33,9 @@ export type DeployOptions = SignerOptions & {
   readonly despiteSilence: boolean;
   readonly osImage: readonly Bytes32[];
   readonly composeHash: readonly Bytes32[];
-  /** false: there is none in front of the CVMs. */
+  /** The gateway's domain; false if there is no gateway in front of the CVMs. */
   readonly gateway?: string | false;
-  /** Wei. */
+  /** The balance to which each node's wallet is topped up, in wei. */
   readonly fund?: bigint;
   readonly jobBook: boolean;
   /** The account that gets the tokens for voting. */

@@ -20,11 +20,11 @@ import { findVoteContracts } from "./votes.ts";
 
 export type Plan = {
   readonly steps: readonly Step[];
-  /** Why none of the steps may be sent: the damage that they would do; one sentence each. */
+  /** Reasons why none of the steps may be sent. Each is one sentence about the damage that the steps would do. */
   readonly refusals: readonly string[];
   /** Problems that no transaction of these accounts can solve; one sentence each. */
   readonly problems: readonly string[];
-  /** Steps for another run, because the cluster has to act before; one sentence each. */
+  /** Steps that must wait for a later run, because the cluster has to act first; one sentence each. */
   readonly later: readonly string[];
 };
 
@@ -39,7 +39,7 @@ export type ChainState = {
   /** Ids of unassigned tokens for members that lack one, and only as many as they need. */
   readonly spareTokens: readonly bigint[];
   readonly balances: ReadonlyMap<Address, bigint>;
-  /** The members that may be lost if lists get shorter. */
+  /** The members that could be removed if the allowlists get shorter. */
   readonly running: readonly RunningMember[];
   /** The other wanted contracts that do not exist yet. */
   readonly contractsMissing: readonly (JobContract | GovernanceContract)[];
@@ -60,14 +60,14 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
   const { membership, spareTokens } = chainState;
   const steps = [
     ...creationSteps(desired, chainState),
-    ...(chainState.isRegistered ? [] : [registration(deployment)]),
-    ...trustSteps(desired, chainState),
-    ...listSteps(desired, chainState),
+    ...(chainState.isRegistered ? [] : [registrationStep(deployment)]),
+    ...kmsRootSteps(desired, chainState),
+    ...allowlistSteps(desired, chainState),
     ...lossSteps(deployment, membership),
     ...tokenSteps(deployment, membership, spareTokens),
     ...fundSteps(desired, chainState),
     ...chainState.contractsMissing.map(contractStep),
-    ...offerSteps(desired, chainState),
+    ...ownershipOfferSteps(desired, chainState),
   ];
   return {
     steps,
@@ -93,14 +93,14 @@ function creationSteps(
   return [{ what, by: "anyone", to: factory, data, value: 0n, gas, creates: contract }];
 }
 
-function registration({ kms, contract }: DesiredState["deployment"]): Step {
+function registrationStep({ kms, contract }: DesiredState["deployment"]): Step {
   const what = "register it as an app with dstack's KMS";
   const data = encodeRegisterApp(contract);
   return { what, by: "anyone", to: kms, data, value: 0n, gas: gasLimits.registerApp };
 }
 
-/** Before the cluster begins, its owner may still change the KMS root that members' keys must come from. */
-function trustSteps(
+/** Before genesis, the owner may still change the KMS root from which members' keys must be derived. */
+function kmsRootSteps(
   { deployment }: DesiredState,
   { kmsRoot, membership }: ChainState,
 ): readonly Step[] {
@@ -110,28 +110,31 @@ function trustSteps(
   return [ownerStep(deployment, membership, { what, data, gas: gasLimits.setKmsRoot })];
 }
 
-function listSteps(desired: DesiredState, { membership }: ChainState): readonly Step[] {
+function allowlistSteps(desired: DesiredState, { membership }: ChainState): readonly Step[] {
   const { deployment, composeHashes } = desired;
   const { devices, osImages } = deployment;
   const anyDevice = devices === "any";
   const step = (what: string, data: `0x${string}`) =>
     ownerStep(deployment, membership, { what, data, gas: gasLimits.listing });
-  const added = (method: "addComposeHash" | "addDevice" | "addOsImageHash", what: string) => {
+  const addEntryStep = (
+    method: "addComposeHash" | "addDevice" | "addOsImageHash",
+    what: string,
+  ) => {
     return (entry: Bytes32) =>
       step(`allow ${what} ${entry}`, AbiFunction.encodeData(functions[method], [entry]));
   };
-  const lacks = (list: readonly Bytes32[]) => (entry: Bytes32) => !list.includes(entry);
+  const isMissingFrom = (list: readonly Bytes32[]) => (entry: Bytes32) => !list.includes(entry);
   const outdated = findOutdatedHashes(desired, membership);
   return [
     ...composeHashes
-      .filter(lacks(membership.composeHashes))
-      .map(added("addComposeHash", "the compose hash")),
+      .filter(isMissingFrom(membership.composeHashes))
+      .map(addEntryStep("addComposeHash", "the compose hash")),
     ...outdated.map((hash) => {
       const data = AbiFunction.encodeData(functions.removeComposeHash, [hash]);
       return step(`no longer allow the compose hash ${hash}`, data);
     }),
-    ...(anyDevice ? [] : devices.filter(lacks(membership.devices))).map(
-      added("addDevice", "the device"),
+    ...(anyDevice ? [] : devices.filter(isMissingFrom(membership.devices))).map(
+      addEntryStep("addDevice", "the device"),
     ),
     ...(anyDevice === membership.allowAnyDevice
       ? []
@@ -141,7 +144,9 @@ function listSteps(desired: DesiredState, { membership }: ChainState): readonly 
             AbiFunction.encodeData(functions.setAllowAnyDevice, [anyDevice]),
           ),
         ]),
-    ...osImages.filter(lacks(membership.osImages)).map(added("addOsImageHash", "the OS image")),
+    ...osImages
+      .filter(isMissingFrom(membership.osImages))
+      .map(addEntryStep("addOsImageHash", "the OS image")),
   ];
 }
 
@@ -176,8 +181,14 @@ function contractStep({ kind, address, data }: ChainState["contractsMissing"][nu
   return { what, by: "anyone", to: factory, data, value: 0n, gas, creates: address };
 }
 
-/** The owner keeps the contract until a vote accepts ownership, so a governance that cannot act never gets it. */
-function offerSteps({ deployment }: DesiredState, { membership }: ChainState): readonly Step[] {
+/**
+ * The owner keeps the contract until a vote accepts ownership, so ownership never passes to a governance that cannot
+ * act.
+ */
+function ownershipOfferSteps(
+  { deployment }: DesiredState,
+  { membership }: ChainState,
+): readonly Step[] {
   const timelock = findVoteContracts(deployment)?.timelock;
   if (timelock === undefined) return [];
   if ([membership.owner, membership.pendingOwner].includes(timelock)) return [];
@@ -197,9 +208,9 @@ function ownerStep(
 function findRefusals(desired: DesiredState, chainState: ChainState): readonly string[] {
   const { membership, osImagesRefused, running } = chainState;
   const responding = running.filter(({ runs }) => !("unknown" in runs));
-  const added = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
+  const refusedNewImages = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
   return [
-    ...added.map(imageRefusal),
+    ...refusedNewImages.map(imageRefusal),
     ...findMembersAtRisk(
       applyToAllowlists(desired, membership),
       membership,

@@ -1,6 +1,7 @@
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
 
 export type Step = {
+  /** A description of the step, for the user. */
   readonly what: string;
   /** The account that has to send it: the contract's owner, a token's holder, or anybody who pays. */
   readonly by: Address | "anyone";
@@ -15,12 +16,14 @@ export type Step = {
 
 export type DesiredState = {
   readonly deployment: Deployment & { readonly contract: Address };
-  /** The hashes of the app-compose.json, and of other forms of it. */
+  /** The hashes of the app-compose.json and of its variants. */
   readonly composeHashes: readonly Bytes32[];
   /** Whether to remove hashes that were allowed earlier. */
   readonly prune: boolean;
   /** Whether to shorten allowlists even if members do not report what they run. */
   readonly despiteSilence: boolean;
-  /** Wei in a full wallet. A node's wallet is filled up once it has less than a third of this. */
+  /**
+   * The balance of a fully funded wallet, in wei. A node's wallet is topped up once it has less than a third of this.
+   */
   readonly funds: bigint;
 };

@@ -32,7 +32,7 @@ export async function readChain(
     osImages,
     wallets: union(wallets, deployment.lost),
   };
-  const allowed = await Promise.all(osImages.map((hash) => reader.allowsOsImage(hash)));
+  const isImageAllowed = await Promise.all(osImages.map((hash) => reader.allowsOsImage(hash)));
   const balances = await Promise.all(
     wallets.map(async (wallet) => {
       return [wallet, await viemAt(rpc).getBalance({ address: wallet })] as const;
@@ -46,7 +46,7 @@ export async function readChain(
     kmsRoot,
     isDeployed,
     isRegistered: await reader.isRegistered(contract),
-    osImagesRefused: osImages.filter((_, at) => allowed[at] === false),
+    osImagesRefused: osImages.filter((_, index) => isImageAllowed[index] === false),
     membership,
     spareTokens: await findSpareTokens(rpc, deployment, membership),
     balances: new Map(balances),

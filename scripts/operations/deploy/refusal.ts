@@ -1,4 +1,4 @@
-/** Explains why a contract refused, for our contracts and those that they build on. */
+/** Explains why a transaction reverted, for our contracts and the contracts that they build on. */
 import * as AbiError from "ox/AbiError";
 import {
   clusterGovernorAbi,
@@ -23,7 +23,10 @@ const timelockErrors = [
   AbiError.from("error TimelockUnauthorizedCaller(address caller)"),
   AbiError.from("error AccessControlUnauthorizedAccount(address account, bytes32 neededRole)"),
 ];
-const otherPhase = AbiError.fromAbi(clusterGovernorAbi, "GovernorUnexpectedProposalState");
+const unexpectedStateError = AbiError.fromAbi(
+  clusterGovernorAbi,
+  "GovernorUnexpectedProposalState",
+);
 
 /** Uses the contract's own error if the transaction reverted. */
 export function describeTransactionError(error: unknown): string {
@@ -40,10 +43,10 @@ const decodeRevert = (data: string) => revertText(data, [...knownErrors, ...time
 /** Describes a proposal that changed phase after it was read. Returns null if the revert had another reason. */
 function describePhaseError(data: string): string | null {
   const phaseBytes = 3 * 32;
-  const matches = data.startsWith(AbiError.getSelector(otherPhase));
+  const matches = data.startsWith(AbiError.getSelector(unexpectedStateError));
   if (!matches || data.length !== 2 + 2 * (4 + phaseBytes)) return null;
-  const [, current, expected] = AbiError.decode(otherPhase, data as `0x${string}`);
-  const wanted = phases.filter((_, at) => (BigInt(expected) >> BigInt(at)) & 1n);
-  const suffix = wanted.length === 0 ? "" : `: expected ${wanted.join(" or ")}`;
+  const [, current, expected] = AbiError.decode(unexpectedStateError, data as `0x${string}`);
+  const expectedPhases = phases.filter((_, index) => (BigInt(expected) >> BigInt(index)) & 1n);
+  const suffix = expectedPhases.length === 0 ? "" : `: expected ${expectedPhases.join(" or ")}`;
   return `the proposal is ${phases[current]} now${suffix}`;
 }

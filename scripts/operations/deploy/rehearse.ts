@@ -20,7 +20,7 @@ import { type Release, readReleases } from "../release/records.ts";
 import type { Address } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
 
-/** The id of Base, where Phala Cloud has a KMS, so that its files are written too. */
+/** Base's chain id. Phala Cloud has a KMS on Base, so the files for Phala Cloud are written too. */
 const chainId = 8_453;
 const rpcTimeoutMs = 10_000;
 const memberCount = 3;
@@ -32,8 +32,8 @@ export async function rehearse(
 ): Promise<Result> {
   const dir = join(options.dir, "rehearsal");
   await rm(dir, { recursive: true, force: true });
-  const isOwn = options.rpc === "";
-  const chain = isOwn ? await startChain() : { url: options.rpc, stop: () => undefined };
+  const startsOwnChain = options.rpc === "";
+  const chain = startsOwnChain ? await startChain() : { url: options.rpc, stop: () => undefined };
   try {
     const rpc = createRpcEndpoint(chain.url, 0, rpcTimeoutMs);
     const kms = await deployDevelopmentKms(rpc, options.osImage);
@@ -57,19 +57,22 @@ export async function rehearse(
       trezor: false,
       calldata: false,
     });
-    const chainText = isOwn ? "its chain is gone" : "its contracts stay on your chain";
-    const end = `This was a rehearsal: ${chainText}, and its files are in ${dir}.`;
+    const chainText = startsOwnChain ? "its chain is gone" : "its contracts stay on your chain";
+    const closingMessage = `This was a rehearsal: ${chainText}, and its files are in ${dir}.`;
     const { record } = recorded;
-    const again = isOwn
+    const continueHint = startsOwnChain
       ? []
       : [formatContinueHint({ dir, record, rpc: chain.url, unlocked: operator })];
-    return { ...result, text: [result.text, [end, ...again].join("\n")].join("\n\n") };
+    return {
+      ...result,
+      text: [result.text, [closingMessage, ...continueHint].join("\n")].join("\n\n"),
+    };
   } finally {
     chain.stop();
   }
 }
 
-/** The release may be made up, and then only this record has it. */
+/** The hint includes `--record`, because the release may be a placeholder that only this file lists. */
 function formatContinueHint({ dir, record, rpc, unlocked = "" }: ContinueOptions): string {
   const options = formatFollowUpOptions({ rpc, dataDir: "" }, { unlocked: unlocked as Address });
   const pathOptions = `--dir ${shellWord(dir)} --record ${shellWord(record)}`;
@@ -94,24 +97,28 @@ async function startChain(): Promise<{ readonly url: string; readonly stop: () =
 }
 
 function placeholderWallets(count: number): DeployOptions["member"] {
-  const numbers = Array.from({ length: count }, (_, at) => at + 1);
+  const numbers = Array.from({ length: count }, (_, index) => index + 1);
   return Object.fromEntries(
     numbers.map((number) => [`node${number}`, `0x${`${number}`.padStart(40, "a")}`]),
   );
 }
 
-/** The named release, or the newest. If it is not recorded, makes one up. */
+/** Chooses the named release, or else the newest. If that release is not recorded, records a placeholder for it. */
 async function chooseRelease(
   { release, record }: DeployOptions,
   dir: string,
 ): Promise<Pick<DeployOptions, "release" | "record">> {
   const releases = await readReleases(record);
   const version = release ?? releases.at(-1)?.version ?? "0.0.0-rehearsal";
-  if (releases.some((one) => one.version === version)) return { release: version, record };
+  if (releases.some((recorded) => recorded.version === version))
+    return { release: version, record };
   return { release: version, record: await recordPlaceholderRelease(dir, version) };
 }
 
-/** Records a release as `dstack-cluster release` does, with an image that nobody built. @returns the record's file */
+/**
+ * Records a release as `dstack-cluster release` does, but with a placeholder image.
+ * @returns the path of the file that lists the release
+ */
 export async function recordPlaceholderRelease(folder: string, version: string): Promise<string> {
   const digest = `sha256:${"00".repeat(32)}`;
   const image = `registry.example/made-up@${digest}`;

@@ -10,8 +10,8 @@ import { formatGovernanceHint, type Voter } from "./votes.ts";
 /** @param price wei per gas @param heading describes the steps, before their cost */
 export function formatPlan(steps: readonly Step[], price: bigint, heading = "Missing"): string {
   if (steps.length === 0) return "Nothing is missing on the chain.";
-  const rows = steps.map((step, at) => [
-    `${at + 1}`,
+  const rows = steps.map((step, index) => [
+    `${index + 1}`,
     step.what,
     `${step.gas} gas`,
     formatEther(stepCost(step, price)),
@@ -33,8 +33,12 @@ export function stepsToJson(steps: readonly Step[], price: bigint): readonly obj
 }
 
 export function formatCall({ what, to, data, value }: Step): string {
-  const words = formatCallArguments(data);
-  const rows = [["to", to], ...(words === null ? [] : [["call", words]]), ["data", data]];
+  const callArguments = formatCallArguments(data);
+  const rows = [
+    ["to", to],
+    ...(callArguments === null ? [] : [["call", callArguments]]),
+    ["data", data],
+  ];
   return [`${what}:`, ...columns([...rows, ["value", `${value}`]]).map((row) => `  ${row}`)].join(
     "\n",
   );
@@ -43,7 +47,7 @@ export function formatCall({ what, to, data, value }: Step): string {
 export type DeployOutcome = Voter & {
   readonly dir: string;
   readonly deployment: Deployment & { readonly contract: Address };
-  /** Why wallets are not known, by the members' names. */
+  /** For each member whose wallet is unknown, the reason, keyed by the member's name. */
   readonly unknown: Readonly<Record<string, string>>;
   readonly membership: Membership;
 };
@@ -67,24 +71,24 @@ export function formatNextSteps(outcome: DeployOutcome): string {
     const { [name]: why } = unknown;
     if (wallet === null) return [name, why ?? "its wallet is not known"];
     const { standing, tokenId } = membership.nodes.get(wallet) ?? { standing: "none", tokenId: 0n };
-    const isOutside = standing === "none" && tokenId === 0n;
+    const lacksToken = standing === "none" && tokenId === 0n;
     return [
       name,
-      `${isOutside ? "lacks a token" : standingLabels[standing]}, ${wallet}${why === undefined ? "" : `; ${why}`}`,
+      `${lacksToken ? "lacks a token" : standingLabels[standing]}, ${wallet}${why === undefined ? "" : `; ${why}`}`,
     ];
   });
-  const cluster =
+  const clusterHint =
     membership.mandate === 0
       ? "it begins once its first members have registered"
       : `check it: npx dstack-cluster verify ${contract} --rpc …`;
-  const waiting = Object.keys(members).find((name) => members[name] === null);
+  const memberWithoutWallet = Object.keys(members).find((name) => members[name] === null);
   return [
     "",
-    `The cluster's contract, and its app id, is ${contract}; ${cluster}.`,
+    `The cluster's contract, and its app id, is ${contract}; ${clusterHint}.`,
     ...(deployment.jobBook ? [`Rewards for jobs are held by ${contracts.jobBook}.`] : []),
     ...formatGovernanceHint(outcome, membership),
     ...columns(rows).map((row) => `  ${row}`),
-    ...(waiting === undefined ? [] : formatStartHint(dir, waiting)),
+    ...(memberWithoutWallet === undefined ? [] : formatStartHint(dir, memberWithoutWallet)),
   ].join("\n");
 }
 

@@ -20,7 +20,8 @@ export async function fetchRunningMembers(
 ): Promise<readonly RunningMember[]> {
   const { members, pending } = await membershipReader(rpc, contract).membership();
   const staying = [...members, ...pending].filter(
-    ({ wallet, departing, revoked }) => !departing && !revoked && !lost.some((is) => is === wallet),
+    ({ wallet, departing, revoked }) =>
+      !departing && !revoked && !lost.some((lostWallet) => lostWallet === wallet),
   );
   return await Promise.all(
     staying.map(async (node) => ({
@@ -59,8 +60,8 @@ export async function fetchRegisteredMembers(
 ): Promise<Deployment["members"]> {
   const registered = await membershipReader(rpc, contract).membership();
   const wallets = registered.members.map(({ wallet }) => wallet as Address).values();
-  const entries = Object.entries(members).map(([name, known]) => {
-    return [name, known ?? wallets.next().value ?? null];
+  const entries = Object.entries(members).map(([name, knownWallet]) => {
+    return [name, knownWallet ?? wallets.next().value ?? null];
   });
   return Object.fromEntries(entries);
 }

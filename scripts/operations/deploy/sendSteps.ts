@@ -1,4 +1,4 @@
-/** Sends the missing transactions one after the other: each may need those before it. */
+/** Sends the missing transactions one at a time, because each may depend on the earlier ones. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
@@ -14,25 +14,27 @@ export type SendStepsOptions = {
 };
 
 /**
- * Steps that the signer may not send are printed, for the wallet of the account that may.
+ * Steps that the signer may not send are printed instead, so that the authorized account can send them from its wallet.
  *
- * @returns those steps, in order
- * @throws Error naming the step that was refused; those before it are done
+ * @returns the printed steps, in order
+ * @throws Error naming the step that was refused; the earlier steps are done
  */
 export async function sendSteps(
   rpc: Endpoint,
   steps: readonly Step[],
   { signer, log }: SendStepsOptions,
 ): Promise<readonly Step[]> {
-  const own = filterSendable(steps, signer);
-  if (signer !== null) await send(rpc, own, signer, log);
-  const others = steps.filter((step) => !own.includes(step));
-  const left = others.map((step) => [signer === null ? "whoever signs" : step.by, step] as const);
-  for (const sender of new Set(left.map(([by]) => by))) {
+  const sendableSteps = filterSendable(steps, signer);
+  if (signer !== null) await send(rpc, sendableSteps, signer, log);
+  const unsentSteps = steps.filter((step) => !sendableSteps.includes(step));
+  const unsentBySender = unsentSteps.map(
+    (step) => [signer === null ? "whoever signs" : step.by, step] as const,
+  );
+  for (const sender of new Set(unsentBySender.map(([by]) => by))) {
     log(`\nLeft for ${sender}:`);
-    for (const [by, step] of left) if (by === sender) log(formatCall(step));
+    for (const [by, step] of unsentBySender) if (by === sender) log(formatCall(step));
   }
-  return others;
+  return unsentSteps;
 }
 
 /** The steps that the signer may send. */
@@ -49,7 +51,7 @@ async function send(
   signer: Pick<Signer, "address" | "send">,
   log: SendStepsOptions["log"],
 ): Promise<void> {
-  for (const [at, step] of steps.entries()) {
+  for (const [index, step] of steps.entries()) {
     const refuse = (error: unknown): never => {
       throw new Error(`cannot ${step.what}: ${describeTransactionError(error)}`, { cause: error });
     };
@@ -58,7 +60,7 @@ async function send(
     if (step.creates !== undefined && !(await hasCode(rpc, step.creates))) {
       refuse(new Error(`${hash} was mined, and ${rpc.name} shows no contract there`));
     }
-    log(`  ${at + 1} done, for ${formatEther(gasUsed * price + step.value)}: ${hash}`);
+    log(`  ${index + 1} done, for ${formatEther(gasUsed * price + step.value)}: ${hash}`);
   }
 }
 

@@ -23,7 +23,7 @@ export type SignerOptions = {
   readonly passwordFile?: string;
   readonly ledger: boolean;
   readonly trezor: boolean;
-  /** An account that a development chain signs for. */
+  /** An unlocked account of a development chain. */
   readonly unlocked?: Address;
   /** Sign nothing, and print the calls. */
   readonly calldata: boolean;
@@ -31,17 +31,18 @@ export type SignerOptions = {
 
 export type Chain = {
   readonly rpc: Endpoint;
-  /** The most that is bid, in wei per gas. */
+  /** The maximum gas price to bid, in wei per gas. */
   readonly priceMax: bigint;
 };
 
 export type Signer = {
   readonly address: Address;
   /**
-   * Waits until it is mined. Nonces continue from the account's state when the signer was opened. So if the chain is
-   * read only after that, no step is sent that another transaction has made wrong meanwhile.
+   * Sends the step and waits until it is mined. Nonces continue from the account's nonce when the signer was opened. So
+   * if the chain is read only after opening the signer, a step that another transaction of the account has made
+   * outdated is never sent.
    *
-   * @throws Error if it is refused or fails
+   * @throws Error if the transaction is refused or fails
    */
   send(step: Step): Promise<Receipt>;
   /** @param data in the form of `eth_signTypedData_v4` */
@@ -55,8 +56,8 @@ export type Receipt = {
   readonly price: bigint;
 };
 
-/** A transaction is never mined if another one has taken its nonce. */
-const minedMsMax = 600_000;
+/** A timeout is needed because a transaction is never mined if another one has taken its nonce. */
+const miningTimeoutMs = 600_000;
 
 /** @returns null if nobody signs. @throws UsageError; Error if the wallet cannot be used */
 export async function openSigner(
@@ -76,14 +77,14 @@ export async function openSigner(
       const bid = { gas, nonce, maxFeePerGas: priceMax };
       const hash = await viem.sendTransaction({ ...call, ...bid, account, chain: null });
       nonce += 1;
-      const receipt = await waitForReceipt(rpc, hash, minedMsMax);
+      const receipt = await waitForReceipt(rpc, hash, miningTimeoutMs);
       if (receipt === null) {
         throw new Error(`the transaction ${hash} is not mined yet: run this again once it is`);
       }
       if (receipt.status !== "success") {
-        // A transaction that was mined before it may be the reason.
-        const why = await viem.call(call).then(() => "", describeTransactionError);
-        throw new Error(`the transaction ${hash} was mined, and failed${why && `: ${why}`}`);
+        // The cause may be a transaction that was mined just before this one.
+        const reason = await viem.call(call).then(() => "", describeTransactionError);
+        throw new Error(`the transaction ${hash} was mined, and failed${reason && `: ${reason}`}`);
       }
       return { hash, gasUsed: receipt.gasUsed, price: receipt.effectiveGasPrice };
     },
@@ -121,48 +122,52 @@ export async function openTextSigner(
   return { address, sign: (message) => viem.signMessage({ account, message }) };
 }
 
-/** @throws Error while the account has transactions that may still be mined: they may be ours */
+/** @throws Error while the account has pending transactions, because this program may have sent them */
 async function nextNonce(rpc: Endpoint, address: Address): Promise<number> {
   const { getTransactionCount } = viemAt(rpc);
-  const mined = await getTransactionCount({ address });
-  if ((await getTransactionCount({ address, blockTag: "pending" })) <= mined) return mined;
+  const minedCount = await getTransactionCount({ address });
+  if ((await getTransactionCount({ address, blockTag: "pending" })) <= minedCount)
+    return minedCount;
   throw new Error(
-    `${address} has a pending transaction, with nonce ${mined}: run this again once it is mined`,
+    `${address} has a pending transaction, with nonce ${minedCount}: run this again once it is mined`,
   );
 }
 
-/** One of viem's accounts, for which the chain or `cast` signs; null: nobody signs. */
+/**
+ * Returns a viem account that is either unlocked on the RPC endpoint or signed for by `cast`; null if there is no
+ * signer.
+ */
 async function openAccount(options: SignerOptions): Promise<Account | null> {
   const wallet = walletArguments(options);
   if (options.unlocked !== undefined) return { type: "json-rpc", address: options.unlocked };
   if (wallet === null) return null;
   const { toAccount } = await import("viem/accounts");
-  const signed = async (command: readonly string[], what: readonly string[]) =>
-    (await cast([...command, ...wallet, ...what])) as Hex;
+  const signWithCast = async (command: readonly string[], payloadArguments: readonly string[]) =>
+    (await cast([...command, ...wallet, ...payloadArguments])) as Hex;
   return toAccount({
     address: (await cast(["wallet", "address", ...wallet]).catch((error: Error) =>
       explainPasswordFile(error, options),
     )) as Address,
-    signMessage: ({ message }) => signed(["wallet", "sign"], [String(message)]),
-    signTypedData: (data) => signed(["wallet", "sign"], ["--data", JSON.stringify(data)]),
-    signTransaction: (transaction) => signed(["mktx"], transactionArguments(transaction)),
+    signMessage: ({ message }) => signWithCast(["wallet", "sign"], [String(message)]),
+    signTypedData: (data) => signWithCast(["wallet", "sign"], ["--data", JSON.stringify(data)]),
+    signTransaction: (transaction) => signWithCast(["mktx"], transactionArguments(transaction)),
   });
 }
 
-/** `cast` takes a byte-order mark for a part of the password, and cannot read UTF-16. */
+/** `cast` treats a byte-order mark as part of the password, and cannot read UTF-16. */
 async function explainPasswordFile(error: Error, { passwordFile }: SignerOptions): Promise<never> {
-  // A pipe has been read already, and would never end.
+  // Only regular files are inspected. A pipe has been read already, and reading it again would block forever.
   const isFile =
     passwordFile !== undefined && statSync(passwordFile, { throwIfNoEntry: false })?.isFile();
   if (!isFile) throw error;
-  const start = (await readFile(passwordFile)).toString("hex", 0, 2);
-  if (!/^(efbb|fffe|feff|00..|..00)$/.test(start)) throw error;
+  const firstBytesHex = (await readFile(passwordFile)).toString("hex", 0, 2);
+  if (!/^(efbb|fffe|feff|00..|..00)$/.test(firstBytesHex)) throw error;
   throw new UsageError(
     `--password-file ${passwordFile}: it has a byte-order mark or is UTF-16; expected UTF-8 without the mark`,
   );
 }
 
-/** Names every field: `cast` would ask a chain for those that are missing. */
+/** Passes every field, because `cast` would query a chain for any missing field. */
 function transactionArguments(transaction: TransactionSerializable): readonly string[] {
   const { chainId, nonce, gas, maxFeePerGas, maxPriorityFeePerGas, value, to, data } = transaction;
   return [
@@ -175,10 +180,11 @@ function transactionArguments(transaction: TransactionSerializable): readonly st
 function walletArguments(options: SignerOptions): readonly string[] | null {
   const { account, keystore, passwordFile, ledger, trezor, unlocked, calldata } = options;
   const signingMethods = { account, keystore, ledger, trezor, unlocked, calldata };
-  const named = Object.entries(signingMethods).flatMap(([name, method]) =>
+  const chosenOptions = Object.entries(signingMethods).flatMap(([name, method]) =>
     method ? [`--${name}`] : [],
   );
-  if (named.length > 1) throw new UsageError(`${named.join(" and ")}: expected one of them`);
+  if (chosenOptions.length > 1)
+    throw new UsageError(`${chosenOptions.join(" and ")}: expected one of them`);
   const password = passwordFile === undefined ? [] : ["--password-file", passwordFile];
   if (ledger) return ["--ledger"];
   if (trezor) return ["--trezor"];
@@ -188,16 +194,22 @@ function walletArguments(options: SignerOptions): readonly string[] | null {
 
 /** @throws Error with the error output of `cast` */
 export async function cast(args: readonly string[]): Promise<string> {
-  const own = Object.entries(process.env).filter(([name]) => !/^(ETH|CAST)_/.test(name));
-  const env = Object.fromEntries(own);
+  const inheritedVariables = Object.entries(process.env).filter(
+    ([name]) => !/^(ETH|CAST)_/.test(name),
+  );
+  const env = Object.fromEntries(inheritedVariables);
   const program = await findOrFetchFoundryProgram("cast");
   const child = spawn(program, args, { env, stdio: ["inherit", "pipe", "pipe"] });
-  const ended = new Promise<number | null>((resolve, reject) => {
+  const exited = new Promise<number | null>((resolve, reject) => {
     child.once("error", reject);
     child.once("close", resolve);
   });
-  const [code, out, stderr] = await Promise.all([ended, text(child.stdout), text(child.stderr)]);
-  if (code === 0) return out.trim();
+  const [code, stdout, stderr] = await Promise.all([
+    exited,
+    text(child.stdout),
+    text(child.stderr),
+  ]);
+  if (code === 0) return stdout.trim();
   // The message of `cast` if it cannot open a terminal for its question.
   if (/\(os error 6\)/.test(stderr)) {
     throw new Error(

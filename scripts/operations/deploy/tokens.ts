@@ -19,8 +19,9 @@ const functions = {
 };
 
 /**
- * A node that is gone cannot leave by itself, and counts until it has left. So the holder of its token asks for its
- * removal. With the token the node could come back, so the holder takes it back as soon as the contract allows that.
+ * A lost node cannot leave by itself, and counts as a member until it has left. So the holder of its token requests its
+ * removal. The node could register again with the token, so the holder takes the token back as soon as the contract
+ * allows that.
  */
 export function lossSteps(deployment: Deployment, membership: Membership): readonly Step[] {
   const { contract, lost } = deployment;
@@ -34,13 +35,13 @@ export function lossSteps(deployment: Deployment, membership: Membership): reado
       const data = AbiFunction.encodeData(functions.retire, [id]);
       return { what: `ask for the removal of ${wallet}`, by, ...call, data, gas: gasLimits.retire };
     });
-  const returns = findLoans(deployment, membership)
+  const takeBacks = findLoans(deployment, membership)
     .filter(({ isMember }) => !isMember)
     .map(({ id, wallet, holder }) => {
       const what = `take back token ${id}, of ${wallet}`;
       return { what, by: holder, ...call, data: encodeTakeBack(id), gas: gasLimits.assign };
     });
-  return [...removals, ...returns];
+  return [...removals, ...takeBacks];
 }
 
 /** The steps that `lossSteps` leaves to another run. */
@@ -61,7 +62,10 @@ type Loan = {
   readonly id: bigint;
   readonly holder: Address;
   readonly wallet: Address;
-  /** Until the leader has removed it, nobody can assign its token. A node that is not a member is removed at once. */
+  /**
+   * A member's token cannot be reassigned until the leader has removed that member. A node that is not a member is
+   * removed at once.
+   */
   readonly isMember: boolean;
 };
 
@@ -76,18 +80,18 @@ function findLoans({ lost }: Deployment, { nodes, tokens }: Membership): readonl
   });
 }
 
-/** Gives tokens to members. If another account than the owner gets a new one, it is lent in a later run. */
+/** Gives tokens to members. If a new token is minted for an account other than the owner, it is lent in a later run. */
 export function tokenSteps(
   deployment: Deployment,
   membership: Membership,
-  spare: readonly bigint[],
+  spareTokenIds: readonly bigint[],
 ): readonly Step[] {
   const { owner } = membership;
-  const { holder, grants } = planGrants(deployment, membership, spare);
+  const { holder, grants } = planGrants(deployment, membership, spareTokenIds);
   const call = { to: deployment.contract, value: 0n } as const;
   return grants.flatMap(({ name, wallet, id, from }) => {
     if (from === "member") return [];
-    const minting = {
+    const mintStep = {
       what: `mint token ${id}, for ${name}`,
       by: owner,
       ...call,
@@ -95,7 +99,7 @@ export function tokenSteps(
       gas: gasLimits.mint,
     };
     const isLentLater = wallet === null || (from === "mint" && holder !== owner);
-    const lending = isLentLater
+    const lendSteps = isLentLater
       ? []
       : [
           {
@@ -106,7 +110,7 @@ export function tokenSteps(
             gas: gasLimits.assign,
           },
         ];
-    return [...(from === "mint" ? [minting] : []), ...lending];
+    return [...(from === "mint" ? [mintStep] : []), ...lendSteps];
   });
 }
 
@@ -114,9 +118,9 @@ export function tokenSteps(
 export function listWaitingMembers(
   deployment: Deployment,
   membership: Membership,
-  spare: readonly bigint[],
+  spareTokenIds: readonly bigint[],
 ): readonly string[] {
-  return planGrants(deployment, membership, spare)
+  return planGrants(deployment, membership, spareTokenIds)
     .grants.filter(({ from }) => from === "member")
     .map(
       ({ name, id }) => `${name} gets token ${id} once the leader has removed its present member`,
@@ -136,7 +140,10 @@ type Grant = {
   readonly name: string;
   readonly wallet: Address | null;
   readonly id: bigint;
-  /** The token is unused, or a member that is to be removed has it, or it has to be minted. */
+  /**
+   * Where the token comes from: it is unused, it belongs to a member that is about to be removed, or it has to be
+   * minted.
+   */
   readonly from: "spare" | "member" | "mint";
 };
 
@@ -144,36 +151,40 @@ type Grant = {
 function planGrants(
   deployment: Deployment,
   membership: Membership,
-  spare: readonly bigint[],
+  spareTokenIds: readonly bigint[],
 ): { readonly holder: Address; readonly grants: readonly Grant[] } {
   const { members, lost } = deployment;
   const { owner, nodes, staying, tokenCount } = membership;
   const holder = chooseHolder(deployment, membership);
   const loans = findLoans(deployment, membership).filter((loan) => loan.holder === holder);
   // A vote to mint may take days, and a removal takes seconds. But the last member cannot be removed.
-  const isAwaited = holder !== owner && staying.some((wallet) => !lost.some((is) => is === wallet));
+  const waitsForRemoval =
+    holder !== owner && staying.some((wallet) => !lost.some((lostWallet) => lostWallet === wallet));
   const sources = [
     ...loans.filter(({ isMember }) => !isMember).map(({ id }) => ({ id, from: "spare" }) as const),
-    ...spare.map((id) => ({ id, from: "spare" }) as const),
+    ...spareTokenIds.map((id) => ({ id, from: "spare" }) as const),
     ...loans
-      .filter(({ isMember }) => isMember && isAwaited)
+      .filter(({ isMember }) => isMember && waitsForRemoval)
       .map(({ id }) => ({ id, from: "member" }) as const),
   ];
   const newcomers = Object.entries(members).filter(([, wallet]) => {
     const node = wallet === null ? undefined : nodes.get(wallet);
     return node === undefined || (node.tokenId === 0n && node.standing !== "revoked");
   });
-  const grants = newcomers.map(([name, wallet], at) => {
-    const minted = { id: tokenCount + BigInt(at - sources.length + 1), from: "mint" } as const;
-    return { name, wallet, ...(sources[at] ?? minted) };
+  const grants = newcomers.map(([name, wallet], index) => {
+    const minted = { id: tokenCount + BigInt(index - sources.length + 1), from: "mint" } as const;
+    return { name, wallet, ...(sources[index] ?? minted) };
   });
   return { holder, grants };
 }
 
-/** The owner. If votes own the contract, the holder of other members' tokens, who can act when a machine dies. */
+/**
+ * Chooses the account that holds the tokens, normally the owner. If governance owns the contract, it is the holder of
+ * the other members' tokens, who can act when a machine dies.
+ */
 function chooseHolder(deployment: Deployment, { owner, tokens, nodes }: Membership): Address {
   if (owner !== findVoteContracts(deployment)?.timelock) return owner;
   const ids = Object.values(deployment.members).map((wallet) => nodes.get(wallet ?? "0x")?.tokenId);
-  const held = tokens.find(({ id }) => ids.includes(id));
-  return (held?.holder ?? deployment.founder ?? owner) as Address;
+  const memberToken = tokens.find(({ id }) => ids.includes(id));
+  return (memberToken?.holder ?? deployment.founder ?? owner) as Address;
 }

@@ -15,7 +15,7 @@ export type VoteContracts = {
   readonly timelock: Address;
 };
 
-/** @returns null if an owner alone decides */
+/** @returns null if there is no governance and the owner decides alone */
 export function findVoteContracts({
   contract,
   founder,
@@ -30,22 +30,22 @@ export type Voter = {
   readonly deployment: Governed;
   /** The chain's URL. */
   readonly rpc: string;
-  /** How the account with the voting tokens signs; null: it did not sign here. */
+  /** The signer options of the account with the voting tokens; null if that account is not the signer of this run. */
   readonly founderSigns: Partial<SignerOptions> | null;
 };
 
 /** The timelock owns the contract once a vote has accepted it. This gives the command that proposes exactly that. */
 export function formatGovernanceHint(voter: Voter, { owner }: Pick<Membership, "owner">): string[] {
   const { deployment, rpc } = voter;
-  const votes = findVoteContracts(deployment);
-  if (votes === null) return [];
-  const { governance, timelock } = votes;
-  const on = formatFollowUpOptions({ rpc, dataDir: "" }, {});
-  const follow = `Have the members follow it: npx dstack-cluster governance ${governance} --cluster …${on}`;
-  if (owner === timelock) return [`It belongs to its governance, ${governance}. ${follow}`];
+  const voteContracts = findVoteContracts(deployment);
+  if (voteContracts === null) return [];
+  const { governance, timelock } = voteContracts;
+  const followUpOptions = formatFollowUpOptions({ rpc, dataDir: "" }, {});
+  const followHint = `Have the members follow it: npx dstack-cluster governance ${governance} --cluster …${followUpOptions}`;
+  if (owner === timelock) return [`It belongs to its governance, ${governance}. ${followHint}`];
   const { contract, founder } = deployment;
   return [
-    `Its governance is ${governance}. ${follow}`,
+    `Its governance is ${governance}. ${followHint}`,
     `It owns the contract once a vote has accepted it. ${founder} has the tokens for that:`,
     `  npx dstack-cluster governance stake 100000${formatVoterOptions(voter, governance)}`,
     `  npx dstack-cluster governance propose --call ${contract} 'acceptOwnership()'${formatVoterOptions(voter, governance)}`,
@@ -53,7 +53,7 @@ export function formatGovernanceHint(voter: Voter, { owner }: Pick<Membership, "
 }
 
 type StepsBySender = {
-  /** Steps that no account can send. */
+  /** Steps that only a governance vote can execute. */
   readonly forVotes: readonly Step[];
   readonly others: readonly Step[];
   /** Lines that explain how to put all of these steps into one proposal. */
@@ -61,12 +61,13 @@ type StepsBySender = {
 };
 
 export function splitStepsBySender(voter: Voter, steps: readonly Step[]): StepsBySender {
-  const votes = findVoteContracts(voter.deployment);
-  const forVotes = steps.filter(({ by }) => by === votes?.timelock);
-  if (votes === null || forVotes.length === 0) return { forVotes, others: steps, proposal: [] };
+  const voteContracts = findVoteContracts(voter.deployment);
+  const forVotes = steps.filter(({ by }) => by === voteContracts?.timelock);
+  if (voteContracts === null || forVotes.length === 0)
+    return { forVotes, others: steps, proposal: [] };
   const proposal = [
     `Votes own the contract: ${forVotes.map(({ what }) => what).join("; ")}. Propose it:`,
-    `  ${formatProposeCommand(forVotes, formatVoterOptions(voter, votes.governance))}`,
+    `  ${formatProposeCommand(forVotes, formatVoterOptions(voter, voteContracts.governance))}`,
     "Once that proposal has passed and is executed, run this again: it goes on from there.",
   ];
   return { forVotes, others: steps.filter((step) => !forVotes.includes(step)), proposal };

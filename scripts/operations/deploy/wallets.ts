@@ -1,7 +1,7 @@
 /**
- * Finds each member's wallet. A node gets it from dstack's KMS at its first boot, and reports it at
- * `/status` from then on. If somebody else responds there, they gain a little gas, and a token that
- * is useless without keys from the KMS.
+ * Finds each member's wallet. A node gets its wallet from dstack's KMS at its first boot, and reports it at `/status`
+ * from then on. An impostor that responds at that URL gains only a little gas, and a token that is useless without keys
+ * from the KMS.
  */
 import { join } from "node:path";
 import { z } from "zod";
@@ -39,35 +39,38 @@ export async function findWallets(
   deployment: Deployment,
   identifiers: MemberIdentifiers,
 ): Promise<Wallets> {
-  const found = await Promise.all(
+  const lookups = await Promise.all(
     Object.entries(deployment.members).map(
-      async ([name, known]): Promise<[string, WalletLookup]> => {
+      async ([name, knownWallet]): Promise<[string, WalletLookup]> => {
         const { [name]: identifier } = identifiers;
         if (identifier?.startsWith("0x")) return [name, { wallet: identifier as Address }];
-        if (identifier === undefined && known !== null) return [name, { wallet: known }];
+        if (identifier === undefined && knownWallet !== null)
+          return [name, { wallet: knownWallet }];
         const location = await resolveMemberUrl(folder, deployment, name, identifier);
         return [name, "why" in location ? location : await fetchWallet(location.url)];
       },
     ),
   );
-  const wallets = found.map(([name, one]) => {
-    return [name, "wallet" in one ? one.wallet : (deployment.members[name] ?? null)];
+  const wallets = lookups.map(([name, lookup]) => {
+    return [name, "wallet" in lookup ? lookup.wallet : (deployment.members[name] ?? null)];
   });
-  const reasons = found.flatMap(([name, one]) => ("why" in one ? [[name, one.why]] : []));
+  const reasons = lookups.flatMap(([name, lookup]) =>
+    "why" in lookup ? [[name, lookup.why]] : [],
+  );
   const members = Object.fromEntries(wallets);
   requireDistinct(members);
   return { members, unknown: Object.fromEntries(reasons) };
 }
 
-/** A wallet is one member: a second token for it would never count. */
+/** Each member needs its own wallet, because a second token for the same wallet would never count. */
 function requireDistinct(members: Deployment["members"]): void {
   const names = new Map<Address, string>();
   for (const [name, wallet] of Object.entries(members)) {
     if (wallet === null) continue;
-    const other = names.get(wallet);
-    if (other !== undefined) {
+    const otherName = names.get(wallet);
+    if (otherName !== undefined) {
       throw new UsageError(
-        `${other} and ${name} have one wallet, ${wallet}: expected --member with another for one of them`,
+        `${otherName} and ${name} have one wallet, ${wallet}: expected --member with another for one of them`,
       );
     }
     names.set(wallet, name);

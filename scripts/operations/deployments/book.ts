@@ -12,9 +12,9 @@ import type { OpenClusterOptions } from "./open.ts";
 const events = deploymentBookAbi.filter(({ type }) => type === "event");
 
 /**
- * Creates the contract for it, unless it exists, and has the members follow it.
+ * Creates the deployment book unless it exists, and makes the members follow its events.
  *
- * @param owner the only account that decides; undefined: the membership contract's owner
+ * @param owner the only account that may change the book; by default the membership contract's owner
  */
 export async function followBook(
   options: OpenClusterOptions,
@@ -27,9 +27,9 @@ export async function followBook(
   }
   const owner = chosen ?? (await membershipReader(rpc, market.contract).owner());
   const creation = deploymentBookCreation(market.contract, owner);
-  const development = (await findDevelopmentBook(rpc, market.contract)).address;
-  if (creation.address !== development) await unfollowUnusedBook(market, development);
-  // This comes first: if it is refused, nothing is paid for.
+  const developmentBook = (await findDevelopmentBook(rpc, market.contract)).address;
+  if (creation.address !== developmentBook) await unfollowUnusedBook(market, developmentBook);
+  // Register the event source before creating the contract, so that no gas is spent if the cluster refuses.
   await market.ask("PUT /api/v1/events/sources/:name", {
     params: { name: "deploymentbook" },
     body: { address: creation.address, events, startBlock: 0 },
@@ -39,21 +39,22 @@ export async function followBook(
   return { document: { book: creation.address, owner }, text };
 }
 
-const forgottenWithinMs = 30_000;
+const unfollowTimeoutMs = 30_000;
 
 /**
  * A local cluster follows its chain's book from the start. While that book is unused, another owner's may replace it.
  */
 async function unfollowUnusedBook(market: Pick<Market, "ask">, book: string): Promise<void> {
   const params = { name: "deploymentbook" };
-  const followed = () =>
+  const fetchFollowedAddress = () =>
     market.ask<{ readonly address: string }>("GET /api/v1/events/sources/:name", { params }).then(
       ({ address }) => address,
       () => null,
     );
-  if ((await followed()) !== book.toLowerCase()) return;
-  const running = await market.ask<readonly { readonly by: unknown }[]>("GET /api/v1/deployments");
-  if (running.some(({ by }) => by === "contract")) return;
+  if ((await fetchFollowedAddress()) !== book.toLowerCase()) return;
+  const deployments =
+    await market.ask<readonly { readonly by: unknown }[]>("GET /api/v1/deployments");
+  if (deployments.some(({ by }) => by === "contract")) return;
   await market.ask("DELETE /api/v1/events/sources/:name", { params });
-  await pollUntil(async () => (await followed()) === null, forgottenWithinMs);
+  await pollUntil(async () => (await fetchFollowedAddress()) === null, unfollowTimeoutMs);
 }

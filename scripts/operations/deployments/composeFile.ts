@@ -1,6 +1,7 @@
 /**
- * Turns the output of `docker compose config --format json` into deployments, one for each service. Compose has
- * filled in variables and written every short form out. A key that has no equivalent here is refused by its name.
+ * Turns the output of `docker compose config --format json` into deployments, one for each service. Compose has already
+ * substituted variables and expanded all short syntax. A key that has no equivalent here is refused with an error that
+ * names it.
  */
 import { z } from "zod";
 import { capabilities, type deploymentSpec } from "../../../node/src/services/deployments/spec.ts";
@@ -24,7 +25,7 @@ export const composeFields: readonly string[] = [
 
 const unsupported = "not supported";
 
-/** Like `z.strictObject`, but it takes Compose's `x-` keys, which mean nothing. */
+/** Like `z.strictObject`, but it accepts and ignores Compose's `x-` extension keys. */
 function composeObject<Shape extends z.ZodRawShape>(shape: Shape) {
   const withoutExtensions = (input: unknown) =>
     input instanceof Object && !Array.isArray(input)
@@ -47,7 +48,10 @@ const durationMs = z
   .transform((input) => {
     const parts = [...input.matchAll(/([\d.]+)([a-z]+)/g)];
     return Math.round(
-      parts.reduce((sum, [, n, unit = ""]) => sum + Number(n) * (unitMs[unit] ?? 0), 0),
+      parts.reduce(
+        (sum, [, quantity, unit = ""]) => sum + Number(quantity) * (unitMs[unit] ?? 0),
+        0,
+      ),
     );
   });
 const capabilityNames = z.array(
@@ -119,7 +123,7 @@ const service = composeObject({
   ),
   networks: composeObject({ default: composeObject({}).nullable() }),
   network_mode: oneOf("none"),
-  // Every replica has these.
+  // These settings always apply to every replica.
   init: oneOf(true),
   read_only: oneOf(true),
   security_opt: z.array(oneOf("no-new-privileges", "no-new-privileges:true")),
@@ -136,7 +140,7 @@ const project = composeObject({
 });
 
 /**
- * @returns the services, each after those that it depends on
+ * @returns the services, each after the services that it depends on
  * @throws UsageError that names everything that is not supported
  */
 export function parseComposeProject(content: unknown): readonly (SpecInput & { name: string })[] {
@@ -149,8 +153,8 @@ export function parseComposeProject(content: unknown): readonly (SpecInput & { n
 }
 
 function unsupportedError(problems: readonly string[]): UsageError {
-  const head = "nothing was changed, because this Compose file cannot run as it is written:";
-  return new UsageError([head, ...problems].join("\n  "));
+  const heading = "nothing was changed, because this Compose file cannot run as it is written:";
+  return new UsageError([heading, ...problems].join("\n  "));
 }
 
 function formatIssue(issue: z.core.$ZodIssue): readonly string[] {
@@ -161,35 +165,40 @@ function formatIssue(issue: z.core.$ZodIssue): readonly string[] {
 
 function* findProblems(services: ReadonlyMap<string, Service>) {
   if (services.size === 0) yield "services: expected at least one";
-  const users = new Map<string, string>();
+  const serviceByVolume = new Map<string, string>();
   for (const [name, each] of services) {
     if (each.image === undefined) yield `services.${name}.image: expected one`;
     for (const volume of listVolumes(each)) {
-      const other = users.get(volume.name) ?? name;
-      if (other !== name) {
-        yield `services.${name}.volumes: sharing ${volume.name} with ${other} is ${unsupported}`;
+      const firstUser = serviceByVolume.get(volume.name) ?? name;
+      if (firstUser !== name) {
+        yield `services.${name}.volumes: sharing ${volume.name} with ${firstUser} is ${unsupported}`;
       }
-      users.set(volume.name, other);
+      serviceByVolume.set(volume.name, firstUser);
     }
   }
 }
 
 function sortByDependencies(services: ReadonlyMap<string, Service>): readonly [string, Service][] {
-  const left = new Map(services);
+  const remainingServices = new Map(services);
   const ordered: [string, Service][] = [];
-  while (left.size > 0) {
-    const next = [...left].find(([, { depends_on = {} }]) =>
-      Object.keys(depends_on).every((name) => !left.has(name)),
+  while (remainingServices.size > 0) {
+    const next = [...remainingServices].find(([, { depends_on = {} }]) =>
+      Object.keys(depends_on).every((name) => !remainingServices.has(name)),
     );
     if (next === undefined)
-      throw unsupportedError([`depends_on: ${[...left.keys()].join(", ")} depend on each other`]);
+      throw unsupportedError([
+        `depends_on: ${[...remainingServices.keys()].join(", ")} depend on each other`,
+      ]);
     ordered.push(next);
-    left.delete(next[0]);
+    remainingServices.delete(next[0]);
   }
   return ordered;
 }
 
-/** It has only the fields that the service needs, so that older members can read what they could before. */
+/**
+ * The spec includes optional fields only if the service needs them, so that members of older releases can still read
+ * the specs that they could read before.
+ */
 function toSpec(input: Service): SpecInput {
   const {
     image = "",

@@ -5,12 +5,13 @@ type Service = {
   readonly name: string;
   /** The other services of its Compose file. */
   readonly neighbours?: readonly string[];
+  /** The service's complete spec. */
   readonly whole: SpecInput;
 };
 
 /**
- * These are warnings, not errors: a value such as `redis` may not be a host at all. A name may also be built into the
- * image, so every project gets the advice until it has a front or uses one.
+ * These are warnings, not errors, because a value such as `redis` may not be a host name at all. A host name may also
+ * be built into the image, so every project gets the advice until one of its services sets `front` or `uses`.
  */
 export function findHostNameWarnings(services: readonly Service[]): readonly string[] {
   const mentions = services.flatMap(findHostMentions);
@@ -31,9 +32,12 @@ function findHostMentions({ name, neighbours = [], whole }: Service): readonly s
   return texts.flatMap(([setting = "", text = ""]) =>
     neighbours
       .filter(
-        (other) => isHostIn(text, other) || (text === other && /host|addr|server/i.test(setting)),
+        (neighbour) =>
+          isHostIn(text, neighbour) || (text === neighbour && /host|addr|server/i.test(setting)),
       )
-      .map((other) => `  ${name} has the host ${other} in ${setting}, and will not reach it.`),
+      .map(
+        (neighbour) => `  ${name} has the host ${neighbour} in ${setting}, and will not reach it.`,
+      ),
   );
 }
 

@@ -3,11 +3,11 @@ import { isDeepStrictEqual } from "node:util";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { type DeploymentSpec, groups } from "../../../node/src/services/deployments/spec.ts";
 
-/** `from` and `to` are absent where the field is. */
+/** `from` is absent if the field is added, and `to` is absent if it is removed. */
 export type Difference = { readonly field: string; readonly from?: unknown; readonly to?: unknown };
 
-const nested: readonly string[] = [...groups, "env", "health"];
-const sealed = ["sealedEnv", "registryAuth"];
+const nestedFields: readonly string[] = [...groups, "env", "health"];
+const sealedFields = ["sealedEnv", "registryAuth"];
 
 export function diffSpecs(before: DeploymentSpec, after: DeploymentSpec): readonly Difference[] {
   const [old, updated] = [flattenSpec(before), flattenSpec(after)];
@@ -15,18 +15,21 @@ export function diffSpecs(before: DeploymentSpec, after: DeploymentSpec): readon
     const [from, to] = [old.get(field), updated.get(field)];
     if (isDeepStrictEqual(from, to)) return [];
     // Sealed values are long and unreadable.
-    return sealed.includes(field)
+    return sealedFields.includes(field)
       ? { field, from: from && "sealed", to: to && "sealed anew" }
       : { field, from, to };
   });
 }
 
-/** Fields by names such as `resources.cpu`. */
+/** Flattens the spec into a map with dotted keys such as `resources.cpu`. */
 function flattenSpec(spec: DeploymentSpec): ReadonlyMap<string, unknown> {
   return new Map(
     Object.entries(spec).flatMap(([field, value]): [string, unknown][] =>
-      nested.includes(field)
-        ? Object.entries(value ?? {}).map(([inner, each]) => [`${field}.${inner}`, each])
+      nestedFields.includes(field)
+        ? Object.entries(value ?? {}).map(([inner, innerValue]) => [
+            `${field}.${inner}`,
+            innerValue,
+          ])
         : [[field, value ?? undefined]],
     ),
   );

@@ -3,8 +3,8 @@
  * runs.
  *
  * Safety assumes: the same as `verify` for quotes, and as `receipt` for proofs. The responding node is not trusted, but
- * it can omit other things that run. The members' statements include this call's nonce, which shows that the proof is
- * not stale.
+ * it can hide other workloads that are running. The members' statements include this call's nonce, which shows that the
+ * proof is not stale.
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
@@ -24,12 +24,12 @@ import type { AttestationPolicy } from "../verify/evidenceTypes.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
 
-const quoted = z.object({ quote: z.string(), eventLog: z.string(), text: z.string() });
+const quotedTextSchema = z.object({ quote: z.string(), eventLog: z.string(), text: z.string() });
 const evidenceSchema = z.object({
   desired: z.unknown(),
   members: z.array(
     z.union([
-      quoted.extend({ member: z.string() }),
+      quotedTextSchema.extend({ member: z.string() }),
       z.object({ member: z.string(), problem: z.string() }),
     ]),
   ),
@@ -89,13 +89,13 @@ export async function verifyDeployment(
   const { steps, wanted } = await readDesiredSpec(desired, name, context.roster);
   if (wanted === null) return steps;
   const { image, replicas } = wanted;
-  const found = await Promise.all(
+  const memberResults = await Promise.all(
     members.map((report) => verifyMemberStatement(report, { ...context, ...wanted, name, nonce })),
   );
-  const running = found.reduce((sum, { count }) => sum + count, 0);
+  const running = memberResults.reduce((sum, { count }) => sum + count, 0);
   const summary = `${running} of ${replicas} run ${image} with the settings that are wanted`;
-  const last = running >= replicas ? ok("replicas", summary) : failed("replicas", summary);
-  return [...steps, ...found.flatMap((each) => each.steps), last];
+  const replicasStep = running >= replicas ? ok("replicas", summary) : failed("replicas", summary);
+  return [...steps, ...memberResults.flatMap((each) => each.steps), replicasStep];
 }
 
 /** Reads the spec from a state that a quorum of the contract's members signed. */
@@ -113,8 +113,8 @@ async function readDesiredSpec(proof: unknown, name: string, roster: SavedRoster
   const parsed = readJson(bytes.toString("utf8"), deploymentRowSchema);
   const image = parsed.ok ? parsed.value.image : null;
   if (!parsed.ok || image === null) {
-    const why = parsed.ok ? "its image is still looked for" : "it is not there";
-    return { wanted: null, steps: [...steps, failed("deployment", why)] };
+    const reason = parsed.ok ? "its image is still looked for" : "it is not there";
+    return { wanted: null, steps: [...steps, failed("deployment", reason)] };
   }
   const { spec } = parsed.value;
   const { replicas } = spec;
@@ -125,7 +125,7 @@ async function readDesiredSpec(proof: unknown, name: string, roster: SavedRoster
 type ExpectedRun = VerificationContext & {
   readonly name: string;
   readonly nonce: string;
-  /** The proven value, as in the next fields. */
+  /** This field and the following ones come from the state proof. */
   readonly image: string;
   readonly replicas: number;
   /** `templateHash` of the spec. */
@@ -173,22 +173,23 @@ export function checkStatement(
     return { steps: [failed(step, `${field}: expected ${expected}, got ${actual}`)], count: 0 };
   }
   if (!isDeepStrictEqual(deployment, { name, image, replicas, template })) {
-    const now = deployment === null ? "none" : `${deployment.replicas} of ${deployment.image}`;
-    const why = `now ${now} are wanted, or with other settings: the proof is an old one`;
-    return { steps: [failed(step, why)], count: 0 };
+    const currentSpec =
+      deployment === null ? "none" : `${deployment.replicas} of ${deployment.image}`;
+    const reason = `now ${currentSpec} are wanted, or with other settings: the proof is an old one`;
+    return { steps: [failed(step, reason)], count: 0 };
   }
-  const own = runs.filter(({ replica }) => replica.startsWith(`${name}/`));
+  const deploymentRuns = runs.filter(({ replica }) => replica.startsWith(`${name}/`));
   const [, digest = ""] = /(sha256:[0-9a-f]{64})$/.exec(image) ?? [];
-  const steps = own.map((replica) => {
-    const what = `${replica.replica} runs ${replica.digests[0] ?? replica.image}`;
-    const isImage =
+  const steps = deploymentRuns.map((replica) => {
+    const description = `${replica.replica} runs ${replica.digests[0] ?? replica.image}`;
+    const isExpectedImage =
       replica.image === digest || replica.digests.some((each) => each.endsWith(`@${digest}`));
-    if (!isImage) return failed(step, `${what}, expected ${image}`);
-    if (replica.template === template) return ok(step, what);
-    return failed(step, `${what} with other settings than are wanted, such as its command`);
+    if (!isExpectedImage) return failed(step, `${description}, expected ${image}`);
+    if (replica.template === template) return ok(step, description);
+    return failed(step, `${description} with other settings than are wanted, such as its command`);
   });
   return {
-    steps: own.length > 0 ? steps : [ok(step, "it runs none of them now")],
+    steps: deploymentRuns.length > 0 ? steps : [ok(step, "it runs none of them now")],
     count: steps.filter(({ result }) => result === "ok").length,
   };
 }

@@ -17,11 +17,12 @@ type FollowLogsOptions = {
 
 /** Shorter than the pause before a restart, which removes the old container's output. */
 const pollIntervalMs = 500;
-/** The most that a member returns at once. */
+/** The maximum number of lines that a member returns in one response. */
 const linesMax = 10_000;
 
 /**
- * Resolves once the deployment, or the one replica, is gone. It continues while members are temporarily unreachable.
+ * Resolves once the deployment, or the selected replica, no longer exists. It continues while members are temporarily
+ * unreachable.
  */
 export async function follow(cluster: Pick<Cluster, "call" | "text">, options: FollowLogsOptions) {
   const { name, replica, complain } = options;
@@ -50,10 +51,10 @@ function createLogReader(
   { text }: Pick<Cluster, "text">,
   options: FollowLogsOptions,
   id: string,
-  first: number,
+  initialTail: number,
 ) {
   const { name, say, complain } = options;
-  let [tail, isBusy] = [first, false];
+  let [tail, isBusy] = [initialTail, false];
   let after: string | null = null;
   let problem: string | undefined;
   let repeats = 0;
@@ -68,7 +69,8 @@ function createLogReader(
       .catch((error: unknown) => ({ text: "", until: after, problem: describeError(error) }));
     repeats = output.problem === problem ? repeats + 1 : 0;
     if (output.problem === undefined) tail = linesMax;
-    // A replica that has ended since it was listed is unknown once, and is not asked again.
+    // Report a problem only when it repeats: a replica that has ended since it was listed fails once, and is not polled
+    // again.
     else if (repeats === 1) complain(`${id}: ${output.problem}`);
     const lines = output.text === "" ? [] : output.text.replace(/\n$/, "").split("\n");
     for (const line of lines) say(`${id} | ${line}`);

@@ -1,8 +1,8 @@
 /**
  * One local address for all replicas of a deployment, wherever they run now. It forwards TCP, so any protocol works.
  *
- * Nodes do not forward: a leader that carried this traffic would be late with its own, and in a CVM the compose hash
- * fixes a node's ports.
+ * The nodes do not forward this traffic themselves: it would delay the leader's own messages, and in a CVM the compose
+ * hash fixes a node's ports.
  */
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -20,7 +20,7 @@ import { fetchDeployment } from "./wait.ts";
 const connectTimeoutMs = 3_000;
 /** A replica that has to stop still serves for two seconds. */
 const pollIntervalMs = 1_000;
-/** A machine that fails does not close its connections. */
+/** TCP keep-alive is needed because a machine that fails does not close its connections. */
 const keepAliveMs = 30_000;
 
 type FetchUrls = () => Promise<readonly string[]>;
@@ -33,8 +33,10 @@ export async function forward(
   const { ports } = (await fetchDeployment(cluster, name)).spec;
   const port = requested?.port ?? ports[0]?.port;
   if (port === undefined || ports.every((published) => published.port !== port)) {
-    const all = ports.map((published) => published.port).join(", ") || "none";
-    throw new UsageError(`--port: expected one of ${name}'s own, such as 8080:8000; it has ${all}`);
+    const portList = ports.map((published) => published.port).join(", ") || "none";
+    throw new UsageError(
+      `--port: expected one of ${name}'s own, such as 8080:8000; it has ${portList}`,
+    );
   }
   const localPort = requested?.published ?? port;
   await openFront(localPort, () => fetchReplicaUrls(cluster, name, port));
@@ -65,11 +67,11 @@ async function fetchReplicaUrls({ call }: Pick<Cluster, "call">, name: string, p
  */
 export async function openFront(port: number, fetchUrls: FetchUrls): Promise<Server> {
   let urls = await fetchUrls();
-  let turn = 0;
+  let roundRobinIndex = 0;
 
   async function connectToReplica(): Promise<Socket | null> {
-    turn = (turn + 1) % Math.max(1, urls.length);
-    for (const url of [...urls.slice(turn), ...urls.slice(0, turn)]) {
+    roundRobinIndex = (roundRobinIndex + 1) % Math.max(1, urls.length);
+    for (const url of [...urls.slice(roundRobinIndex), ...urls.slice(0, roundRobinIndex)]) {
       const replica = await connectTo(new URL(url)).catch(() => null);
       if (replica !== null) return replica;
     }

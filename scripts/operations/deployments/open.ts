@@ -1,4 +1,4 @@
-/** The cluster that a command is about: the one on this machine, if no other is named. */
+/** Opens the cluster that a command addresses. This is the local cluster unless the options name another. */
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { domainAt, exchange, openClient } from "../../target/client.ts";
@@ -14,7 +14,7 @@ export type Cluster = Awaited<ReturnType<typeof openCluster>>;
 
 const callMsMax = 30_000;
 
-/** @throws ChangeError if none is named, and none runs here */
+/** @throws ChangeError if no cluster is named and no local cluster is running */
 export async function openCluster(options: OpenClusterOptions) {
   const { token } = options;
   const members = await findMembers(options);
@@ -32,7 +32,10 @@ export async function openCluster(options: OpenClusterOptions) {
     text,
     /** The members' names. If they cannot be fetched, members are shown by their wallets. */
     names: async () => parseMemberNames(await text("/members").catch(() => "")),
-    /** Only members can open them, and only for that owner. @throws Error if no member vouches for the key */
+    /**
+     * Encrypts the variables so that only members can decrypt them, and only for that owner.
+     * @throws Error if no member has signed the encryption key
+     */
     async seal(env: Env, owner: string): Promise<string> {
       const { contract, rpc } = await findContract(options, callMsMax);
       const domain = await domainAt(members, contract);

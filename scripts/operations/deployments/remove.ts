@@ -15,7 +15,7 @@ export async function removeDeployment(
 ) {
   const ids = (await fetchVolumes(cluster, name)).map(({ id }) => id);
   await cluster.call("DELETE /api/v1/deployments/:name", { params: { name } }).catch((error) => {
-    // Its volumes may be all that is left of it.
+    // The deployment may have been removed earlier, leaving only its volumes.
     if (!(withVolumes && ids.length > 0 && isNotFound(error))) throw error;
   });
   await waitUntilGone(cluster, name, timeout * 1_000);
@@ -46,28 +46,34 @@ export async function removeVolumes(
   const document = { name, removed: ids };
   const names = await cluster.names();
   for (const startMs = performance.now(); ; await pause(pollIntervalMs)) {
-    const left = (await fetchVolumes(cluster, name)).filter(({ id }) => ids.includes(id));
-    if (left.length === 0) return { document, text: `Removed: ${ids.join(", ")}.` };
+    const remainingVolumes = (await fetchVolumes(cluster, name)).filter(({ id }) =>
+      ids.includes(id),
+    );
+    if (remainingVolumes.length === 0) return { document, text: `Removed: ${ids.join(", ")}.` };
     const machines = await cluster.call("GET /api/v1/machines");
     const isUnreachable = (member: string) =>
-      machines.some((each) => each.member === member && each.lost);
-    const where = left.map((volume) => `${volume.id} at ${memberName(volume, names)}`).join(", ");
-    if (left.every(({ member }) => isUnreachable(member))) {
-      return { document, text: `Removed. Members delete these when they are back: ${where}.` };
+      machines.some((machine) => machine.member === member && machine.lost);
+    const locations = remainingVolumes
+      .map((volume) => `${volume.id} at ${memberName(volume, names)}`)
+      .join(", ");
+    if (remainingVolumes.every(({ member }) => isUnreachable(member))) {
+      return { document, text: `Removed. Members delete these when they are back: ${locations}.` };
     }
     if (performance.now() - startMs > timeout * 1_000) {
-      throw new Error(`removed, and not deleted yet: ${where}. Members go on trying`);
+      throw new Error(`removed, and not deleted yet: ${locations}. Members go on trying`);
     }
   }
 }
 
 /** Members of version 0.1.0 have no such route, and no volumes. */
 async function fetchVolumes({ call }: Cluster, name: string) {
-  const all = await call("GET /api/v1/volumes", { consistency: "linearizable" }).catch((error) => {
-    if (isNotFound(error)) return [];
-    throw error;
-  });
-  return all.filter(({ deployment }) => deployment === name);
+  const allVolumes = await call("GET /api/v1/volumes", { consistency: "linearizable" }).catch(
+    (error) => {
+      if (isNotFound(error)) return [];
+      throw error;
+    },
+  );
+  return allVolumes.filter(({ deployment }) => deployment === name);
 }
 
 const isNotFound = (error: unknown) => error instanceof RefusedError && error.status === 404;

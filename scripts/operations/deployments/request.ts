@@ -22,9 +22,9 @@ import { fetchDeployment } from "./wait.ts";
 /**
  * Returns the request with its secrets sealed.
  *
- * @throws UsageError that names each field that is not as expected
+ * @throws UsageError that names each invalid field
  * @returns `body`: the given fields; `whole`: the resulting spec; `kept`: fields that keep a value other than their
- *   default; `changes`: null if the deployment is new
+ * default; `changes`: null if the deployment is new
  */
 export async function buildRequest(
   cluster: Pick<Cluster, "call" | "seal">,
@@ -38,22 +38,22 @@ export async function buildRequest(
   if ("problems" in parsed) throw new UsageError(`${name}: ${parsed.problems.join("; ")}`);
   const hasSecrets = Object.keys(secrets).length > 0;
   const owner = loginOwner(name, settings.image);
-  const sealed = {
+  const sealedFields = {
     ...(hasSecrets && { sealedEnv: await cluster.seal(secrets, name) }),
     ...(login && { registryAuth: await cluster.seal(login, owner) }),
   };
   return {
-    body: { ...settings, ...sealed },
-    whole: { ...whole, ...sealed },
-    kept: base === null ? [] : listKeptFields(base, { ...settings, ...sealed }),
-    changes: before && diffSpecs(before, deploymentSpec.parse({ ...whole, ...sealed })),
+    body: { ...settings, ...sealedFields },
+    whole: { ...whole, ...sealedFields },
+    kept: base === null ? [] : listKeptFields(base, { ...settings, ...sealedFields }),
+    changes: before && diffSpecs(before, deploymentSpec.parse({ ...whole, ...sealedFields })),
   };
 }
 
 /**
- * Only the members know their front ports, so each request gets a dry run there.
+ * Only the members know which front ports they have, so each request is sent to them as a dry run first.
  *
- * @throws Error that names the first deployment that they would refuse
+ * @throws Error that names the first deployment that the members would refuse
  */
 export async function requireAccepted(
   { call }: Pick<Cluster, "call">,
@@ -62,8 +62,8 @@ export async function requireAccepted(
   for (const { name, whole: body } of requests) {
     await call("POST /api/v1/deployments/:name/plan", { params: { name }, body }).catch((error) => {
       if (!(error instanceof RefusedError)) throw error;
-      const why = error.problem.detail ?? error.message;
-      throw new Error(`nothing was changed, because of ${name}: ${why}`, { cause: error });
+      const reason = error.problem.detail ?? error.message;
+      throw new Error(`nothing was changed, because of ${name}: ${reason}`, { cause: error });
     });
   }
 }
@@ -93,13 +93,16 @@ function listKeptFields(before: DeploymentSpec, input: SpecInput): readonly stri
   );
 }
 
-/** Fields by names such as `resources.cpu`. */
+/** Flattens the spec into a map with dotted keys such as `resources.cpu`. */
 function flattenSpec(input: SpecInput): ReadonlyMap<string, unknown> {
   const isGroup = (field: string) => groups.some((group) => group === field);
   return new Map(
     Object.entries(input).flatMap(([field, value]): [string, unknown][] =>
       isGroup(field)
-        ? Object.entries(value ?? {}).map(([inner, each]) => [`${field}.${inner}`, each])
+        ? Object.entries(value ?? {}).map(([inner, innerValue]) => [
+            `${field}.${inner}`,
+            innerValue,
+          ])
         : [[field, value]],
     ),
   );

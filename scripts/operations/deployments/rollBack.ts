@@ -3,22 +3,25 @@ import { diffSpecs, formatDiff } from "./diff.ts";
 import type { Cluster } from "./open.ts";
 import { fetchDeployment } from "./wait.ts";
 
-/** @param to the version's number; by default the last healthy one before this @returns the changes, for people */
+/**
+ * @param to the version's number; by default the last healthy version before the current one
+ * @returns a human-readable description of the changes
+ */
 export async function rollBack(
   { call }: Pick<Cluster, "call">,
   { name, to }: { readonly name: string; readonly to?: number },
 ): Promise<string> {
   const before = await fetchDeployment({ call }, name);
-  // A leader of version 0.1.0 has no fronts, and reports none.
+  // A leader of version 0.1.0 does not support front ports, and omits `closedFronts`.
   const { spec, closedFronts = [] } =
     to === undefined
       ? await call("POST /api/v1/deployments/:name/rollback", { params: { name } })
       : await call("POST /api/v1/deployments/:name/versions/:number/rollback", {
           params: { name, number: `${to}` },
         });
-  const closed = closedFronts.map(
+  const closedFrontMessages = closedFronts.map(
     ({ at, port }) =>
       `The front ${at} is closed, because this version has no port ${port}. \`run --front\` opens it again.`,
   );
-  return [formatDiff(name, diffSpecs(before.spec, spec)), ...closed].join("\n");
+  return [formatDiff(name, diffSpecs(before.spec, spec)), ...closedFrontMessages].join("\n");
 }

@@ -1,4 +1,4 @@
-/** Formats deployments for people. */
+/** Formats deployments for display. */
 
 import { columns } from "../../lib/columns.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
@@ -7,9 +7,9 @@ import { type MemberRef, memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
 import { type DeploymentView, isDone, type Replica } from "./wait.ts";
 
-export function formatDeploymentList(all: readonly DeploymentView[]): string {
-  if (all.length === 0) return "There are no deployments.";
-  const rows = all.map((deployment) => {
+export function formatDeploymentList(deployments: readonly DeploymentView[]): string {
+  if (deployments.length === 0) return "There are no deployments.";
+  const rows = deployments.map((deployment) => {
     const { name, spec, waiting, urls } = deployment;
     return [name, formatHealth(deployment), spec.image, waiting ?? urls.join(" ")];
   });
@@ -19,19 +19,19 @@ export function formatDeploymentList(all: readonly DeploymentView[]): string {
 /** Old replicas are counted separately during an update: they do not show that the new ones are healthy. */
 function formatHealth({ spec, generation, replicas }: DeploymentView): string {
   const healthy = replicas.filter(({ state }) => state === "healthy");
-  const old = healthy.filter((each) => each.generation !== generation).length;
-  const done = replicas.filter(
+  const oldCount = healthy.filter((each) => each.generation !== generation).length;
+  const doneCount = replicas.filter(
     (each) => each.generation === generation && isDone(each, spec),
   ).length;
-  const failed = replicas.filter(
+  const failedCount = replicas.filter(
     (each) => each.generation === generation && each.state === "exited" && !isDone(each, spec),
   ).length;
   return [
-    `${healthy.length - old} of ${spec.replicas}${old > 0 ? " new" : ""}`,
-    ...(old > 0 ? [`${old} old`] : []),
-    ...(done > 0 ? [`${done} done`] : []),
-    ...(failed > 0
-      ? [`${failed} ${spec.policy.restart === "never" ? "failed" : "restarting"}`]
+    `${healthy.length - oldCount} of ${spec.replicas}${oldCount > 0 ? " new" : ""}`,
+    ...(oldCount > 0 ? [`${oldCount} old`] : []),
+    ...(doneCount > 0 ? [`${doneCount} done`] : []),
+    ...(failedCount > 0
+      ? [`${failedCount} ${spec.policy.restart === "never" ? "failed" : "restarting"}`]
       : []),
   ].join(", ");
 }
@@ -40,16 +40,16 @@ export function formatDeployment(deployment: DeploymentView, names: NamesByWalle
   const { name, spec, waiting, replicas } = deployment;
   const rows = replicas.map((replica) => {
     const { id, restarts, urls, reason } = replica;
-    const where = urls.map(({ url }) => url).join(" ");
+    const urlList = urls.map(({ url }) => url).join(" ");
     return [
       id,
       memberName(replica, names),
       formatReplicaState(replica, spec),
       `${restarts}`,
-      reason ?? where,
+      reason ?? urlList,
     ];
   });
-  const head = ["replica", "member", "state", "restarts", ""];
+  const header = ["replica", "member", "state", "restarts", ""];
   return [
     name,
     `healthy: ${formatHealth(deployment)}`,
@@ -58,12 +58,14 @@ export function formatDeployment(deployment: DeploymentView, names: NamesByWalle
     ...(spec.front ?? []).map(
       ({ at, port }) => `front: port ${at} of every member leads to port ${port}`,
     ),
-    ...(spec.uses ?? []).map((other) => `uses: the fronts of ${other}, at ${other}.cluster`),
+    ...(spec.uses ?? []).map(
+      (usedDeployment) => `uses: the fronts of ${usedDeployment}, at ${usedDeployment}.cluster`,
+    ),
     ...(spec.volumes ?? []).map(
       (volume) => `volume: ${volume.name} at ${volume.path}, limited only by its member's disk`,
     ),
     ...(waiting === null ? [] : [`waiting: ${waiting}`]),
-    ...(rows.length === 0 ? [] : ["", ...columns([head, ...rows])]),
+    ...(rows.length === 0 ? [] : ["", ...columns([header, ...rows])]),
   ].join("\n");
 }
 
@@ -72,7 +74,7 @@ export function formatImage({ spec, image }: Pick<DeploymentView, "spec" | "imag
   return image === spec.image ? image : `${spec.image}, which is ${image}`;
 }
 
-/** The command line, unless the image alone decides that. */
+/** Formats the command line. Returns nothing if the spec overrides neither the image's entrypoint nor its command. */
 function formatCommand({ entrypoint = [], command }: DeploymentView["spec"]): readonly string[] {
   const words = [...entrypoint, ...command].map(shellWord).join(" ");
   if (entrypoint.length > 0) return [`runs: ${words}`];
@@ -110,8 +112,8 @@ export function formatPlacementPlan(
 ): string {
   const lines = [
     ...plan.start.map((replica) => {
-      const why = replica.placement === undefined ? "" : `: ${replica.placement}`;
-      return `start one at ${memberName(replica, names)}${why}`;
+      const placementNote = replica.placement === undefined ? "" : `: ${replica.placement}`;
+      return `start one at ${memberName(replica, names)}${placementNote}`;
     }),
     ...plan.stop.map((replica) => `stop ${replica.id} at ${memberName(replica, names)}`),
     ...(plan.waiting === null ? [] : [`waiting: ${plan.waiting}`]),

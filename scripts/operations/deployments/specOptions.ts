@@ -16,11 +16,11 @@ import { parseComposeProject, type SpecInput } from "./composeFile.ts";
 export type DeploymentRequest = {
   readonly name: string;
   readonly settings: SpecInput;
-  /** Still to be sealed, like the next field. */
+  /** Not sealed yet. The same is true of `login`. */
   readonly secrets: Env;
   /** The login for the image's registry. */
   readonly login?: Login | undefined;
-  /** From a Compose file: settings that it leaves out are not kept. */
+  /** True if the settings come from a Compose file. Settings that the file omits are then reset instead of kept. */
   readonly isWhole?: boolean;
   /** The other services of its Compose file. */
   readonly neighbours?: readonly string[];
@@ -55,7 +55,7 @@ type Front = { readonly port: number; readonly at: number };
 type Volume = { readonly name: string; readonly path: string };
 export type Port = { readonly port: number; readonly published: number | null };
 
-const restarts = ["always", "on-failure", "never"];
+const restartPolicies = ["always", "on-failure", "never"];
 
 export function addSpecOptions(command: Command): Command {
   const collect = (text: string, before: readonly string[] = []) => [...before, text];
@@ -84,9 +84,9 @@ export function addSpecOptions(command: Command): Command {
     .option(
       "--env <name=value>",
       "a variable; a name alone copies its local value; repeatable",
-      vars,
+      collectVariable,
     )
-    .option("--secret <name=value>", "like --env, but only members can read it", vars)
+    .option("--secret <name=value>", "like --env, but only members can read it", collectVariable)
     .option(
       "--health <check>",
       "http:8000/path, http://HOST:8000/path to send that host's name, tcp:8000, or exec:COMMAND with quotes as in a shell",
@@ -121,7 +121,7 @@ export function addSpecOptions(command: Command): Command {
     .option("--at-most-once", "never run two copies at once, even during failures")
     .addOption(
       new Option("--restart <when>", "always, on-failure, or never: a task that runs once").choices(
-        restarts,
+        restartPolicies,
       ),
     )
     .option(
@@ -131,13 +131,13 @@ export function addSpecOptions(command: Command): Command {
     );
 }
 
-const vars = (text: string, before: Env = {}): Env => variable(text, before);
+const collectVariable = (text: string, before: Env = {}): Env => variable(text, before);
 
 /**
- * Not checked here: the valid values depend on what exists.
+ * The settings are not validated here, because the valid values depend on the existing deployment.
  *
  * @returns one deployment, or one for each service of a Compose project
- * @throws UsageError without an image
+ * @throws UsageError if no image is given
  */
 export async function parseDeploymentRequests(
   image: string | undefined,
@@ -146,18 +146,19 @@ export async function parseDeploymentRequests(
   const { file, name } = options;
   const content = file === undefined ? {} : await readSpecFile(file);
   if (!("services" in content)) return [withOptions(content, image, options)];
-  const all = parseComposeProject(content);
-  const chosen = all.filter((service) => service.name === (name ?? service.name));
-  // A secret, a login or a port in front is not meant for every service.
-  const isForOne = (image ?? options.secret ?? options.registryAuth ?? options.front) !== undefined;
-  if (chosen.length === 0 || (isForOne && chosen.length > 1)) {
-    const names = all.map((service) => service.name).join(", ");
+  const allServices = parseComposeProject(content);
+  const chosenServices = allServices.filter((service) => service.name === (name ?? service.name));
+  // An image, a secret, a registry login or a front port is meant for one service, not for all of them.
+  const needsSingleService =
+    (image ?? options.secret ?? options.registryAuth ?? options.front) !== undefined;
+  if (chosenServices.length === 0 || (needsSingleService && chosenServices.length > 1)) {
+    const names = allServices.map((service) => service.name).join(", ");
     throw new UsageError(`expected --name with one of the file's services: ${names}`);
   }
-  return chosen.map((service) => ({
+  return chosenServices.map((service) => ({
     ...withOptions(service, image, options),
     isWhole: true,
-    neighbours: all.flatMap((other) => (other === service ? [] : other.name)),
+    neighbours: allServices.flatMap((other) => (other === service ? [] : other.name)),
   }));
 }
 
@@ -175,14 +176,14 @@ function withOptions(
     ...withoutUndefined({ image, name, replicas, env, health, egress, writable, command }),
     ...withoutUndefined({ ports: port, capabilities: capability, entrypoint, executable, volumes }),
     ...withoutUndefined({ front: options.front, uses: options.uses }),
-    ...group("resources", before.resources, withoutUndefined({ cpu, memoryMb: memory })),
-    ...group("policy", before.policy, withoutUndefined({ atMostOnce, restart, stopGraceMs })),
+    ...mergeGroup("resources", before.resources, withoutUndefined({ cpu, memoryMb: memory })),
+    ...mergeGroup("policy", before.policy, withoutUndefined({ atMostOnce, restart, stopGraceMs })),
   };
-  const chosen = image ?? before.image;
-  if (chosen === undefined) throw new UsageError("expected an image, or --file with one");
-  const { name: deploymentName = deriveDeploymentName(chosen), ...fields } = {
+  const chosenImage = image ?? before.image;
+  if (chosenImage === undefined) throw new UsageError("expected an image, or --file with one");
+  const { name: deploymentName = deriveDeploymentName(chosenImage), ...fields } = {
     ...flags,
-    image: chosen,
+    image: chosenImage,
   };
   return {
     name: deploymentName,
@@ -195,27 +196,27 @@ function withOptions(
 const withoutUndefined = (fields: object): object =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
-function group(name: string, before: object = {}, changes: object = {}): object {
-  const both = { ...before, ...changes };
-  return Object.keys(both).length === 0 ? {} : { [name]: both };
+function mergeGroup(name: string, before: object = {}, changes: object = {}): object {
+  const merged = { ...before, ...changes };
+  return Object.keys(merged).length === 0 ? {} : { [name]: merged };
 }
 
-const inner = z.looseObject({}).optional();
+const groupSchema = z.looseObject({}).optional();
 const anySpec = z.looseObject({
   name: z.string().optional(),
   image: z.string().optional(),
-  resources: inner,
-  policy: inner,
+  resources: groupSchema,
+  policy: groupSchema,
 });
 
 async function readSpecFile(file: string): Promise<z.output<typeof anySpec>> {
   const text = file === "-" ? await readStandardInput() : readGivenText(file, "--file");
-  const read = readJson(text, anySpec);
-  if (read.ok) return read.value;
+  const parsed = readJson(text, anySpec);
+  if (parsed.ok) return parsed.value;
   const advice = /^services:/m.test(text)
     ? "; for a Compose file: docker compose config --format json | dstack-cluster run --file -"
     : "";
-  throw new UsageError(`--file ${file}: ${read.problem}${advice}`);
+  throw new UsageError(`--file ${file}: ${parsed.problem}${advice}`);
 }
 
 async function readStandardInput(): Promise<string> {
@@ -244,9 +245,10 @@ function front(text: string, before: readonly Front[] = []): readonly Front[] {
 const port = (text: string, before: readonly Port[] = []) => [...before, readPort(text)];
 
 export function readPort(text: string): Port {
-  const [, published, own] = /^(?:(\d+):)?(\d+)$/.exec(text) ?? [];
-  if (own === undefined) throw new InvalidArgumentError("Expected such as 8000 or 8080:8000.");
-  return { port: Number(own), published: published ? Number(published) : null };
+  const [, published, containerPort] = /^(?:(\d+):)?(\d+)$/.exec(text) ?? [];
+  if (containerPort === undefined)
+    throw new InvalidArgumentError("Expected such as 8000 or 8080:8000.");
+  return { port: Number(containerPort), published: published ? Number(published) : null };
 }
 
 function health(text: string): object {
@@ -266,7 +268,7 @@ function parseCommand(text: string): readonly string[] {
   );
 }
 
-/** The login itself is never on the command line, which others on this machine can see. */
+/** Reads the login from an environment variable, because other users of this machine can see the command line. */
 function login(name: string): Login {
   const [, username, password] = /^([^:]+):(.+)$/s.exec(process.env[name] ?? "") ?? [];
   if (username !== undefined && password !== undefined) return { username, password };

@@ -45,11 +45,11 @@ export async function showMembers(cluster: Pick<Cluster, "call" | "text" | "name
     formatFreeCapacity(each.machine),
     each.containers.map(({ deployment, id, state }) => `${deployment} ${id}: ${state}`).join("; "),
   ]);
-  const head = ["member", "role", "attestation", "free", "containers"];
+  const header = ["member", "role", "attestation", "free", "containers"];
   const waiting = deployments.flatMap(({ name, waiting }) =>
     waiting === null ? [] : `${name} waits: ${waiting}`,
   );
-  return { document: { members }, text: [...columns([head, ...rows]), ...waiting].join("\n") };
+  return { document: { members }, text: [...columns([header, ...rows]), ...waiting].join("\n") };
 }
 
 type Amounts = { readonly cpu: number; readonly memoryMb: number };
@@ -70,17 +70,17 @@ function formatFreeCapacity(machine: Machine | null): string {
   const { capacity, used, reason, sealed, lost } = machine;
   if (lost) return "it is out of touch";
   if (capacity === null) return sealed ? "sealed" : (reason ?? "nothing");
-  const free = (resource: keyof Amounts) =>
+  const formatFree = (resource: keyof Amounts) =>
     `${Math.round(Math.max(0, capacity[resource] - used[resource]) * 100) / 100} of ${capacity[resource]}`;
-  return `${free("cpu")} CPUs, ${free("memoryMb")} MB`;
+  return `${formatFree("cpu")} CPUs, ${formatFree("memoryMb")} MB`;
 }
 
 /** Each version is followed by the settings in which it differs from the previous one. */
 export async function showVersions({ call }: Pick<Cluster, "call">, name: string) {
   const listed = await call("GET /api/v1/deployments/:name/versions", { params: { name } });
-  const versions = listed.map((version, at) => {
-    const before = listed[at + 1];
-    // A rollback leaves the number of replicas as it is.
+  const versions = listed.map((version, index) => {
+    const before = listed[index + 1];
+    // Changes of `replicas` are omitted below, because a rollback does not change the number of replicas.
     const changes = before && diffSpecs(before.spec, version.spec);
     return { ...version, changes: changes?.filter(({ field }) => field !== "replicas") ?? null };
   });
@@ -90,12 +90,12 @@ export async function showVersions({ call }: Pick<Cluster, "call">, name: string
     by ?? "",
     formatImage({ spec, image }),
   ]);
-  const [head, ...lines] = columns([["version", "asked for", "by", "image"], ...rows]);
-  const entries = versions.flatMap(({ changes }, at) => [
-    lines[at],
+  const [header, ...lines] = columns([["version", "asked for", "by", "image"], ...rows]);
+  const entries = versions.flatMap(({ changes }, index) => [
+    lines[index],
     ...formatDiffLines(changes ?? []).map((line) => `  ${line}`),
   ]);
-  const table = [head, ...entries].join("\n");
+  const table = [header, ...entries].join("\n");
   const text = rows.length === 0 ? `No version of ${name} was healthy yet.` : table;
   return { document: { versions }, text };
 }
@@ -105,8 +105,8 @@ export async function showVolumes(cluster: Cluster) {
   const volumes = await cluster.call("GET /api/v1/volumes");
   const rows = volumes.map((volume) => {
     const { deployment, id, wanted, replica } = volume;
-    const use = replica === null ? "unused" : `used by ${replica}`;
-    return [deployment, id, memberName(volume, names), wanted ? use : "to be deleted"];
+    const usageLabel = replica === null ? "unused" : `used by ${replica}`;
+    return [deployment, id, memberName(volume, names), wanted ? usageLabel : "to be deleted"];
   });
   const table = columns([["deployment", "volume", "member", ""], ...rows]).join("\n");
   return { document: { volumes }, text: rows.length === 0 ? "There are no volumes." : table };
@@ -118,10 +118,16 @@ export async function showStats(cluster: Cluster, name: string) {
   const replicas = JSON.parse(await cluster.text(path)) as readonly ReplicaUsage[];
   const rows = replicas.map((replica) => {
     const { id, used, resources, problem } = replica;
-    const share = (resource: keyof Amounts) =>
+    const formatUsage = (resource: keyof Amounts) =>
       `${used?.[resource] ?? "?"} of ${resources[resource]}`;
-    return [id, memberName(replica, names), share("cpu"), share("memoryMb"), problem ?? ""];
+    return [
+      id,
+      memberName(replica, names),
+      formatUsage("cpu"),
+      formatUsage("memoryMb"),
+      problem ?? "",
+    ];
   });
-  const head = ["replica", "member", "CPUs", "memory in MB", ""];
-  return { document: { replicas }, text: columns([head, ...rows]).join("\n") };
+  const header = ["replica", "member", "CPUs", "memory in MB", ""];
+  return { document: { replicas }, text: columns([header, ...rows]).join("\n") };
 }

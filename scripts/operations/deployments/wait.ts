@@ -8,7 +8,7 @@ import type { Cluster } from "./open.ts";
 export type DeploymentView = Awaited<ReturnType<typeof fetchDeployment>>;
 export type Replica = DeploymentView["replicas"][number];
 
-/** @throws RefusedError if there is none */
+/** @throws RefusedError if there is no deployment of that name */
 export const fetchDeployment = ({ call }: Pick<Cluster, "call">, name: string) =>
   call("GET /api/v1/deployments/:name", { params: { name }, consistency: "linearizable" });
 
@@ -17,12 +17,12 @@ const pollIntervalMs = 500;
 const restartsMax = 3;
 /** A replica without a health check counts as healthy once it has run this long. */
 const steadyMs = 3_000;
-/** How long to wait for a member that knows the image, if others do not. */
+/** How long to wait for some member to resolve the image after other members have failed to. */
 const resolvingMsMax = 15_000;
-/** The reason if no member was started with an engine. Waiting does not help then. */
-const noEngine = "no member can: it has no container engine (DOCKER_SOCKET)";
+/** The reason that the cluster reports if no member was started with a container engine. Waiting does not help then. */
+const noEngineReason = "no member can: it has no container engine (DOCKER_SOCKET)";
 
-/** @returns the final state; `problem`: why it does not run as requested; null: it does */
+/** @returns `shown`: the deployment's final state; `problem`: why it does not run as requested, or null if it does */
 export async function waitUntilHealthy(
   cluster: Pick<Cluster, "call" | "names">,
   name: string,
@@ -30,16 +30,16 @@ export async function waitUntilHealthy(
 ): Promise<{ readonly shown: DeploymentView; readonly problem: string | null }> {
   const startMs = performance.now();
   const names = await cluster.names();
-  let before: readonly string[] = [];
+  let previousLines: readonly string[] = [];
   let healthySinceMs: number | null = null;
-  let why: string | null = null;
+  let lastReason: string | null = null;
   for (;;) {
     const shown = await fetchDeployment(cluster, name);
     const lines = formatProgress(shown, names);
-    for (const line of lines) if (!before.includes(line)) say(`${elapsed()} ${line}`);
-    before = lines;
+    for (const line of lines) if (!previousLines.includes(line)) say(`${elapsed()} ${line}`);
+    previousLines = lines;
     // A replica that is being restarted gives no reason for a moment.
-    why = findReason(shown, names) ?? why;
+    lastReason = findReason(shown, names) ?? lastReason;
     const nowMs = performance.now();
     healthySinceMs = isRolledOut(shown) ? (healthySinceMs ?? nowMs) : null;
     const isSteady = shown.spec.health !== null || nowMs - (healthySinceMs ?? nowMs) >= steadyMs;
@@ -48,14 +48,14 @@ export async function waitUntilHealthy(
     const failure = findFailure(shown, waitedMs, names);
     if (failure !== null) return { shown, problem: failure };
     if (waitedMs > timeoutMs) {
-      const last = why ?? lines.at(-1) ?? "nothing is known of its replicas";
-      return { shown, problem: `it is not healthy after ${timeoutMs / 1_000} s: ${last}` };
+      const explanation = lastReason ?? lines.at(-1) ?? "nothing is known of its replicas";
+      return { shown, problem: `it is not healthy after ${timeoutMs / 1_000} s: ${explanation}` };
     }
     await pause(pollIntervalMs);
   }
 }
 
-/** @throws Error naming the members where some of it is left */
+/** @throws Error naming the members on which replicas are still running after the timeout */
 export async function waitUntilGone(
   { text, names }: Pick<Cluster, "text" | "names">,
   name: string,
@@ -63,13 +63,15 @@ export async function waitUntilGone(
 ): Promise<void> {
   const startMs = performance.now();
   for (;;) {
-    const all = JSON.parse(await text("/containers?all=1")) as readonly Replica[];
+    const allReplicas = JSON.parse(await text("/containers?all=1")) as readonly Replica[];
     // Unreachable members stop their replicas when they are back.
-    const left = all.filter((replica) => replica.deployment === name && replica.state !== "lost");
-    if (left.length === 0) return;
+    const remainingReplicas = allReplicas.filter(
+      (replica) => replica.deployment === name && replica.state !== "lost",
+    );
+    if (remainingReplicas.length === 0) return;
     if (performance.now() - startMs > timeoutMs) {
-      const known = await names();
-      const lines = left.map((replica) => formatReplica(replica, known));
+      const memberNames = await names();
+      const lines = remainingReplicas.map((replica) => formatReplica(replica, memberNames));
       throw new Error(
         `${name} is removed, but some replicas are still stopping: ${lines.join("; ")}`,
       );
@@ -79,9 +81,11 @@ export async function waitUntilGone(
 }
 
 function isRolledOut({ spec, replicas, generation }: DeploymentView): boolean {
-  const wanted = replicas.filter((each) => each.wanted);
-  const isNew = wanted.every((each) => each.generation === generation && isHealthy(each, spec));
-  return isNew && wanted.length === spec.replicas;
+  const wanted = replicas.filter((replica) => replica.wanted);
+  const areAllUpdated = wanted.every(
+    (replica) => replica.generation === generation && isHealthy(replica, spec),
+  );
+  return areAllUpdated && wanted.length === spec.replicas;
 }
 
 const isHealthy = (replica: Replica, spec: DeploymentView["spec"]): boolean =>
@@ -115,7 +119,7 @@ function findFailure(
   waitedMs: number,
   names: NamesByWallet,
 ): string | null {
-  if (waiting === noEngine) return waiting;
+  if (waiting === noEngineReason) return waiting;
   if (image === null && waiting !== null && waitedMs > resolvingMsMax) return waiting;
   const failed = replicas.find(
     (replica) =>
@@ -140,8 +144,8 @@ function formatReplica({ id, state, reason, ...rest }: Replica, names: NamesByWa
   return `${id} at ${memberName(rest, names)}: ${reason === null ? state : `${state}, ${reason}`}`;
 }
 
-/** The states of a replica whose container could not be made or started, if it has no exit code. */
-const neverRan = ["pending", "pulling", "exited"];
+/** A replica in one of these states, and without an exit code, has a container that could not be created or started. */
+const notStartedStates = ["pending", "pulling", "exited"];
 
 /** Advice for the user if a deployment does not run as requested. */
 export function formatAdvice({
@@ -151,14 +155,14 @@ export function formatAdvice({
   formerImage,
   waiting,
 }: DeploymentView): string {
-  if (waiting === noEngine) {
+  if (waiting === noEngineReason) {
     return (
       "It starts once a member has an engine: `DOCKER_SOCKET=/var/run/docker.sock npm start`, or " +
       `\`docker compose -f compose.yaml -f compose/workloads.yaml up\`. \`dstack-cluster deployment remove ${name}\` takes it back.`
     );
   }
   const hasRun = replicas.some(
-    ({ state, exitCode }) => exitCode !== null || !neverRan.includes(state),
+    ({ state, exitCode }) => exitCode !== null || !notStartedStates.includes(state),
   );
   const { restart } = spec.policy;
   const hasSucceeded = replicas.some(({ state, exitCode }) => state === "exited" && exitCode === 0);

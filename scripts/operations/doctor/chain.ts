@@ -1,4 +1,4 @@
-/** Checks the chain's endpoints: each by itself, and whether they agree. */
+/** Checks each RPC endpoint of the chain, and whether the endpoints agree with each other. */
 import { readBlock, readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";
 import { type Endpoint, hexNumber, parseResult } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
@@ -6,13 +6,13 @@ import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
-/** Calls that a node may make within a second or two, when it loses its leader. */
-const burst = 20;
-/** Some weeks on most chains. An endpoint that still has the state of then keeps all states. */
-const oldBlocks = 100_000n;
+/** The number of calls that a node may make within a second or two when it loses its leader. */
+const burstCalls = 20;
+/** A few weeks of blocks on most chains. An endpoint that still has state this old is an archive node. */
+const archiveDepthBlocks = 100_000n;
 /** Nodes let endpoints lag behind one another by a few blocks. */
-const lagMax = 5;
-const clockMsMax = 15_000;
+const lagBlocksMax = 5;
+const clockSkewMsMax = 15_000;
 
 type EndpointView = {
   readonly endpoint: Endpoint;
@@ -21,7 +21,7 @@ type EndpointView = {
 };
 
 /**
- * @param quorum how many must agree
+ * @param quorum how many endpoints must agree
  * @param rateLimitWaitMs how long to wait for a rate limit to pass
  */
 export async function checkChain(
@@ -30,8 +30,8 @@ export async function checkChain(
   rateLimitWaitMs: number,
 ): Promise<readonly Diagnosis[]> {
   const results = await Promise.all(endpoints.map((one) => checkEndpoint(one, rateLimitWaitMs)));
-  const seen = results.flatMap(({ seen: one }) => (one === null ? [] : [one]));
-  const [diagnosis, agreeing] = await checkAgreement(seen, quorum);
+  const views = results.flatMap(({ seen: one }) => (one === null ? [] : [one]));
+  const [diagnosis, agreeing] = await checkAgreement(views, quorum);
   const newest = agreeing.map((one) => one.newest.timestampMs);
   return [
     ...results.map((result) => result.diagnosis),
@@ -41,10 +41,10 @@ export async function checkChain(
 }
 
 async function checkEndpoint(
-  bare: Endpoint,
+  rawEndpoint: Endpoint,
   rateLimitWaitMs: number,
 ): Promise<{ readonly seen: EndpointView | null; readonly diagnosis: Diagnosis }> {
-  const endpoint = withRateLimitRetries(bare, rateLimitWaitMs);
+  const endpoint = withRateLimitRetries(rawEndpoint, rateLimitWaitMs);
   const { name } = endpoint;
   try {
     const startedMs = performance.now();
@@ -52,16 +52,16 @@ async function checkEndpoint(
     const ms = Math.round(performance.now() - startedMs);
     const newest = await readNewestBlock(endpoint);
     const seen = { endpoint, chainId, newest };
-    const refused = await checkRateLimit(bare);
-    const found = `chain ${BigInt(chainId)}, block ${newest.number}, ${ms} ms`;
+    const refused = await checkRateLimit(rawEndpoint);
+    const summary = `chain ${BigInt(chainId)}, block ${newest.number}, ${ms} ms`;
     if (refused !== null) {
       const remedy = "take a plan with a higher rate, or another endpoint";
-      return { seen, diagnosis: doubtful(name, `${found}, ${refused}`, remedy) };
+      return { seen, diagnosis: doubtful(name, `${summary}, ${refused}`, remedy) };
     }
-    const past = (await hasOldState(endpoint, newest.number))
+    const historyNote = (await hasOldState(endpoint, newest.number))
       ? "keeps old states"
       : "keeps recent states, which is enough";
-    return { seen, diagnosis: healthy(name, `${found}, ${past}`) };
+    return { seen, diagnosis: healthy(name, `${summary}, ${historyNote}`) };
   } catch (error) {
     const remedy = "check its URL and key, or replace it in RPC_URLS";
     return { seen: null, diagnosis: failure(name, describeError(error), remedy) };
@@ -69,55 +69,55 @@ async function checkEndpoint(
 }
 
 async function checkRateLimit(endpoint: Endpoint): Promise<string | null> {
-  const calls = Array.from({ length: burst }, () => endpoint.call("eth_blockNumber", []));
+  const calls = Array.from({ length: burstCalls }, () => endpoint.call("eth_blockNumber", []));
   const failed = (await Promise.allSettled(calls)).filter(({ status }) => status === "rejected");
-  return failed.length === 0 ? null : `refused ${failed.length} of ${burst} calls at once`;
+  return failed.length === 0 ? null : `refused ${failed.length} of ${burstCalls} calls at once`;
 }
 
 async function hasOldState(endpoint: Endpoint, newest: bigint): Promise<boolean> {
-  const old = newest > oldBlocks ? newest - oldBlocks : 0n;
-  const nobody = `0x${"00".repeat(20)}`;
-  const call = endpoint.call("eth_getBalance", [nobody, `0x${old.toString(16)}`]);
+  const oldBlock = newest > archiveDepthBlocks ? newest - archiveDepthBlocks : 0n;
+  const zeroAddress = `0x${"00".repeat(20)}`;
+  const call = endpoint.call("eth_getBalance", [zeroAddress, `0x${oldBlock.toString(16)}`]);
   return await call.then(
     () => true,
     () => false,
   );
 }
 
-/** Compares the newest block that all of them have. */
+/** Compares the hash of the newest block that all endpoints have. */
 async function checkAgreement(
-  seen: readonly EndpointView[],
+  views: readonly EndpointView[],
   quorum: number,
 ): Promise<readonly [Diagnosis, readonly EndpointView[]]> {
   const check = "endpoints";
-  const numbers = seen.map(({ newest }) => Number(newest.number));
-  const common = Math.min(...numbers);
-  const apart = Math.max(...numbers) - common;
+  const numbers = views.map(({ newest }) => Number(newest.number));
+  const commonBlock = Math.min(...numbers);
+  const spreadBlocks = Math.max(...numbers) - commonBlock;
   const keys = await Promise.all(
-    seen.map(async ({ endpoint, chainId }) => {
-      const block = await readBlock(endpoint, BigInt(common)).catch(() => null);
+    views.map(async ({ endpoint, chainId }) => {
+      const block = await readBlock(endpoint, BigInt(commonBlock)).catch(() => null);
       return `${BigInt(chainId)} ${block?.hash ?? "none"}`;
     }),
   );
-  const sets = [...new Set(keys)].map((key) => seen.filter((_, at) => keys[at] === key));
-  const [most = []] = sets.sort((a, b) => b.length - a.length);
-  const found = `${most.length} of ${seen.length} that answer agree, ${quorum} must`;
-  if (most.length < quorum) {
+  const groups = [...new Set(keys)].map((key) => views.filter((_, index) => keys[index] === key));
+  const [largestGroup = []] = groups.sort((a, b) => b.length - a.length);
+  const summary = `${largestGroup.length} of ${views.length} that answer agree, ${quorum} must`;
+  if (largestGroup.length < quorum) {
     const remedy =
       "fix or replace the others: nodes follow no change of leader or members until then";
-    return [failure(check, found, remedy), most];
+    return [failure(check, summary, remedy), largestGroup];
   }
-  if (most.length < seen.length || apart > lagMax) {
-    const lag = `, ${apart} blocks apart`;
-    return [doubtful(check, `${found}${lag}`, "replace those that differ or lag"), most];
+  if (largestGroup.length < views.length || spreadBlocks > lagBlocksMax) {
+    const lag = `, ${spreadBlocks} blocks apart`;
+    return [doubtful(check, `${summary}${lag}`, "replace those that differ or lag"), largestGroup];
   }
-  return [healthy(check, found), most];
+  return [healthy(check, summary), largestGroup];
 }
 
 function checkClock(newestMs: number): Diagnosis {
   const aheadMs = newestMs - Date.now();
   const seconds = Math.abs(Math.round(aheadMs / 1_000));
-  if (aheadMs <= clockMsMax) return healthy("clock", `the newest block is ${seconds} s old`);
-  const found = `it is ${seconds} s behind the newest block`;
-  return failure("clock", found, "set this machine's clock by NTP; a CVM's follows secure_time");
+  if (aheadMs <= clockSkewMsMax) return healthy("clock", `the newest block is ${seconds} s old`);
+  const summary = `it is ${seconds} s behind the newest block`;
+  return failure("clock", summary, "set this machine's clock by NTP; a CVM's follows secure_time");
 }

@@ -11,33 +11,33 @@ export async function checkCompose(
   { project, openChain, readContract }: ComposeCluster,
   timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
-  const parts = await findContainers(project);
-  const seeLogs = (service: string) => `see \`docker compose logs ${service}\``;
+  const containers = await findContainers(project);
+  const logsHint = (service: string) => `see \`docker compose logs ${service}\``;
   const contract = readContract().then((address) =>
     checkLocalContract(openChain(timeoutMs), address),
   );
   const checks = [
-    catchAsFailure(contract, "contract", seeLogs("chain set-up")),
-    ...parts.nodes.map(({ number, environment }) => {
+    catchAsFailure(contract, "contract", logsHint("chain set-up")),
+    ...containers.nodes.map(({ number, environment }) => {
       const name = nodeName(number);
       const member = { endpoint: environment.get("ENDPOINT") ?? "" };
-      return checkClientEndpoint({ name, member }, timeoutMs, seeLogs(name));
+      return checkClientEndpoint({ name, member }, timeoutMs, logsHint(name));
     }),
   ];
-  return [checkContainers(project, parts), ...(await Promise.all(checks)).flat()];
+  return [checkContainers(project, containers), ...(await Promise.all(checks)).flat()];
 }
 
 function checkContainers(
   project: string,
   { chain, simulator, nodes }: ClusterContainers,
 ): Diagnosis {
-  const down = [chain, simulator, ...nodes]
+  const stoppedContainers = [chain, simulator, ...nodes]
     .filter(({ status }) => status !== "running")
-    .map((part) => `${part.labels[labels.service]} (${part.status})`);
-  if (down.length === 0) {
+    .map((container) => `${container.labels[labels.service]} (${container.status})`);
+  if (stoppedContainers.length === 0) {
     const running = `chain, simulator and ${nodes.length} nodes run in Compose project ${project}`;
     return healthy("local cluster", running);
   }
   const remedy = "run `dstack-cluster fault heal`, or `docker compose up --wait`";
-  return failure("local cluster", `not running: ${down.join(", ")}`, remedy);
+  return failure("local cluster", `not running: ${stoppedContainers.join(", ")}`, remedy);
 }

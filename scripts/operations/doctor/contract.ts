@@ -1,4 +1,4 @@
-/** Checks the membership contract, and that dstack's KMS asks it. */
+/** Checks the membership contract, and that it is registered with dstack's KMS. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { kmsReader } from "../deploy/kms.ts";
@@ -14,10 +14,10 @@ export async function checkContract(
   deployment: Deployment | null,
 ): Promise<readonly Diagnosis[]> {
   const { devices = [], osImages = [], members = {}, kms = null } = deployment ?? {};
-  const listed = devices === "any" ? [] : devices;
+  const listedDevices = devices === "any" ? [] : devices;
   const membership = await readMembership(rpc, contract, {
     composeHashes: composeHash === null ? [] : [composeHash],
-    devices: listed,
+    devices: listedDevices,
     osImages,
     wallets: Object.values(members).filter((wallet) => wallet !== null),
   });
@@ -32,7 +32,7 @@ export async function checkContract(
           "expected its own: its owner sets it before the cluster begins",
         ),
     ...(composeHash === null ? [] : [checkComposeHash(composeHash, membership)]),
-    ...(deployment === null ? [] : [checkDevices(listed, membership)]),
+    ...(deployment === null ? [] : [checkDevices(listedDevices, membership)]),
     ...(kms === null ? [] : await checkKms(rpc, { kms, contract, osImages, membership })),
   ];
 }
@@ -46,12 +46,13 @@ function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): Diagnos
 function checkDevices(wanted: readonly Bytes32[], membership: Membership): Diagnosis {
   const { allowAnyDevice, devices } = membership;
   if (allowAnyDevice) return healthy("devices", "any may run it");
-  const lacking = wanted.length - devices.length;
-  if (lacking === 0 && devices.length > 0) return healthy("devices", `${devices.length} allowed`);
-  const found = devices.length === 0 ? "none is allowed" : `${lacking} are not allowed`;
+  const missingCount = wanted.length - devices.length;
+  if (missingCount === 0 && devices.length > 0)
+    return healthy("devices", `${devices.length} allowed`);
+  const summary = devices.length === 0 ? "none is allowed" : `${missingCount} are not allowed`;
   return failure(
     "devices",
-    found,
+    summary,
     "`dstack-cluster deploy` with --device or --any-device fixes it",
   );
 }
@@ -70,7 +71,7 @@ async function checkKms(
   const reader = kmsReader(rpc, kms);
   const [root, isRegistered] = await Promise.all([reader.root(), reader.isRegistered(contract)]);
   const allowed = await Promise.all(osImages.map((hash) => reader.allowsOsImage(hash)));
-  const refused = osImages.filter((_, at) => allowed[at] === false);
+  const refusedImages = osImages.filter((_, index) => allowed[index] === false);
   return [
     isRegistered
       ? healthy("KMS registration", `${kms} knows the app`)
@@ -82,7 +83,7 @@ async function checkKms(
           `the contract takes keys of ${membership.kmsRoot}, the KMS has ${root}`,
           deployRemedy,
         ),
-    ...refused.map((hash) =>
+    ...refusedImages.map((hash) =>
       failure("OS image", `the KMS lets nobody boot on ${hash}`, "take an image that it allows"),
     ),
   ];

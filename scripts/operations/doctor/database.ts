@@ -17,7 +17,7 @@ const privilegesQuery = `SELECT
      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
      WHERE n.nspname = '${schema}' AND c.relname = 'mirror') AS "mayWrite"`;
 
-/** @param url includes the password, so only its host appears in messages */
+/** @param url may include the password, so only its host and port appear in messages */
 export async function checkDatabase(
   url: string,
   { timeoutMs, isBesideNodes }: DatabaseOptions,
@@ -28,7 +28,7 @@ export async function checkDatabase(
     connectionTimeoutMillis: timeoutMs,
     query_timeout: timeoutMs,
   });
-  // The query fails with the same error.
+  // Ignore the error event, because the pending query fails with the same error.
   client.on("error", () => undefined);
   const hostAndPort = `${client.host}:${client.port}`;
   try {
@@ -45,11 +45,11 @@ export async function checkDatabase(
     const [row] = (await client.query(`SELECT revision FROM ${schema}.mirror`)).rows;
     return [healthy(check, `${hostAndPort} has the mirror up to revision ${row?.revision ?? 0}`)];
   } catch (error) {
-    const found = `${hostAndPort}: ${describeError(error)}`;
+    const problem = `${hostAndPort}: ${describeError(error)}`;
     if (error instanceof DatabaseError || isBesideNodes) {
-      return [failure(check, found, "check DATABASE_URL and DATABASE_PASSWORD")];
+      return [failure(check, problem, "check DATABASE_URL and DATABASE_PASSWORD")];
     }
-    return [doubtful(check, found, "that is fine if only the members can reach it")];
+    return [doubtful(check, problem, "that is fine if only the members can reach it")];
   } finally {
     await client.end().catch(() => undefined);
   }

@@ -4,7 +4,7 @@ import { describeError } from "../../lib/failure.ts";
 
 export type Diagnosis = {
   readonly check: string;
-  /** "doubtful": it works now, but may fail soon. */
+  /** "well" is a pass and "ill" is a failure. "doubtful" is a warning: it works now, but may fail soon. */
   readonly result: "well" | "doubtful" | "ill";
   readonly found: string;
   readonly remedy?: string;

@@ -12,11 +12,15 @@ export async function checkFinality(rpc: Endpoint, app: App): Promise<readonly D
     const lag = formatTimeLeft(lagSeconds);
     if (state === "final") return [healthy(check, `all changes are final; a new one takes ${lag}`)];
     if (state === "unknown") {
-      const found = `changes are final after ${lag}; ${rpc.name} cannot tell if all are`;
-      return [doubtful(check, found, "allow that long after each change, as `doctor --wait` does")];
+      const summary = `changes are final after ${lag}; ${rpc.name} cannot tell if all are`;
+      return [
+        doubtful(check, summary, "allow that long after each change, as `doctor --wait` does"),
+      ];
     }
-    const found = `a change is not final yet, so Phala Cloud's KMS ignores it for up to ${lag}`;
-    return [doubtful(check, found, "start no CVM there until then: `doctor --wait` waits for it")];
+    const summary = `a change is not final yet, so Phala Cloud's KMS ignores it for up to ${lag}`;
+    return [
+      doubtful(check, summary, "start no CVM there until then: `doctor --wait` waits for it"),
+    ];
   } catch (error) {
     return [
       doubtful(check, describeError(error), "allow 20 minutes after each change on Phala Cloud"),

@@ -51,17 +51,17 @@ export async function checkLocalContract(
   return [healthy("contract", `${contract} lists ${members.length} members`)];
 }
 
-/** The record forgets a process that has ended, so the names follow from what a cluster needs. */
+/** The cluster record drops processes that have exited, so the expected names are derived from what a cluster needs. */
 export function checkProcesses(
   { nodes, processes }: Pick<ClusterRecord, "nodes" | "processes">,
   { dataDir }: Pick<Layout, "dataDir">,
 ): Diagnosis {
   const running = processes.filter(isRunning).map(({ name }) => name);
-  const needed = ["chain", "simulator", ...nodes.map(({ number }) => nodeName(number))];
-  const ended = needed.filter((name) => !running.includes(name));
-  if (ended.length === 0)
+  const requiredProcesses = ["chain", "simulator", ...nodes.map(({ number }) => nodeName(number))];
+  const exitedProcesses = requiredProcesses.filter((name) => !running.includes(name));
+  if (exitedProcesses.length === 0)
     return healthy("local cluster", `${running.length} processes run on ${dataDir}`);
-  return failure("local cluster", `ended: ${ended.join(", ")}`, restartRemedy);
+  return failure("local cluster", `ended: ${exitedProcesses.join(", ")}`, restartRemedy);
 }
 
 const restartRemedy =

@@ -22,7 +22,7 @@ import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
-const daysMin = 30;
+const fundedDaysMin = 30;
 const fundRemedy = "send it ether, or `dstack-cluster deploy` does";
 
 export type MembersOptions = {
@@ -33,7 +33,7 @@ export type MembersOptions = {
   readonly timeoutMs: number;
 };
 
-type Subject = { readonly name: string; readonly member: MemberRecord };
+type NamedMember = { readonly name: string; readonly member: MemberRecord };
 
 export async function checkMembers(
   rpc: Endpoint,
@@ -43,26 +43,37 @@ export async function checkMembers(
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
   const price = await viemAt(rpc).getGasPrice();
-  const daily = price * dailyGas(anchorEveryMs);
+  const dailyCost = price * dailyGas(anchorEveryMs);
   const checks = [...members, ...pending].map(async (member) => {
     const { id: wallet } = member;
-    const subject = { name: memberName(names, wallet) ?? tokenNames.get(wallet) ?? wallet, member };
+    const namedMember = {
+      name: memberName(names, wallet) ?? tokenNames.get(wallet) ?? wallet,
+      member,
+    };
     return [
-      checkGas(subject, await viemAt(rpc).getBalance({ address: wallet as Address }), daily),
-      await checkClientEndpoint(subject, timeoutMs),
-      await checkPeerEndpoint(subject, timeoutMs),
-      ...(await checkAllowlists(rpc, contract, subject)),
+      checkGas(
+        namedMember,
+        await viemAt(rpc).getBalance({ address: wallet as Address }),
+        dailyCost,
+      ),
+      await checkClientEndpoint(namedMember, timeoutMs),
+      await checkPeerEndpoint(namedMember, timeoutMs),
+      ...(await checkAllowlists(rpc, contract, namedMember)),
     ];
   });
   return (await Promise.all(checks)).flat();
 }
 
-function checkGas({ name, member: { id } }: Subject, balance: bigint, daily: bigint): Diagnosis {
+function checkGas(
+  { name, member: { id } }: NamedMember,
+  balance: bigint,
+  dailyCost: bigint,
+): Diagnosis {
   const check = `${name}: gas`;
-  const days = daily === 0n ? Number.POSITIVE_INFINITY : Number(balance / daily);
-  const found = `${formatEther(balance)} in ${id}, for ${days} days at today's price`;
-  if (days >= daysMin) return healthy(check, found);
-  return days < 1 ? failure(check, found, fundRemedy) : doubtful(check, found, fundRemedy);
+  const days = dailyCost === 0n ? Number.POSITIVE_INFINITY : Number(balance / dailyCost);
+  const summary = `${formatEther(balance)} in ${id}, for ${days} days at today's price`;
+  if (days >= fundedDaysMin) return healthy(check, summary);
+  return days < 1 ? failure(check, summary, fundRemedy) : doubtful(check, summary, fundRemedy);
 }
 
 const statusSchema = z.object({
@@ -83,49 +94,49 @@ export async function checkClientEndpoint(
 ): Promise<Diagnosis> {
   const { endpoint } = member;
   const check = `${name}: clients`;
-  const line = createNodeClient(endpoint, timeoutMs);
-  const health = await line.fetchJson(z.unknown(), "/health");
-  const status = await line.fetchJson(statusSchema, "/status");
+  const nodeClient = createNodeClient(endpoint, timeoutMs);
+  const health = await nodeClient.fetchJson(z.unknown(), "/health");
+  const status = await nodeClient.fetchJson(statusSchema, "/status");
   if (health.kind === "answer") {
-    const away = (status.kind === "none" ? [] : status.value.away).map(
+    const unavailableParts = (status.kind === "none" ? [] : status.value.away).map(
       ({ part, since, reason, affects }) => `the ${part} since ${since} (${reason}): ${affects}`,
     );
-    if (away.length === 0) return healthy(check, `${endpoint} serves`);
+    if (unavailableParts.length === 0) return healthy(check, `${endpoint} serves`);
     return failure(
       check,
-      `${endpoint} serves, but without ${away.join("; and without ")}`,
+      `${endpoint} serves, but without ${unavailableParts.join("; and without ")}`,
       "fix that, and run `doctor` again",
     );
   }
   if (status.kind === "none") return failure(check, `${endpoint}${health.reason}`, ifUnreachable);
   const { waitingFor = "", attestation = "" } = status.value;
-  const others = [
+  const furtherReasons = [
     ...(health.reason.includes(waitingFor) ? [] : [`it waits for ${waitingFor}`]),
     ...(health.reason.includes(attestation) ? [] : [attestation]),
   ];
-  const found = [`${endpoint}${health.reason}`, ...others].join("; ");
-  return failure(check, found, "fix that, and run `doctor` again");
+  const summary = [`${endpoint}${health.reason}`, ...furtherReasons].join("; ");
+  return failure(check, summary, "fix that, and run `doctor` again");
 }
 
-/** A member that runs what the contract does not list is removed before long. */
+/** A member whose compose hash, device or OS image is not on the contract's allowlists is soon removed. */
 async function checkAllowlists(
   rpc: Endpoint,
   contract: Address,
-  { name, member }: Subject,
+  { name, member }: NamedMember,
 ): Promise<readonly Diagnosis[]> {
-  const runs = await fetchMeasurements(member);
-  // Then the member does not serve clients either, which has its own line.
-  if ("unknown" in runs) return [];
-  const { composeHash, deviceId, osImageHash } = runs;
+  const measurements = await fetchMeasurements(member);
+  // A member that does not report its measurements does not serve clients either, and another check reports that.
+  if ("unknown" in measurements) return [];
+  const { composeHash, deviceId, osImageHash } = measurements;
   const lists = await readAllowlists(rpc, contract, {
     composeHashes: [composeHash],
     devices: [deviceId],
     osImages: osImageHash === null ? [] : [osImageHash],
   });
-  const lacking = findMissingEntries(runs, lists);
+  const missingEntries = findMissingEntries(measurements, lists);
   const check = `${name}: lists`;
-  if (lacking.length === 0) return [healthy(check, "the contract allows what it runs")];
-  const remedy = `\`dstack-cluster deploy ${lacking.join(" ")}\` fixes it`;
+  if (missingEntries.length === 0) return [healthy(check, "the contract allows what it runs")];
+  const remedy = `\`dstack-cluster deploy ${missingEntries.join(" ")}\` fixes it`;
   return [failure(check, "the contract does not allow what it runs: it is removed", remedy)];
 }
 
@@ -133,16 +144,24 @@ const unreachableRemedy =
   "is its CVM running, and published by the gateway with TLS passed through (…s)?";
 
 /** Connects as the member's peers do: to the address, and with the key, that the contract names. */
-async function checkPeerEndpoint({ name, member }: Subject, timeoutMs: number): Promise<Diagnosis> {
+async function checkPeerEndpoint(
+  { name, member }: NamedMember,
+  timeoutMs: number,
+): Promise<Diagnosis> {
   const { peerEndpoint, bootKey } = member;
   const check = `${name}: peers`;
   const { hostname: host, port } = new URL(`https://${peerEndpoint}`);
-  const named = isIP(host) === 0 ? { servername: host } : {};
-  const socket = connect({ host, port: Number(port || 443), ...named, rejectUnauthorized: false });
+  const sniOptions = isIP(host) === 0 ? { servername: host } : {};
+  const socket = connect({
+    host,
+    port: Number(port || 443),
+    ...sniOptions,
+    rejectUnauthorized: false,
+  });
   try {
     await once(socket, "secureConnect", { signal: AbortSignal.timeout(timeoutMs) });
-    const isItself = readCertificateKey(socket.getPeerX509Certificate()) === bootKey;
-    if (isItself) return healthy(check, `${peerEndpoint} has its boot key`);
+    const hasBootKey = readCertificateKey(socket.getPeerX509Certificate()) === bootKey;
+    if (hasBootKey) return healthy(check, `${peerEndpoint} has its boot key`);
     const remedy = "another machine is there, or it restarted just now: run `doctor` again";
     return failure(check, `${peerEndpoint} has another key than the contract names`, remedy);
   } catch (error) {

@@ -17,7 +17,7 @@ export type Target = OnDstack | { readonly local: Layout } | { readonly compose:
 export type OnDstack = {
   /** The configuration as a node reads it. */
   readonly config: Config;
-  /** null: in a CVM. */
+  /** null when running inside a CVM. */
   readonly deployment: Deployment | null;
 };
 
@@ -38,7 +38,7 @@ export async function findTarget(
   if (project !== undefined) return { compose: await openNamedProject(project) };
   const { CONTRACT_ADDRESS } = environment;
   if (CONTRACT_ADDRESS !== undefined) {
-    return { config: configOf(environment, "the environment"), deployment: null };
+    return { config: requireConfig(environment, "the environment"), deployment: null };
   }
   const deployment = await readDeployment(folder);
   if (deployment === null) {
@@ -60,18 +60,21 @@ export async function findTarget(
     DATABASE_PASSWORD,
     CONTRACT_ADDRESS: contract ?? "",
   };
-  return { config: configOf(variables, `${folder} (API keys: RPC_KEYS in node1.env)`), deployment };
+  return {
+    config: requireConfig(variables, `${folder} (API keys: RPC_KEYS in node1.env)`),
+    deployment,
+  };
 }
 
-function configOf(environment: Environment, place: string): Config {
-  const read = readConfig(environment);
-  if (read.ok) return read.config;
-  throw new UsageError([`${place} cannot be used`, ...read.problems].join("\nerror: "));
+function requireConfig(environment: Environment, sourceName: string): Config {
+  const parsed = readConfig(environment);
+  if (parsed.ok) return parsed.config;
+  throw new UsageError([`${sourceName} cannot be used`, ...parsed.problems].join("\nerror: "));
 }
 
 export type DoctorOptions = LocalOptions & {
   readonly dir: string;
-  /** The option that says which cluster is meant; null: none does. */
+  /** The option that selects the cluster; null if none was given. */
   readonly named: "dir" | "dataDir" | "compose" | null;
   /** Whether to wait until changes on the chain are final. */
   readonly wait: boolean;

@@ -27,29 +27,29 @@ type PlannedSteps = {
 
 const callMsMax = 30_000;
 
-/** @throws UsageError, ChangeError; Error with the contract's reason to refuse */
+/** @throws UsageError, ChangeError; Error with the contract's revert reason */
 export async function act(
   options: JobsOptions,
   { act, signing }: { readonly act: GovernanceAction; readonly signing: SigningOptions },
 ): Promise<Result> {
   const { yes, governance: _, ...signer } = signing;
   const { rpc, address } = await resolveGovernance(options, signing.governance);
-  const by = options.rpc === undefined ? localSigner(signer) : signer;
-  const isDevelopment = options.rpc === undefined || by.unlocked !== undefined;
+  const signerOptions = options.rpc === undefined ? localSigner(signer) : signer;
+  const isDevelopment = options.rpc === undefined || signerOptions.unlocked !== undefined;
   if (isDevelopment) await mine(rpc);
-  const at = { rpc, parts: await readGovernanceAddresses(rpc, address) };
+  const context = { rpc, parts: await readGovernanceAddresses(rpc, address) };
   const price = 2n * (await viemAt(rpc).getGasPrice());
-  const activeSigner = await openSigner(by, { rpc, priceMax: price });
+  const activeSigner = await openSigner(signerOptions, { rpc, priceMax: price });
   if (act.kind === "vote" && act.sign) {
     return await signBallot(
-      { id: await resolveProposalId(act.id, at), side: act.side },
-      at,
+      { id: await resolveProposalId(act.id, context), side: act.side },
+      context,
       activeSigner,
     );
   }
   if (act.kind === "carry" && act.wait) {
-    const proposalId = await resolveProposalId(act.id, at);
-    return await executeWhenDue(proposalId, at, {
+    const proposalId = await resolveProposalId(act.id, context);
+    return await executeWhenDue(proposalId, context, {
       mine: async () => (isDevelopment ? await mine(rpc) : undefined),
       send: (step, isAgreed) =>
         confirmAndSend(
@@ -60,13 +60,13 @@ export async function act(
         ),
     });
   }
-  const { steps, id } = await planSteps(act, at, activeSigner);
+  const { steps, id } = await planSteps(act, context, activeSigner);
   const about = id === undefined ? {} : { id: String(id) };
   const result = await confirmAndSend(rpc, steps, { signer: activeSigner, price, yes }, about);
   if (id === undefined || result.text !== undefined) return result;
   const isDone = result.exitCode === exitCodes.done;
   const again = formatFollowUpOptions(options, { ...signing, governance: address });
-  const text = await formatNextSteps({ kind: act.kind, id, isDone, again }, at).catch(
+  const text = await formatNextSteps({ kind: act.kind, id, isDone, again }, context).catch(
     (error: Error) =>
       `It is sent. The proposal's id is ${id}; its state is not known: ${error.message}`,
   );
@@ -90,36 +90,36 @@ function localSigner(signer: SignerOptions): SignerOptions {
   return isNamed ? signer : { ...signer, unlocked: developer };
 }
 
-/** A development chain mines no block, and so its time does not advance, until a block is requested. */
+/** A development chain mines blocks only on request, and its time does not advance until then. */
 export async function mine(rpc: Endpoint): Promise<void> {
   await rpc.call("evm_mine", []);
 }
 
 async function planSteps(
   act: GovernanceAction,
-  at: GovernanceContext,
+  context: GovernanceContext,
   signer: Signer | null,
 ): Promise<PlannedSteps> {
   const account = signer?.address ?? null;
   if (act.kind === "cast") {
-    const { id, step } = await planCastBallot(act.file, at);
+    const { id, step } = await planCastBallot(act.file, context);
     return { id, steps: [step] };
   }
   if (act.kind === "propose") {
-    const { id, step } = await planProposal(act, at, account);
+    const { id, step } = await planProposal(act, context, account);
     return { id, steps: [step] };
   }
   if (act.kind === "vote") {
-    const id = await resolveProposalId(act.id, at);
-    return { id, steps: [await planVote({ id, side: act.side }, at, account)] };
+    const id = await resolveProposalId(act.id, context);
+    return { id, steps: [await planVote({ id, side: act.side }, context, account)] };
   }
   if (act.kind === "carry") {
-    const id = await resolveProposalId(act.id, at);
-    return { id, steps: [await planExecution(act.id, at)] };
+    const id = await resolveProposalId(act.id, context);
+    return { id, steps: [await planExecution(act.id, context)] };
   }
-  const steps = await planStakeSteps(act, at, account);
+  const steps = await planStakeSteps(act, context, account);
   if (act.kind !== "stake" || signer === null) return { steps };
-  return { steps: [await planStakeWithPermit(act.amount, at, signer)] };
+  return { steps: [await planStakeWithPermit(act.amount, context, signer)] };
 }
 
 type NextStepsOptions = {
@@ -134,23 +134,23 @@ type NextStepsOptions = {
 /** Describes what to do next, and when. */
 async function formatNextSteps(
   { kind, id, isDone, again }: NextStepsOptions,
-  at: GovernanceContext,
+  context: GovernanceContext,
 ): Promise<string> {
-  const command = (what: string) => `npx dstack-cluster governance ${what}${again}`;
+  const command = (subcommand: string) => `npx dstack-cluster governance ${subcommand}${again}`;
   if (!isDone) return `The proposal's id is ${id}.`;
   if (kind === "carry") {
-    if ((await readPhase(id, at)) !== "queued") return "It is done.";
-    const left = formatDuration(Math.max(1, await readSecondsUntilReady(id, at)));
-    return `It can be done in ${left}, by the same command: ${command(`carry ${id}`)}`;
+    if ((await readPhase(id, context)) !== "queued") return "It is done.";
+    const timeLeft = formatDuration(Math.max(1, await readSecondsUntilReady(id, context)));
+    return `It can be done in ${timeLeft}, by the same command: ${command(`carry ${id}`)}`;
   }
-  const { beginsIn, endsIn } = await readVoteTimes(id, at);
-  const carry = `To have it done then: ${command(`carry ${id} --wait`)}`;
+  const { beginsIn, endsIn } = await readVoteTimes(id, context);
+  const carryHint = `To have it done then: ${command(`carry ${id} --wait`)}`;
   if (kind === "vote" || kind === "cast")
-    return `The vote ends in ${formatDuration(endsIn)}. ${carry}`;
+    return `The vote ends in ${formatDuration(endsIn)}. ${carryHint}`;
   return [
     `The proposal's id is ${id}.`,
     `Its vote begins in ${formatDuration(Math.max(1, beginsIn))}, and ends in ${formatDuration(endsIn)}.`,
     `To vote: ${command(`vote ${id} for`)}`,
-    carry,
+    carryHint,
   ].join("\n");
 }

@@ -45,7 +45,7 @@ const functions = {
 const gas = { cast: 220_000n, stake: 330_000n };
 const permitSeconds = 3_600n;
 
-const ballot = z.strictObject({
+const ballotSchema = z.strictObject({
   chainId: z.int(),
   governor: address,
   proposal: uint256,
@@ -58,15 +58,15 @@ const ballot = z.strictObject({
 /** @throws Error if the vote would not count */
 export async function signBallot(
   { id, side }: { readonly id: bigint; readonly side: Side },
-  at: GovernanceContext,
+  context: GovernanceContext,
   signer: Signer | null,
 ): Promise<Result> {
   if (signer === null) throw new UsageError("--sign: expected who signs, as by --account");
   const { address: voter } = signer;
-  await planVote({ id, side }, at, voter);
-  const { governor } = at.parts;
-  const nonce = String(await readView(at.rpc, governor, functions.ballotNonce, voter));
-  const chainId = await viemAt(at.rpc).getChainId();
+  await planVote({ id, side }, context, voter);
+  const { governor } = context.parts;
+  const nonce = String(await readView(context.rpc, governor, functions.ballotNonce, voter));
+  const chainId = await viemAt(context.rpc).getChainId();
   const vote = { proposal: String(id), side, voter, nonce };
   const signature = await signer.signTyped(ballotToSign({ chainId, governor }, vote));
   printError(`It is void once another ballot of ${voter} was brought: sign one after the other.`);
@@ -75,39 +75,40 @@ export async function signBallot(
 }
 
 /**
- * @param file a ballot from `signBallot` @throws UsageError for none, or another governor's; Error if it would not
- *   count
+ * @param file a ballot from `signBallot`
+ * @throws UsageError if the file is not a ballot, or is for another governor; Error if the vote would not count
  */
 export async function planCastBallot(
   file: string,
-  at: GovernanceContext,
+  context: GovernanceContext,
 ): Promise<{ readonly id: bigint; readonly step: Step }> {
-  const parsed = readJson(readGivenText(file), ballot);
+  const parsed = readJson(readGivenText(file), ballotSchema);
   if (!parsed.ok) {
     throw new UsageError(
       `${file}: ${parsed.problem}; expected a ballot of \`governance vote --sign\``,
     );
   }
   const { chainId, governor, proposal, side, voter } = parsed.value;
-  const actual = await viemAt(at.rpc).getChainId();
-  if (chainId !== actual || governor !== at.parts.governor) {
+  const actualChainId = await viemAt(context.rpc).getChainId();
+  if (chainId !== actualChainId || governor !== context.parts.governor) {
     throw new UsageError(
-      `${file} is for the governor ${governor} on chain ${chainId}: expected ${at.parts.governor} on chain ${actual}`,
+      `${file} is for the governor ${governor} on chain ${chainId}: expected ${context.parts.governor} on chain ${actualChainId}`,
     );
   }
-  const signature = await verifyBallotSignature(parsed.value, at);
+  const signature = await verifyBallotSignature(parsed.value, context);
   if (signature === null) {
     throw new UsageError(
       `${file} is not what ${voter} signed: expected it as \`governance vote --sign\` printed it`,
     );
   }
   const id = BigInt(proposal);
-  if ((await readVoteStart(id, at)) === 0) {
+  if ((await readVoteStart(id, context)) === 0) {
     throw new UsageError(`${file} is for the proposal ${id}: expected one that the governor knows`);
   }
-  await planVote({ id, side }, at, voter);
+  await planVote({ id, side }, context, voter);
   if (
-    (await readView(at.rpc, governor, functions.ballotNonce, voter)) !== BigInt(parsed.value.nonce)
+    (await readView(context.rpc, governor, functions.ballotNonce, voter)) !==
+    BigInt(parsed.value.nonce)
   ) {
     throw new UsageError(
       `${file}: its nonce is already used, by another ballot of ${voter}: sign again, by \`governance vote --sign\``,
@@ -118,14 +119,17 @@ export async function planCastBallot(
   return { id, step: createStep(`bring ${voter}'s vote: ${side}`, governor, data, gas.cast) };
 }
 
-/** Checks a signature as the governor does. @returns it in the form that the governor takes; null if it is wrong */
+/**
+ * Checks a signature as the governor does.
+ * @returns the signature in the form that the governor accepts, or null if it is invalid
+ */
 async function verifyBallotSignature(
-  vote: z.output<typeof ballot>,
+  vote: z.output<typeof ballotSchema>,
   { rpc }: GovernanceContext,
 ): Promise<Hex.Hex | null> {
   const { voter: address, signature } = vote;
-  const typed: TypedData.encode.Value = ballotToSign(vote, vote);
-  const hash = TypedData.getSignPayload(typed);
+  const typedData: TypedData.encode.Value = ballotToSign(vote, vote);
+  const hash = TypedData.getSignPayload(typedData);
   if (await hasCode(rpc, address)) {
     return await verifyContractSignature(
       { address, hash, signature },
@@ -135,7 +139,7 @@ async function verifyBallotSignature(
   return recoverHashSigner(hash, signature) === address ? normalizeSignature(signature) : null;
 }
 
-/** Stakes in one transaction, where an approval would take another. */
+/** Stakes in a single transaction by using a permit. An approval would need a second transaction. */
 export async function planStakeWithPermit(
   amount: bigint,
   { rpc, parts }: GovernanceContext,
@@ -144,7 +148,7 @@ export async function planStakeWithPermit(
   const { clustertoken: token, staking } = parts;
   const nonce = await readView(rpc, token, functions.permitNonce, owner);
   const deadline = BigInt(await readChainTime(rpc)) + permitSeconds;
-  const signed = await signTyped({
+  const permitSignature = await signTyped({
     domain: {
       name: await readView(rpc, token, functions.tokenName),
       version: "1",
@@ -167,9 +171,11 @@ export async function planStakeWithPermit(
       deadline: `${deadline}`,
     },
   });
-  const { r, s, yParity } = Signature.fromHex(normalizeSignature(signed) ?? signed);
-  const [first, second] = [Hex.fromNumber(r, { size: 32 }), Hex.fromNumber(s, { size: 32 })];
-  const args = [amount, deadline, 27 + yParity, first, second] as const;
+  const { r, s, yParity } = Signature.fromHex(
+    normalizeSignature(permitSignature) ?? permitSignature,
+  );
+  const [rHex, sHex] = [Hex.fromNumber(r, { size: 32 }), Hex.fromNumber(s, { size: 32 })];
+  const args = [amount, deadline, 27 + yParity, rHex, sHex] as const;
   const data = AbiFunction.encodeData(functions.stakeWithPermit, args);
   return createStep("stake the tokens", staking, data, gas.stake);
 }

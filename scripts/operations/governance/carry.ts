@@ -16,55 +16,59 @@ type ExecuteOptions = {
 };
 
 /**
- * Endpoints meter calls, and a vote may last days. So the pause between two polls is this share of the remaining time.
+ * RPC endpoints meter calls, and a vote may last days. So the pause between two polls is this fraction of the remaining
+ * time.
  */
-const pollShare = 0.1;
+const pollFraction = 0.1;
 const pauseSeconds = { least: 1, most: 60 } as const;
-/** A chain's clock may be behind this one. */
+/** How far the chain's clock may lag behind this machine's clock. */
 const lateSecondsMax = 300;
 
 /** @throws Error if the proposal did not pass */
 export async function executeWhenDue(
   id: bigint,
-  at: GovernanceContext,
+  context: GovernanceContext,
   options: ExecuteOptions,
 ): Promise<Result> {
   const document = { id: String(id) };
   for (let isAgreed = false; ; isAgreed = true) {
-    const phase = await waitUntilDue(id, at, options.mine);
+    const phase = await waitUntilDue(id, context, options.mine);
     if (phase === "executed") return { exitCode: exitCodes.done, document, text: "It is done." };
-    const result = await options.send(await planExecution(document.id, at), isAgreed);
+    const result = await options.send(await planExecution(document.id, context), isAgreed);
     if (result.exitCode !== exitCodes.done) return result;
   }
 }
 
-/** @returns the phase in which there is something to do, or in which nothing is left to do */
+/** @returns the proposal's phase, once it can be queued or executed, or has reached a final phase */
 async function waitUntilDue(
   id: bigint,
-  at: GovernanceContext,
+  context: GovernanceContext,
   mine: ExecuteOptions["mine"],
 ): Promise<Phase> {
-  let [awaited, untilMs] = ["", 0];
+  let [awaitedMilestone, deadlineMs] = ["", 0];
   for (;;) {
     await mine();
-    const phase = await readPhase(id, at);
-    const left = await secondsLeft(id, phase, at);
-    if (left <= 0) return phase;
-    const what = phase === "queued" ? "its delay" : "the end of its vote";
-    if (what !== awaited) {
-      printProgress(`Waiting for ${what}, in ${formatDuration(left)}.`);
-      [awaited, untilMs] = [what, performance.now() + (left + lateSecondsMax) * 1_000];
+    const phase = await readPhase(id, context);
+    const remainingSeconds = await secondsLeft(id, phase, context);
+    if (remainingSeconds <= 0) return phase;
+    const milestone = phase === "queued" ? "its delay" : "the end of its vote";
+    if (milestone !== awaitedMilestone) {
+      printProgress(`Waiting for ${milestone}, in ${formatDuration(remainingSeconds)}.`);
+      [awaitedMilestone, deadlineMs] = [
+        milestone,
+        performance.now() + (remainingSeconds + lateSecondsMax) * 1_000,
+      ];
     }
-    if (performance.now() > untilMs)
-      throw new Error(`${what} is overdue: the chain's time is not advancing`);
+    if (performance.now() > deadlineMs)
+      throw new Error(`${milestone} is overdue: the chain's time is not advancing`);
     const { least, most } = pauseSeconds;
-    await delay(Math.min(most, Math.max(least, left * pollShare)) * 1_000);
+    await delay(Math.min(most, Math.max(least, remainingSeconds * pollFraction)) * 1_000);
   }
 }
 
-async function secondsLeft(id: bigint, phase: Phase, at: GovernanceContext): Promise<number> {
-  if (phase === "queued") return await readSecondsUntilReady(id, at);
+async function secondsLeft(id: bigint, phase: Phase, context: GovernanceContext): Promise<number> {
+  if (phase === "queued") return await readSecondsUntilReady(id, context);
   if (phase !== "not open yet" && phase !== "open") return 0;
-  // The last second belongs to the vote.
-  return Math.max(0, (await readVoteTimes(id, at)).endsIn) + 1;
+  // Add one second, because votes are still accepted during the deadline's second.
+  return Math.max(0, (await readVoteTimes(id, context)).endsIn) + 1;
 }

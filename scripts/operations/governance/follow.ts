@@ -20,40 +20,43 @@ import { findJobBookSource, type Source, sources, toEventSource } from "./source
 import type { FollowOptions } from "./tasks.ts";
 
 const callMsMax = 30_000;
-/** Members forget the events of the last contracts before they follow others. */
-const forgottenWithinMs = 60_000;
+/** Members delete the events of the previous contracts before they follow new ones. */
+const deletionTimeoutMs = 60_000;
 /** Members read the chain from its first block on. */
-const readWithinMs = 120_000;
+const catchUpTimeoutMs = 120_000;
 type NamedSource = { readonly name: Source; readonly source: ReturnType<typeof toEventSource> };
 type Call = ServiceClient<typeof events>["call"];
 
-/** @throws UsageError if the cluster is on another chain; Error if members do not come to follow the contracts */
+/** @throws UsageError if the cluster is on another chain; Error if the members do not follow the contracts in time */
 export async function followGovernance(
-  where: JobsOptions,
+  options: JobsOptions,
   { governance: chosen, replace }: FollowOptions,
 ): Promise<Result> {
-  const { token, contract = null } = where;
-  const members = await findMembers(where);
+  const { token, contract = null } = options;
+  const members = await findMembers(options);
   const cluster = await domainAt(members, contract);
-  const rpc = await findChain(where, callMsMax);
+  const rpc = await findChain(options, callMsMax);
   await requireSameChain(cluster, rpc);
   const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));
   const parts = await readGovernanceAddresses(rpc, governance);
   const { call } = openClient(members, token).service<typeof events>();
 
   const isLegacy = await isLegacyGovernance({ rpc, parts });
-  const wanted = sources.map((name) => ({ name, source: toEventSource(parts, name, isLegacy) }));
-  const others = await findConflictingSources(wanted, call);
-  if (others.length > 0 && !replace) {
-    const list = others.map(({ name, address }) => `${name} ${address}`).join(", ");
+  const wantedSources = sources.map((name) => ({
+    name,
+    source: toEventSource(parts, name, isLegacy),
+  }));
+  const conflictingSources = await findConflictingSources(wantedSources, call);
+  if (conflictingSources.length > 0 && !replace) {
+    const list = conflictingSources.map(({ name, address }) => `${name} ${address}`).join(", ");
     const question = `The cluster follows ${list}. Follow ${governance} in their place?`;
     if (!(await confirm(question, "--replace, to follow this one in the place of another"))) {
       const text = "Nothing was changed.";
       return { exitCode: exitCodes.notDone, document: { governance }, text };
     }
   }
-  for (const { name } of others) await removeSource(name, call);
-  for (const { name, source } of wanted) {
+  for (const { name } of conflictingSources) await removeSource(name, call);
+  for (const { name, source } of wantedSources) {
     await call("PUT /api/v1/events/sources/:name", { params: { name }, body: source });
   }
   await followJobBook(cluster, rpc, call);
@@ -62,11 +65,15 @@ export async function followGovernance(
   return { exitCode: exitCodes.done, document: { governance, ...parts }, text };
 }
 
-/** Members read events from their own endpoints, so they would never hear of those on another chain. */
+/**
+ * Members read events from their own RPC endpoints, so they would never see the events of contracts on another chain.
+ */
 async function requireSameChain({ chainId, contract }: Domain, rpc: Endpoint): Promise<void> {
-  const actual = await viemAt(rpc).getChainId();
-  if (actual !== chainId) {
-    throw new UsageError(`${rpc.name} is of chain ${actual}: expected the cluster's, ${chainId}`);
+  const actualChainId = await viemAt(rpc).getChainId();
+  if (actualChainId !== chainId) {
+    throw new UsageError(
+      `${rpc.name} is of chain ${actualChainId}: expected the cluster's, ${chainId}`,
+    );
   }
   if (await hasCode(rpc, contract as `0x${string}`)) return;
   throw new UsageError(
@@ -74,19 +81,28 @@ async function requireSameChain({ chainId, contract }: Domain, rpc: Endpoint): P
   );
 }
 
-/** Votes set the job book's fee. Without them, members follow it only from the cluster's first job on. */
+/**
+ * Votes set the job book's fee, so members have to follow the job book now. Without governance, they follow it only
+ * from the cluster's first job on.
+ */
 async function followJobBook({ contract }: Domain, rpc: Endpoint, call: Call): Promise<void> {
   const body = await findJobBookSource(rpc, contract);
   if (!(await hasCode(rpc, body.address)) || (await fetchSource("jobbook", call)) !== null) return;
   await call("PUT /api/v1/events/sources/:name", { params: { name: "jobbook" }, body });
 }
 
-/** Finds sources with the wanted names that have other contracts or settings. Their names must be free first. */
-async function findConflictingSources(wanted: readonly NamedSource[], call: Call) {
-  const all = await Promise.all(
-    wanted.map(async (source) => ({ ...source, known: await fetchSource(source.name, call) })),
+/**
+ * Finds existing sources that have one of the wanted names but another contract or other settings. They must be removed
+ * first.
+ */
+async function findConflictingSources(wantedSources: readonly NamedSource[], call: Call) {
+  const comparisons = await Promise.all(
+    wantedSources.map(async (source) => ({
+      ...source,
+      known: await fetchSource(source.name, call),
+    })),
   );
-  return all.flatMap(({ name, source, known }) => {
+  return comparisons.flatMap(({ name, source, known }) => {
     if (known === null) return [];
     const events = Object.values(eventsByTopic(source.events));
     const isSame =
@@ -105,7 +121,7 @@ async function fetchSource(name: string, call: Call) {
 async function removeSource(name: Source, call: Call): Promise<void> {
   // A source that an earlier run removed may still be being deleted.
   await call("DELETE /api/v1/events/sources/:name", { params: { name } }).catch(nullIfUnknown);
-  if (await pollUntil(async () => (await fetchSource(name, call)) === null, forgottenWithinMs))
+  if (await pollUntil(async () => (await fetchSource(name, call)) === null, deletionTimeoutMs))
     return;
   throw new Error(`members are still deleting the events of ${name}: run this again in a minute`);
 }
@@ -115,19 +131,22 @@ function nullIfUnknown(error: unknown): null {
   throw error;
 }
 
-/** Each of the two contracts has an event from its creation on. */
+/**
+ * The token and the parameters contract each emit an event when they are created, so both sources must show at least
+ * one event.
+ */
 async function requireFollowed(governance: string, call: Call): Promise<void> {
   printProgress("Waiting for members to read the contracts' past events.");
-  let read = 0;
+  let lastReadBlock = 0;
   const isFollowed = await pollUntil(async () => {
     const { sources: known } = await call("GET /api/v1/events/summary/stats");
     const { clustertoken: token, clusterparams: params } = known;
-    read = Math.max(0, token?.block ?? 0);
+    lastReadBlock = Math.max(0, token?.block ?? 0);
     return (token?.total ?? 0) > 0 && (params?.total ?? 0) > 0;
-  }, readWithinMs);
+  }, catchUpTimeoutMs);
   if (isFollowed) return;
   throw new Error(
     `members were told to follow ${governance}, and have heard nothing of it: they have read the chain up to block ` +
-      `${read}. Their logs say what is in the way, and GET /api/v1/events/summary/stats how far they are`,
+      `${lastReadBlock}. Their logs say what is in the way, and GET /api/v1/events/summary/stats how far they are`,
   );
 }

@@ -7,7 +7,7 @@ import type { JobsOptions } from "../jobs/open.ts";
 
 type GovernanceOption = Partial<SignerOptions> & { readonly governance?: string };
 
-/** @returns the options after a command's own arguments; a key in the endpoint's URL is left out */
+/** @returns the options to append after a command's own arguments; any API key in the endpoint's URL is left out */
 export function formatFollowUpOptions(
   { rpc, dataDir, compose }: Pick<JobsOptions, "rpc" | "dataDir" | "compose">,
   options: GovernanceOption,
@@ -23,8 +23,10 @@ export function formatFollowUpOptions(
     keystore,
     unlocked,
   };
-  const named = Object.entries(values).flatMap(([name, value]) =>
+  const valueOptions = Object.entries(values).flatMap(([name, value]) =>
     value === undefined ? [] : [` --${name} ${shellWord(value)}`],
   );
-  return [...named, ...(ledger ? [" --ledger"] : []), ...(trezor ? [" --trezor"] : [])].join("");
+  return [...valueOptions, ...(ledger ? [" --ledger"] : []), ...(trezor ? [" --trezor"] : [])].join(
+    "",
+  );
 }

@@ -19,7 +19,7 @@ export type Call = { readonly to: Address; readonly value: bigint; readonly data
 export type Proposal = {
   readonly id: bigint;
   readonly proposer: string;
-  /** Without the part that names the proposer. */
+  /** The description without the suffix that names the proposer. */
   readonly description: string;
   readonly descriptionHash: Address;
   readonly calls: readonly Call[];
@@ -28,7 +28,9 @@ export type Proposal = {
   readonly endsAt: number;
 };
 
-/** How far back proposals are searched: from the start of a vote, or for a list, from now. */
+/**
+ * How far back proposals are searched. A lookup by id counts from the start of the vote, and a listing counts from now.
+ */
 const searchSeconds = 30 * 86_400;
 
 const views = {
@@ -39,7 +41,7 @@ const events = eventsByTopic(
   clusterGovernorAbi.filter((item) => item.type === "event" && item.name === "ProposalCreated"),
 );
 const hex = z.templateLiteral(["0x", z.string()]);
-const created = z.object({
+const proposalCreatedSchema = z.object({
   proposalId: z.coerce.bigint(),
   proposer: z.string(),
   description: z.string(),
@@ -66,9 +68,14 @@ export async function readPhase(id: bigint, { rpc, parts }: GovernanceContext): 
  * @param prefix an id, or a unique prefix of it
  * @throws Error
  */
-export async function resolveProposalId(prefix: string, at: GovernanceContext): Promise<bigint> {
-  const whole = BigInt(prefix);
-  return (await readVoteStart(whole, at)) > 0 ? whole : (await findProposalByPrefix(prefix, at)).id;
+export async function resolveProposalId(
+  prefix: string,
+  context: GovernanceContext,
+): Promise<bigint> {
+  const fullId = BigInt(prefix);
+  return (await readVoteStart(fullId, context)) > 0
+    ? fullId
+    : (await findProposalByPrefix(prefix, context)).id;
 }
 
 /**
@@ -77,40 +84,42 @@ export async function resolveProposalId(prefix: string, at: GovernanceContext): 
  */
 export async function findProposalByPrefix(
   prefix: string,
-  at: GovernanceContext,
+  context: GovernanceContext,
 ): Promise<Proposal> {
-  const startsAt = await readVoteStart(BigInt(prefix), at);
-  const all = await listProposals(at, startsAt);
-  const found = all.filter(({ id }) => `${id}`.startsWith(prefix));
-  const [only] = found;
-  if (only !== undefined && found.length === 1) return only;
-  if (only === undefined) {
+  const startsAt = await readVoteStart(BigInt(prefix), context);
+  const proposals = await listProposals(context, startsAt);
+  const matches = proposals.filter(({ id }) => `${id}`.startsWith(prefix));
+  const [firstMatch] = matches;
+  if (firstMatch !== undefined && matches.length === 1) return firstMatch;
+  if (firstMatch === undefined) {
     throw new Error(`there is no proposal ${prefix}: \`governance list\` shows those of a month`);
   }
-  throw new Error(`${prefix}: ${found.length} proposals have this prefix: expected more of the id`);
+  throw new Error(
+    `${prefix}: ${matches.length} proposals have this prefix: expected more of the id`,
+  );
 }
 
 /**
- * Newest first.
+ * Lists proposals, newest first.
  *
- * @param until when the vote on the oldest wanted proposal began; 0: now
+ * @param until the time at which the vote on the oldest wanted proposal began; 0 means now
  */
 export async function listProposals(
   { rpc, parts }: GovernanceContext,
   until = 0,
 ): Promise<readonly Proposal[]> {
   const from = (until || (await readChainTime(rpc))) - searchSeconds;
-  const read = createLogDecoder(events);
+  const decodeLog = createLogDecoder(events);
   const logs = await fetchLogs(rpc, parts.governor, from);
-  return logs.map((log) => parseProposal(read(log).args)).reverse();
+  return logs.map((log) => parseProposal(decodeLog(log).args)).reverse();
 }
 
 function parseProposal(args: unknown): Proposal {
-  const { proposalId: id, targets, values, calldatas, ...rest } = created.parse(args);
-  const calls = targets.map((to, at) => ({
+  const { proposalId: id, targets, values, calldatas, ...rest } = proposalCreatedSchema.parse(args);
+  const calls = targets.map((to, index) => ({
     to,
-    value: values[at] ?? 0n,
-    data: calldatas[at] ?? "0x",
+    value: values[index] ?? 0n,
+    data: calldatas[index] ?? "0x",
   }));
   const { voteStart: startsAt, voteEnd: endsAt } = rest;
   const proposer = rest.proposer.toLowerCase();
@@ -122,21 +131,24 @@ function parseProposal(args: unknown): Proposal {
 async function fetchLogs(rpc: Endpoint, address: Address, since: number): Promise<readonly Log[]> {
   const { call } = failover([rpc]);
   const newest = (await fetchHeader(call, "latest"))?.block ?? 0;
-  const first = await findBlockSince(rpc, since, newest);
-  const reading = { to: newest, settled: newest, wanted: 0 };
-  const memory = createLogCache();
-  const found: Log[] = [];
-  let cursor: ReadPosition = { block: first - 1, hash: "", timestamp: 0 };
+  const firstBlock = await findBlockSince(rpc, since, newest);
+  const readRange = { to: newest, settled: newest, wanted: 0 };
+  const logCache = createLogCache();
+  const allLogs: Log[] = [];
+  let cursor: ReadPosition = { block: firstBlock - 1, hash: "", timestamp: 0 };
   while (cursor.block < newest || cursor.upTo !== undefined) {
-    const wanted = { source: "governor", address, events, cursor };
-    const { logs, end, upTo } = await readLogs(call, wanted, reading, memory);
-    found.push(...logs);
+    const sourceQuery = { source: "governor", address, events, cursor };
+    const { logs, end, upTo } = await readLogs(call, sourceQuery, readRange, logCache);
+    allLogs.push(...logs);
     cursor = { block: end, hash: logs.at(-1)?.blockHash ?? "", timestamp: 0, upTo };
   }
-  return found;
+  return allLogs;
 }
 
-/** Searches by time: endpoints refuse to search a whole chain, but show any block's time. */
+/**
+ * Finds the first block at or after a time, by binary search. Endpoints refuse a log search over the whole chain, but
+ * return any block's timestamp.
+ */
 async function findBlockSince(rpc: Endpoint, seconds: number, newest: number): Promise<number> {
   let [from, to] = [0, newest];
   while (from < to) {

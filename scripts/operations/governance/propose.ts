@@ -1,4 +1,4 @@
-/** Checks a proposal against the chain before it is made: later, its errors would show only after the vote. */
+/** Checks a proposal against the chain before it is submitted. Otherwise its errors would show only after the vote. */
 import * as AbiFunction from "ox/AbiFunction";
 import * as AbiParameters from "ox/AbiParameters";
 import * as Hash from "ox/Hash";
@@ -27,7 +27,7 @@ import {
 import { findRuleViolation } from "./rules.ts";
 import type { ProposalOptions } from "./tasks.ts";
 
-/** Gas limits of the transaction, and in addition for each call. */
+/** The base gas limit of the transaction, and the additional gas for each proposed call. */
 const gas = { propose: 200_000n, call: 150_000n };
 
 const functions = {
@@ -40,58 +40,58 @@ const functions = {
 };
 
 /**
- * @param account the signer; null: nobody signs here
+ * @param account the signer's address, or null if there is no signer
  * @throws UsageError for calls that cannot be made; Error if the account may not propose them
  */
 export async function planProposal(
   request: ProposalOptions,
-  at: GovernanceContext,
+  context: GovernanceContext,
   account: Address | null,
 ): Promise<{ readonly id: bigint; readonly step: Step }> {
   const proposer = chooseProposer(request, account);
   const calls = [
-    ...(await planParameterCalls(request.values, at)),
+    ...(await planParameterCalls(request.values, context)),
     ...(await parseCalls(request.call)),
   ];
   if (calls.length === 0) throw new UsageError("expected NAME=value, or --call: what to propose");
-  await simulateCalls(calls, at);
-  await requireVotes(proposer, at);
+  await simulateCalls(calls, context);
+  await requireVotes(proposer, context);
 
-  const numbers = Object.entries(request.values).map((each) => each.join(" = "));
-  const why = request.why || [...numbers, ...findSignatures(request.call)].join(", ");
-  const description = why + proposerMark(proposer);
+  const assignments = Object.entries(request.values).map((each) => each.join(" = "));
+  const reason = request.why || [...assignments, ...findSignatures(request.call)].join(", ");
+  const description = reason + proposerMark(proposer);
   const actions = [
     calls.map(({ to }) => to),
     calls.map(({ value }) => value),
     calls.map(({ data }) => data),
   ] as const;
   const id = computeProposalId(actions, description);
-  if ((await readVoteStart(id, at)) > 0) {
+  if ((await readVoteStart(id, context)) > 0) {
     throw new Error(`that was proposed already, as ${id}: expected another --why`);
   }
   const data = AbiFunction.encodeData(functions.propose, [...actions, description]);
-  const cost = gas.propose + gas.call * BigInt(calls.length);
+  const gasLimit = gas.propose + gas.call * BigInt(calls.length);
   const step = {
     what: "propose it",
     by: "anyone",
-    to: at.parts.governor,
+    to: context.parts.governor,
     data,
     value: 0n,
   } as const;
-  return { id, step: { ...step, gas: cost } };
+  return { id, step: { ...step, gas: gasLimit } };
 }
 
 /**
- * With governors of earlier releases, anybody can propose the same first and take it back, and then nobody can propose
- * it again. So the description names the proposer.
+ * With governors of earlier releases, anybody can front-run a proposal with an identical one and cancel it, after which
+ * nobody can propose it again. To prevent this, the description names the proposer.
  */
 function chooseProposer({ proposer }: ProposalOptions, account: Address | null): Address {
-  const known = account ?? proposer;
-  if (known === undefined) {
+  const chosenProposer = account ?? proposer;
+  if (chosenProposer === undefined) {
     throw new UsageError("nobody signs here: expected --proposer, the account that will send it");
   }
-  if (proposer === undefined || proposer === known) return known;
-  throw new UsageError(`--proposer: expected the account that signs, ${known}, or none`);
+  if (proposer === undefined || proposer === chosenProposer) return chosenProposer;
+  throw new UsageError(`--proposer: expected the account that signs, ${chosenProposer}, or none`);
 }
 
 /** @throws UsageError for names that the contract does not know, and for values out of bounds */
@@ -100,11 +100,11 @@ async function planParameterCalls(
   { rpc, parts }: GovernanceContext,
 ): Promise<Call[]> {
   const to = parts.clusterparams;
-  const all = await readView(rpc, to, functions.parameters);
+  const parameters = await readView(rpc, to, functions.parameters);
   return Object.entries(values).map(([name, value]) => {
-    const parameter = all.find((one) => one.name === name)?.its;
+    const parameter = parameters.find((candidate) => candidate.name === name)?.its;
     if (parameter === undefined) {
-      const names = all.map((one) => one.name).join(", ");
+      const names = parameters.map((candidate) => candidate.name).join(", ");
       throw new UsageError(`there is no parameter ${name}: expected one of ${names}`);
     }
     if (value < parameter.least || value > parameter.most) {
@@ -119,15 +119,15 @@ async function planParameterCalls(
 /** @param words for each call: a contract, a function's signature, and as many values as it takes */
 async function parseCalls(words: readonly string[]): Promise<Call[]> {
   const calls: Call[] = [];
-  for (let at = 0; at < words.length; ) {
-    const { [at]: to = "", [at + 1]: signature = "" } = words;
+  for (let position = 0; position < words.length; ) {
+    const { [position]: to = "", [position + 1]: signature = "" } = words;
     if (!/^0x[0-9a-fA-F]{40}$/.test(to)) {
       throw new UsageError(
         `--call: expected a contract's address, 0x and 40 hex digits, not ${to}`,
       );
     }
     const count = countInputs(signature);
-    const values = words.slice(at + 2, at + 2 + count);
+    const values = words.slice(position + 2, position + 2 + count);
     if (values.length < count) {
       throw new UsageError(`--call: ${signature} takes ${count} values, not ${values.length}`);
     }
@@ -135,7 +135,7 @@ async function parseCalls(words: readonly string[]): Promise<Call[]> {
       throw new UsageError(`--call: ${signature}: ${error.message}`);
     });
     calls.push({ to: to.toLowerCase() as Address, value: 0n, data: data as Address });
-    at += 2 + count;
+    position += 2 + count;
   }
   return calls;
 }
@@ -153,26 +153,26 @@ function countInputs(signature: string): number {
 
 const findSignatures = (words: readonly string[]) => words.filter((word) => word.includes("("));
 
-/** Tries the calls as the timelock would make them now. */
-async function simulateCalls(calls: readonly Call[], governed: GovernanceContext): Promise<void> {
-  const { rpc, parts } = governed;
-  for (const [at, call] of calls.entries()) {
+/** Simulates the calls as if the timelock made them now. */
+async function simulateCalls(calls: readonly Call[], context: GovernanceContext): Promise<void> {
+  const { rpc, parts } = context;
+  for (const [index, call] of calls.entries()) {
     const { to, data } = call;
     if (!(await hasCode(rpc, to))) throw new UsageError(`there is no contract at ${to}`);
     if (to === parts.governor || to === parts.timelock) {
-      const fault = await findRuleViolation(call, governed);
-      if (fault !== null && at === 0) throw new UsageError(`--call: ${fault}`);
-      if (fault !== null)
-        printError(`warning: as things are now, call ${at + 1} is wrong: ${fault}`);
+      const violation = await findRuleViolation(call, context);
+      if (violation !== null && index === 0) throw new UsageError(`--call: ${violation}`);
+      if (violation !== null)
+        printError(`warning: as things are now, call ${index + 1} is wrong: ${violation}`);
     }
-    // The governor accepts calls to itself only while it executes a proposal, so none can be tried before.
+    // The governor accepts calls to itself only while it executes a proposal, so these calls cannot be simulated.
     if (to === parts.governor) continue;
     await viemAt(rpc)
       .call({ account: parts.timelock, to, data })
       .catch((error: unknown) => {
-        const problem = `call ${at + 1}, of ${to}, would fail: ${describeTransactionError(error)}`;
-        if (at === 0) throw new Error(problem, { cause: error });
-        // The calls before it may be what makes it possible.
+        const problem = `call ${index + 1}, of ${to}, would fail: ${describeTransactionError(error)}`;
+        if (index === 0) throw new Error(problem, { cause: error });
+        // This is only a warning, because the earlier calls of the proposal may make this call succeed.
         printError(`warning: as things are now, ${problem}`);
       });
   }
@@ -180,8 +180,10 @@ async function simulateCalls(calls: readonly Call[], governed: GovernanceContext
 
 async function requireVotes(proposer: Address, { rpc, parts }: GovernanceContext): Promise<void> {
   const threshold = await readView(rpc, parts.governor, functions.threshold);
-  const before = (await readChainTime(rpc)) - 1;
-  if ((await readView(rpc, parts.governor, functions.votesAt, proposer, before)) >= threshold)
+  const previousSecond = (await readChainTime(rpc)) - 1;
+  if (
+    (await readView(rpc, parts.governor, functions.votesAt, proposer, previousSecond)) >= threshold
+  )
     return;
   const votes = await readView(rpc, parts.staking, functions.votes, proposer);
   if (votes >= threshold) {
@@ -195,9 +197,9 @@ async function requireVotes(proposer: Address, { rpc, parts }: GovernanceContext
 
 type Actions = readonly [readonly Address[], readonly bigint[], readonly Address[]];
 
-function computeProposalId([targets, values, calls]: Actions, why: string): bigint {
+function computeProposalId([targets, values, calls]: Actions, description: string): bigint {
   const types = AbiParameters.from("address[], uint256[], bytes[], bytes32");
-  const described = Hash.keccak256(Hex.fromString(why));
-  const encoded = AbiParameters.encode(types, [targets, values, calls, described]);
+  const descriptionHash = Hash.keccak256(Hex.fromString(description));
+  const encoded = AbiParameters.encode(types, [targets, values, calls, descriptionHash]);
   return BigInt(Hash.keccak256(encoded));
 }

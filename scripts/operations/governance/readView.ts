@@ -11,10 +11,10 @@ const expiry = AbiFunction.fromAbi(clusterGovernorAbi, "EXPIRY");
 
 export type Address = `0x${string}`;
 
-/** One governance, and the endpoint of its chain. */
+/** The addresses of a governance's contracts (`parts`), and the RPC endpoint of their chain. */
 export type GovernanceContext = { readonly rpc: Endpoint; readonly parts: GovernanceAddresses };
 
-/** @throws ChainError; Error with the contract's reason to refuse */
+/** @throws ChainError; Error with the contract's revert reason */
 export async function readView<const View extends AbiFunction.AbiFunction>(
   rpc: Endpoint,
   contract: Address,
@@ -33,14 +33,15 @@ export async function readView<const View extends AbiFunction.AbiFunction>(
 }
 
 /**
- * Contracts of a governance are created together, and none is ever replaced alone. Those of earlier releases have other
- * rules: a carried proposal never expires, and `unstake` restarts the wait for all tokens.
+ * The contracts of a governance are created together, and none is ever replaced alone, so checking the governor is
+ * enough. Contracts of earlier releases have other rules: a passed proposal never expires, and `unstake` restarts the
+ * cool-down for all tokens.
  */
 export async function isLegacyGovernance({ rpc, parts }: GovernanceContext): Promise<boolean> {
   return (await readView(rpc, parts.governor, expiry).catch(nullIfLacking)) === null;
 }
 
-/** The chain's own time, in seconds since the Unix epoch: votes begin and end by it. */
+/** The timestamp of the latest block, in seconds since the Unix epoch. Votes begin and end according to this time. */
 export async function readChainTime(rpc: Endpoint): Promise<number> {
   return Number((await viemAt(rpc).getBlock()).timestamp);
 }

@@ -1,6 +1,6 @@
 /**
- * Checks calls that change the rules of votes. None of the governor's can be tried before its vote, and contracts of
- * earlier releases accept values that end all later votes, such as days given in milliseconds.
+ * Checks calls that change the voting rules. Calls to the governor cannot be simulated before their vote, and contracts
+ * of earlier releases accept values that make all later votes impossible, such as days given in milliseconds.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import {
@@ -19,35 +19,37 @@ const views = {
   quorum: AbiFunction.fromAbi(clusterGovernorAbi, "quorum"),
   coolDown: AbiFunction.fromAbi(clusterStakingAbi, "COOL_DOWN_SECONDS"),
 };
-const changes = clusterGovernorAbi.filter(
+const mutatingFunctions = clusterGovernorAbi.filter(
   (item) => item.type === "function" && !["view", "pure"].includes(item.stateMutability),
 ) as readonly AbiFunction.AbiFunction[];
 const updateDelay = AbiFunction.from("function updateDelay(uint256 newDelay)");
 
-/** The bounds of later contracts. */
+/** The bounds that contracts of later releases enforce. */
 const quorumPercent = { least: 1n, most: 50n };
 const timelockDelayMax = 3n * 86_400n;
 
 type Bounds = { readonly least: bigint; readonly most: bigint };
 
-/** @returns the fault in a call of the governor or the timelock; null: none that can be known now */
+/** @returns what is wrong with a call to the governor or the timelock, or null if no problem can be detected now */
 export async function findRuleViolation(
   { to, data }: Call,
-  at: GovernanceContext,
+  context: GovernanceContext,
 ): Promise<string | null> {
   const selector = data.slice(0, 10);
-  const known = to === at.parts.governor ? changes : [updateDelay];
-  const called = known.find((item) => AbiFunction.getSelector(item) === selector);
-  if (called === undefined) {
-    if (to !== at.parts.governor) return null;
+  const candidateFunctions = to === context.parts.governor ? mutatingFunctions : [updateDelay];
+  const calledFunction = candidateFunctions.find(
+    (item) => AbiFunction.getSelector(item) === selector,
+  );
+  if (calledFunction === undefined) {
+    if (to !== context.parts.governor) return null;
     return `the governor has no function ${selector} that changes anything: expected one as 'setProposalGuardian(address)'`;
   }
-  const bounds = await readBounds(called.name, at);
+  const bounds = await readBounds(calledFunction.name, context);
   if (bounds === null) return null;
-  const [value] = [AbiFunction.decodeData(called, data as Address) as unknown].flat();
+  const [value] = [AbiFunction.decodeData(calledFunction, data as Address) as unknown].flat();
   const requested = BigInt(value as bigint | number);
   if (requested >= bounds.least && requested <= bounds.most) return null;
-  return `${called.name} ${requested}: expected a value from ${bounds.least} to ${bounds.most}`;
+  return `${calledFunction.name} ${requested}: expected a value from ${bounds.least} to ${bounds.most}`;
 }
 
 /** null: the setting has no bounds. Times are in seconds. */
@@ -58,18 +60,19 @@ async function readBounds(name: string, { rpc, parts }: GovernanceContext): Prom
   switch (name) {
     case "setVotingPeriod": {
       const most = (await readVoteMax({ rpc, parts })) - (await readSetting(views.votingDelay));
-      // A tenth of today's: whoever means 5 days may write 5. To go further takes another vote.
-      const tenth = (await readSetting(views.votingPeriod)) / 10n;
+      // The minimum is a tenth of the current period, because somebody who means 5 days may write 5. A larger reduction
+      // takes another vote.
+      const tenthOfPeriod = (await readSetting(views.votingPeriod)) / 10n;
       const least = (await readView(rpc, governor, views.periodMin).catch(nullIfLacking)) ?? 1n;
-      return { least: tenth > least ? tenth : least, most };
+      return { least: tenthOfPeriod > least ? tenthOfPeriod : least, most };
     }
     case "setVotingDelay": {
       const most = (await readVoteMax({ rpc, parts })) - (await readSetting(views.votingPeriod));
       return { least: 0n, most };
     }
     case "setProposalThreshold": {
-      const before = (await readChainTime(rpc)) - 1;
-      return { least: 0n, most: await readView(rpc, governor, views.quorum, before) };
+      const previousSecond = (await readChainTime(rpc)) - 1;
+      return { least: 0n, most: await readView(rpc, governor, views.quorum, previousSecond) };
     }
     case "updateQuorumNumerator":
       return quorumPercent;
@@ -80,7 +83,10 @@ async function readBounds(name: string, { rpc, parts }: GovernanceContext): Prom
   }
 }
 
-/** Contracts of earlier releases have no such bound: stakes have to wait for the harmful vote and for two more. */
+/**
+ * Contracts of earlier releases have no `VOTE_MAX`. For them it is a third of the cool-down, so that stakes stay locked
+ * during a harmful vote and two more votes.
+ */
 async function readVoteMax({ rpc, parts }: GovernanceContext): Promise<bigint> {
   const bound = await readView(rpc, parts.governor, views.voteMax).catch(nullIfLacking);
   return bound ?? (await readView(rpc, parts.staking, views.coolDown)) / 3n;

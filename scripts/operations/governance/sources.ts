@@ -31,7 +31,7 @@ function filterEvents<Item extends { readonly type: string }>(
 /** An event as text, or from an ABI. */
 type EventField = string | { readonly type: string; readonly name?: string };
 
-/** Contracts of earlier releases never emit these, and are followed without them. */
+/** Contracts of earlier releases never emit these events, so the events are left out of their sources. */
 const laterEvents = new Set([
   "ExpirySet",
   "LateQuorumVoteExtensionSet",
@@ -39,15 +39,18 @@ const laterEvents = new Set([
   "RewardsPassedOn",
 ]);
 
-export function toEventSource(parts: GovernanceAddresses, name: Source, isLegacy = false) {
-  const all: readonly EventField[] = followedEvents[name];
-  const events = all.filter(
+export function toEventSource(addresses: GovernanceAddresses, name: Source, isLegacy = false) {
+  const allEvents: readonly EventField[] = followedEvents[name];
+  const events = allEvents.filter(
     (event) => !isLegacy || typeof event === "string" || !laterEvents.has(event.name ?? ""),
   );
-  return { address: parts[name], events, startBlock: 0 };
+  return { address: addresses[name], events, startBlock: 0 };
 }
 
-/** The source `jobbook`: votes set the fee of jobs there. @param membership the cluster's own contract */
+/**
+ * The event source `jobbook`, for the contract in which votes set the job fee.
+ * @param membership the address of the cluster's membership contract
+ */
 export async function findJobBookSource(rpc: Endpoint, membership: string) {
   const { jobBook: address } = await findJobAddresses(rpc, membership);
   return { address, events: [...bookEvents], startBlock: 0 };

@@ -37,30 +37,30 @@ const functions = {
   rewardOf: AbiFunction.fromAbi(clusterStakingAbi, "rewardOf"),
 };
 
-/** @param account the signer; null: nobody signs here, and nothing is known of the stake */
+/** @param account the signer's address, or null if there is no signer, in which case the stake is not checked */
 export async function planStakeSteps(
-  act: Staking,
-  at: GovernanceContext,
+  action: Staking,
+  context: GovernanceContext,
   account: Address | null,
 ): Promise<readonly Step[]> {
-  const { clustertoken: token, staking } = at.parts;
-  if (act.kind === "claim") return [await planClaim(at, act.account ?? account)];
-  if (account !== null) await checkStakeAction(act, at, account);
-  if (act.kind === "withdraw") {
+  const { clustertoken: token, staking } = context.parts;
+  if (action.kind === "claim") return [await planClaim(context, action.account ?? account)];
+  if (account !== null) await checkStakeAction(action, context, account);
+  if (action.kind === "withdraw") {
     const data = AbiFunction.encodeData(functions.withdraw);
     return [createStep("withdraw what has cooled down", staking, data, gas.withdraw)];
   }
-  const { amount } = act;
-  if (act.kind === "unstake") {
+  const { amount } = action;
+  if (action.kind === "unstake") {
     const data = AbiFunction.encodeData(functions.unstake, [amount]);
     const what = `end the stake of ${formatTokens(amount)} tokens, to be withdrawn after the cool-down`;
     return [createStep(what, staking, data, gas.unstake)];
   }
-  const allowed = AbiFunction.encodeData(functions.approve, [staking, amount]);
-  const staked = AbiFunction.encodeData(functions.stake, [amount]);
+  const approveData = AbiFunction.encodeData(functions.approve, [staking, amount]);
+  const stakeData = AbiFunction.encodeData(functions.stake, [amount]);
   return [
-    createStep("let the stakes' contract take the tokens", token, allowed, gas.approve),
-    createStep("stake them", staking, staked, gas.stake),
+    createStep("let the stakes' contract take the tokens", token, approveData, gas.approve),
+    createStep("stake them", staking, stakeData, gas.stake),
   ];
 }
 
@@ -81,15 +81,15 @@ async function planClaim(
 }
 
 async function checkStakeAction(
-  act: Exclude<Staking, { kind: "claim" }>,
-  at: GovernanceContext,
+  action: Exclude<Staking, { kind: "claim" }>,
+  context: GovernanceContext,
   account: Address,
 ): Promise<void> {
-  const { rpc, parts } = at;
-  const leftUntil = async (time: bigint) => Number(time) - (await readChainTime(rpc));
-  if (act.kind === "stake") {
+  const { rpc, parts } = context;
+  const secondsUntil = async (time: bigint) => Number(time) - (await readChainTime(rpc));
+  if (action.kind === "stake") {
     const balance = await readView(rpc, parts.clustertoken, functions.balanceOf, account);
-    if (balance >= act.amount) return;
+    if (balance >= action.amount) return;
     throw new Error(`${account} has ${formatTokens(balance)} tokens to stake: expected no more`);
   }
   const { staked, cooling, readyAt } = await readView(
@@ -98,36 +98,38 @@ async function checkStakeAction(
     functions.stakeOf,
     account,
   );
-  if (act.kind === "unstake") {
-    if (staked < act.amount) {
+  if (action.kind === "unstake") {
+    if (staked < action.amount) {
       throw new Error(`${account} has staked ${formatTokens(staked)} tokens: expected no more`);
     }
-    const left = await leftUntil(readyAt);
-    if (cooling > 0n && (left > 0 || (await isLegacyGovernance(at)))) {
-      await warnOfRestart({ cooling, left }, at);
+    const left = await secondsUntil(readyAt);
+    if (cooling > 0n && (left > 0 || (await isLegacyGovernance(context)))) {
+      await warnOfRestart({ cooling, left }, context);
     }
     return;
   }
   if (cooling === 0n)
     throw new Error(`${account} has nothing to withdraw: \`unstake\` comes first`);
-  const left = await leftUntil(readyAt);
+  const left = await secondsUntil(readyAt);
   if (left <= 0) return;
   throw new Error(`${formatTokens(cooling)} tokens can be withdrawn in ${formatDuration(left)}`);
 }
 
-/** The contract has one waiting time for everything that an account takes out. */
+/** The contract has a single cool-down timer per account, so unstaking more tokens restarts it for all of them. */
 async function warnOfRestart(
   { cooling, left }: { readonly cooling: bigint; readonly left: number },
   { rpc, parts }: GovernanceContext,
 ): Promise<void> {
-  const all = formatDuration(Number(await readView(rpc, parts.staking, functions.coolDown)));
+  const coolDownText = formatDuration(
+    Number(await readView(rpc, parts.staking, functions.coolDown)),
+  );
   const when = left > 0 ? `in ${formatDuration(left)}` : "now, by `withdraw`";
   printError(
     `warning: ${formatTokens(cooling)} tokens that cool down already could be withdrawn ${when}: ` +
-      `this has them wait ${all} anew`,
+      `this has them wait ${coolDownText} anew`,
   );
 }
 
-export function createStep(what: string, to: Address, data: Address, cost: bigint): Step {
-  return { what, by: "anyone", to, data, value: 0n, gas: cost };
+export function createStep(what: string, to: Address, data: Address, gasLimit: bigint): Step {
+  return { what, by: "anyone", to, data, value: 0n, gas: gasLimit };
 }

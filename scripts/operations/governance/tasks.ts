@@ -1,5 +1,5 @@
 /** What a user can do in governance. */
-/** In the governor's order. */
+/** In the order of the governor's vote types. */
 
 import type { Address } from "../deploy/deployment.ts";
 import type { SignerOptions } from "../deploy/signer.ts";
@@ -16,11 +16,11 @@ export type ProposalOptions = {
   /** For each call: a contract, a function's signature, and its values. */
   readonly call: readonly string[];
   readonly why: string;
-  /** The account that will sign, if none does yet. */
+  /** The account that will send the proposal, if this run has no signer. */
   readonly proposer?: Address;
 };
 
-/** `id`: the id, or enough of its beginning to be unique. */
+/** `id`: the proposal's id, or a unique prefix of it. */
 export type GovernanceAction =
   | Staking
   | ({ readonly kind: "propose" } & ProposalOptions)
@@ -28,7 +28,7 @@ export type GovernanceAction =
   | { readonly kind: "vote"; readonly id: string; readonly side: Side; readonly sign: boolean }
   /** `file`: a ballot that somebody has signed. */
   | { readonly kind: "cast"; readonly file: string }
-  /** `wait`: wait for each phase, until the proposal is done. */
+  /** Queues or executes a passed proposal. `wait`: wait for each phase, until the proposal is executed. */
   | { readonly kind: "carry"; readonly id: string; readonly wait: boolean };
 export type SigningOptions = SignerOptions & {
   readonly governance?: string;

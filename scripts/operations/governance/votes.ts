@@ -29,22 +29,22 @@ const functions = {
 };
 
 /** Seconds until the vote begins and ends, by the chain's time. */
-export async function readVoteTimes(id: bigint, at: GovernanceContext) {
-  const now = await readChainTime(at.rpc);
-  const endsAt = Number(await readView(at.rpc, at.parts.governor, functions.endsAt, id));
-  return { beginsIn: (await readVoteStart(id, at)) - now, endsIn: endsAt - now };
+export async function readVoteTimes(id: bigint, context: GovernanceContext) {
+  const now = await readChainTime(context.rpc);
+  const endsAt = Number(await readView(context.rpc, context.parts.governor, functions.endsAt, id));
+  return { beginsIn: (await readVoteStart(id, context)) - now, endsIn: endsAt - now };
 }
 
 /** @throws Error if the vote would not count */
 export async function planVote(
   { id, side }: { readonly id: bigint; readonly side: Side },
-  at: GovernanceContext,
+  context: GovernanceContext,
   account: Address | null,
 ): Promise<Step> {
-  const { rpc, parts } = at;
-  const phase = await readPhase(id, at);
+  const { rpc, parts } = context;
+  const phase = await readPhase(id, context);
   if (phase === "not open yet") {
-    const { beginsIn } = await readVoteTimes(id, at);
+    const { beginsIn } = await readVoteTimes(id, context);
     throw new Error(`the vote begins in ${formatDuration(Math.max(1, beginsIn))}`);
   }
   if (phase !== "open") throw new Error(`the vote has ended: the proposal is ${phase}`);
@@ -52,7 +52,7 @@ export async function planVote(
     if (await readView(rpc, parts.governor, functions.hasVoted, id, account)) {
       throw new Error(`${account} has voted on it already`);
     }
-    const start = await readVoteStart(id, at);
+    const start = await readVoteStart(id, context);
     if ((await readView(rpc, parts.governor, functions.votesAt, account, start)) === 0n) {
       throw new Error(`${account} had no stake when the vote began: its vote would count nothing`);
     }
@@ -61,30 +61,34 @@ export async function planVote(
   return createStep(`vote: ${side}`, parts.governor, data, gas.vote);
 }
 
-/** Queues the proposal after the vote, and executes it after the delay. @throws Error while it is time for neither */
-export async function planExecution(prefix: string, at: GovernanceContext): Promise<Step> {
-  const { id, calls, descriptionHash } = await findProposalByPrefix(prefix, at);
-  const { governor } = at.parts;
-  const phase = await readPhase(id, at);
+/**
+ * Queues the proposal after the vote, and executes it after the delay.
+ * @throws Error if it can be neither queued nor executed now
+ */
+export async function planExecution(prefix: string, context: GovernanceContext): Promise<Step> {
+  const { id, calls, descriptionHash } = await findProposalByPrefix(prefix, context);
+  const { governor } = context.parts;
+  const phase = await readPhase(id, context);
   if (phase !== "carried" && phase !== "queued") {
-    const { endsIn } = await readVoteTimes(id, at);
-    const more = endsIn > 0 ? `, and its vote ends in ${formatDuration(endsIn)}` : "";
-    throw new Error(`the proposal is ${phase}${more}: expected one that a vote has carried`);
+    const { endsIn } = await readVoteTimes(id, context);
+    const voteEndNote = endsIn > 0 ? `, and its vote ends in ${formatDuration(endsIn)}` : "";
+    throw new Error(`the proposal is ${phase}${voteEndNote}: expected one that a vote has carried`);
   }
-  const left = await readSecondsUntilReady(id, at);
-  if (left > 0) throw new Error(`it is queued, and can be done in ${formatDuration(left)}`);
+  const secondsUntilReady = await readSecondsUntilReady(id, context);
+  if (secondsUntilReady > 0)
+    throw new Error(`it is queued, and can be done in ${formatDuration(secondsUntilReady)}`);
   const args = [
     calls.map(({ to }) => to),
     calls.map(({ value }) => value),
     calls.map(({ data }) => data),
     descriptionHash,
   ] as const;
-  const [what, count] =
+  const [what, governorFunction] =
     phase === "carried"
       ? (["queue it, to be done after the delay", functions.queue] as const)
       : (["have it done", functions.execute] as const);
-  const cost = gas.carry + callGas * BigInt(calls.length);
-  return createStep(what, governor, AbiFunction.encodeData(count, args), cost);
+  const gasLimit = gas.carry + callGas * BigInt(calls.length);
+  return createStep(what, governor, AbiFunction.encodeData(governorFunction, args), gasLimit);
 }
 
 /** Seconds until a queued proposal can be executed. */

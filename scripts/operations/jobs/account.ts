@@ -21,13 +21,16 @@ export type Account = {
   readonly address: string;
   /** In wei. */
   balance(): Promise<bigint>;
-  /** Resolves once it is mined. @throws Error with the contract's reason to refuse */
+  /**
+   * Resolves once the transaction is mined.
+   * @throws Error with the contract's revert reason
+   */
   send(purpose: string, outgoing: OutgoingTransaction): Promise<MinedTransaction>;
 };
 
 const jobBookErrors = jobBookAbi.filter((item) => item.type === "error");
-const minedMsMax = 120_000;
-const trialWei = 10n ** 19n;
+const miningTimeoutMs = 120_000;
+const developmentFundsWei = 10n ** 19n;
 
 export function createAccount(privateKey: string, rpc: Endpoint): Account {
   const address = signerAddress(privateKey) as HexText;
@@ -40,9 +43,9 @@ export function createAccount(privateKey: string, rpc: Endpoint): Account {
       const gas = await viem
         .estimateGas({ ...call, account: address, prepare: false })
         .catch((error: unknown) => {
-          const reverted = error instanceof RpcRefusal ? error.revertData : null;
+          const revertData = error instanceof RpcRefusal ? error.revertData : null;
           const reason =
-            reverted === null ? describeError(error) : revertText(reverted, jobBookErrors);
+            revertData === null ? describeError(error) : revertText(revertData, jobBookErrors);
           throw new Error(`cannot ${purpose}: ${reason}`, { cause: error });
         });
       const { privateKeyToAccount } = await import("viem/accounts");
@@ -51,7 +54,7 @@ export function createAccount(privateKey: string, rpc: Endpoint): Account {
         account: privateKeyToAccount(privateKey as HexText),
         chain: null,
         gas: (gas * 5n) / 4n,
-        // Twice today's price, so that a rising one holds nothing up.
+        // Twice the current gas price, so that a rising price does not delay the transaction.
         maxFeePerGas: 2n * (await viem.getGasPrice()),
       });
       return await waitUntilMined(rpc, purpose, hash);
@@ -64,7 +67,7 @@ async function waitUntilMined(
   purpose: string,
   hash: HexText,
 ): Promise<MinedTransaction> {
-  const receipt = await waitForReceipt(rpc, hash, minedMsMax);
+  const receipt = await waitForReceipt(rpc, hash, miningTimeoutMs);
   if (receipt?.status === "success") return receipt;
   if (receipt !== null) throw new Error(`cannot ${purpose}: ${hash} was mined, and reverted`);
   throw new Error(`the transaction to ${purpose} has no result yet: ${hash} is not mined yet`);
@@ -78,13 +81,18 @@ export async function fundOnDevelopmentChain(
   const address = account.address as HexText;
   const viem = viemAt(rpc);
   if ((await viem.getBalance({ address })) > 0n) return false;
-  const [rich] = await viem.getAddresses().catch(() => []);
-  if (rich === undefined) return false;
-  const gift = { account: rich, chain: null, to: address, value: trialWei };
+  const [unlockedAccount] = await viem.getAddresses().catch(() => []);
+  if (unlockedAccount === undefined) return false;
+  const fundingTransfer = {
+    account: unlockedAccount,
+    chain: null,
+    to: address,
+    value: developmentFundsWei,
+  };
   try {
-    await waitUntilMined(rpc, "fill the account up", await viem.sendTransaction(gift));
+    await waitUntilMined(rpc, "fill the account up", await viem.sendTransaction(fundingTransfer));
   } catch (error) {
-    // Only the response may have been lost.
+    // The transfer may have succeeded even though its response was lost.
     if ((await viem.getBalance({ address })) === 0n) throw error;
   }
   return true;

@@ -14,7 +14,7 @@ const createJobWithFeeLimit = AbiFunction.fromAbi(jobBookAbi, "createJobWithFeeL
 const expireJob = AbiFunction.fromAbi(jobBookAbi, "expire");
 const cancelJob = AbiFunction.fromAbi(jobBookAbi, "cancelJob");
 const settleJob = AbiFunction.fromAbi(jobBookAbi, "settle");
-const created = AbiEvent.fromAbi(jobBookAbi, "JobCreated");
+const jobCreatedEvent = AbiEvent.fromAbi(jobBookAbi, "JobCreated");
 const zeroAddress = `0x${"0".repeat(40)}` as const;
 /** Pays an account what it may claim, even if another account calls this. */
 const claimFor = AbiFunction.from("function claim(address token, address account)");
@@ -28,14 +28,14 @@ export type Funding = {
   /** Seconds since the Unix epoch. */
   readonly deadline: number;
   readonly reviewSeconds: number;
-  /** Hash of the description's sorted text. */
+  /** The hash of the description as JSON with sorted keys. */
   readonly descriptionHash: HexText;
   readonly inputCid: string;
 };
 
 /**
- * @param feeMax in hundredths of a percent, from `readFeeLimit`; null: the job takes any fee
- * @returns the job's id in the cluster: `c5` is the contract's fifth
+ * @param feeMax in hundredths of a percent, from `readFeeLimit`; null accepts any fee
+ * @returns the job's id in the cluster, such as `c5` for the contract's fifth job
  */
 export async function fundJob(
   account: Account,
@@ -55,20 +55,22 @@ export async function fundJob(
       ? AbiFunction.encodeData(createJob, [spec])
       : AbiFunction.encodeData(createJobWithFeeLimit, [spec, feeMax]);
   const { logs } = await account.send("fund the job", { to: book, data, value: funding.reward });
-  const log = logs.find(({ topics }) => topics[0] === AbiEvent.getSelector(created));
+  const log = logs.find(({ topics }) => topics[0] === AbiEvent.getSelector(jobCreatedEvent));
   if (log?.topics[1] === undefined)
     throw new Error(`${book} emitted no JobCreated event: is it a job book?`);
   return `c${BigInt(log.topics[1])}`;
 }
 
-/** @returns the present fee, for `fundJob`; null: a contract of an earlier release, which takes no limit */
+/**
+ * @returns the current fee, for `fundJob`; null for a contract of an earlier release, which does not accept a fee limit
+ */
 export async function readFeeLimit(rpc: Endpoint, book: string): Promise<number | null> {
   if (!(await hasVersion(rpc, book))) return null;
   const [fee] = await viemAt(rpc).readContract({ ...bookAt(book), functionName: "fee" });
   return fee;
 }
 
-/** Contracts of earlier releases have no version: they take no limit for a fee, and share no reward. */
+/** Contracts of earlier releases have no version. They do not accept a fee limit, and cannot split a reward. */
 export async function hasVersion(rpc: Endpoint, book: string): Promise<boolean> {
   return (await readVersion(rpc, book, "JobBook")) > 1;
 }
@@ -124,9 +126,9 @@ export async function settle(
 }
 
 /**
- * Pays out everything that an account may claim. The money goes to that account alone, whoever asks for it.
+ * Pays out everything that an account may claim. The money goes only to that account, whoever sends the transaction.
  *
- * @param token null: the chain's own coin
+ * @param token null for the chain's native coin
  */
 export async function claim(
   account: Account,
@@ -140,7 +142,10 @@ export async function claim(
   await account.send("claim the reward", { to: book, data });
 }
 
-/** The amount that `claim` would pay. Earlier contracts pay only in this way; later ones pay coins at once. */
+/**
+ * The amount that `claim` would pay. Contracts of earlier releases pay only through `claim`, while later ones transfer
+ * native coins at settlement.
+ */
 export async function readCredit(
   rpc: Endpoint,
   book: string,

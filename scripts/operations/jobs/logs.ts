@@ -21,43 +21,44 @@ export type LogOutput = {
 const activeStatuses = ["open", "assigned", "preparing", "running", "paused"];
 const textLengthMax = 65_536;
 
-/** @returns the job's state, and the end of all that was printed */
+/** @returns the job's status, and the tail of its output */
 export async function showLog(
   market: Pick<Market, "ask">,
   { id, follow }: { readonly id: string; readonly follow: boolean },
   { print, remark }: LogOutput,
   pauseMs = 1_000,
 ): Promise<{ readonly id: string; readonly status: string; readonly text: string }> {
-  let [attempt, next, text, partialLine] = [0, 0, "", ""];
-  const endLine = () => {
+  let [attempt, nextOffset, text, partialLine] = [0, 0, "", ""];
+  const flushPartialLine = () => {
     if (partialLine !== "") print(partialLine);
     partialLine = "";
   };
-  const show = (more: string) => {
-    text = (text + more).slice(-textLengthMax);
-    const all = partialLine + more;
-    const end = all.lastIndexOf("\n");
-    if (end >= 0) print(all.slice(0, end));
-    partialLine = all.slice(end + 1);
-    if (partialLine.length > textLengthMax) endLine();
+  const show = (newText: string) => {
+    text = (text + newText).slice(-textLengthMax);
+    const bufferedText = partialLine + newText;
+    const lastLineBreak = bufferedText.lastIndexOf("\n");
+    if (lastLineBreak >= 0) print(bufferedText.slice(0, lastLineBreak));
+    partialLine = bufferedText.slice(lastLineBreak + 1);
+    if (partialLine.length > textLengthMax) flushPartialLine();
   };
   for (;;) {
-    const query = { from: String(next), attempt: String(attempt) };
+    const query = { from: String(nextOffset), attempt: String(attempt) };
     const chunk = await market.ask<LogChunk>("GET /api/v1/jobs/:id/log", { params: { id }, query });
     if (chunk.attempt !== attempt) {
-      endLine();
+      flushPartialLine();
       if (chunk.attempt > 1) remark(`${id}: attempt ${chunk.attempt}`);
-      [attempt, next, text] = [chunk.attempt, 0, ""];
+      [attempt, nextOffset, text] = [chunk.attempt, 0, ""];
     }
-    if (chunk.from > next) remark(`${id}: ${chunk.from - next} characters are no longer kept`);
+    if (chunk.from > nextOffset)
+      remark(`${id}: ${chunk.from - nextOffset} characters are no longer kept`);
     show(chunk.text);
-    next = chunk.next;
+    nextOffset = chunk.next;
     const { status } = chunk;
     if (!follow || !activeStatuses.includes(status)) {
       if (text === "") show((await fetchOutput(market, id)) ?? "");
-      endLine();
-      const none = "; it has printed nothing, or its worker does not share that";
-      remark(`${id} is ${status}${text === "" && attempt > 0 ? none : ""}`);
+      flushPartialLine();
+      const noOutputNote = "; it has printed nothing, or its worker does not share that";
+      remark(`${id} is ${status}${text === "" && attempt > 0 ? noOutputNote : ""}`);
       return { id, status, text };
     }
     await pause(pauseMs);

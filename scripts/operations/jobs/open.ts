@@ -11,64 +11,68 @@ import { createContentClient } from "../worker/content.ts";
 import { type Market, openMarket } from "../worker/market.ts";
 import { createAccount, fundOnDevelopmentChain } from "./account.ts";
 
-/** Without any of these, the local cluster is meant. */
+/** If none of these options is given, the local cluster is used. */
 export type JobsOptions = ClusterOptions & { readonly token?: string };
 export type SigningJobsOptions = JobsOptions & { readonly key: string };
 
 const callMsMax = 30_000;
 
-/** Signs nothing that counts, so it neither reads nor makes a key file. */
-export async function openReadOnly(place: JobsOptions) {
-  return openWith(place, await findMembers(place), `0x${randomBytes(32).toString("hex")}`);
+/** Uses a throwaway key, so it neither reads nor creates a key file. */
+export async function openReadOnly(options: JobsOptions) {
+  return openWith(options, await findMembers(options), `0x${randomBytes(32).toString("hex")}`);
 }
 
-/** Asks the chain nothing, so it works while that is down. */
-async function openWith(where: JobsOptions, members: readonly string[], privateKey: string) {
-  const rpc = await findChain(where, callMsMax);
+/** Makes no call to the chain, so it works while the chain is down. */
+async function openWith(options: JobsOptions, members: readonly string[], privateKey: string) {
+  const rpc = await findChain(options, callMsMax);
   const market = await openMarket({
     members,
     signer: privateKey,
-    token: where.token,
-    contract: where.contract ?? null,
+    token: options.token,
+    contract: options.contract ?? null,
   });
   return { market, rpc, content: createContentClient(market) };
 }
 
 /** For signed calls to the cluster, which work while the chain is down. */
-export async function openToSign(where: SigningJobsOptions) {
-  // No key is made if no local cluster runs.
-  const members = await findMembers(where);
-  const privateKey = await loadOrCreateKey(where.key);
-  return { ...(await openWith(where, members, privateKey)), privateKey };
+export async function openToSign(options: SigningJobsOptions) {
+  // Find the members first, so that no key is created if no local cluster is running.
+  const members = await findMembers(options);
+  const privateKey = await loadOrCreateKey(options.key);
+  return { ...(await openWith(options, members, privateKey)), privateKey };
 }
 
-export async function openJobs(where: SigningJobsOptions) {
-  const { market, rpc, content, privateKey } = await openToSign(where);
+export async function openJobs(options: SigningJobsOptions) {
+  const { market, rpc, content, privateKey } = await openToSign(options);
   const account = createAccount(privateKey, rpc);
   if (await fundOnDevelopmentChain(account, rpc))
     printLine(`a development chain: ${account.address} got 10 ether`);
   const book =
-    (await bookFollowedBy(market)) ?? (await findJobAddresses(rpc, market.contract)).jobBook;
+    (await fetchFollowedBook(market)) ?? (await findJobAddresses(rpc, market.contract)).jobBook;
   await readVersion(rpc, book, "JobBook");
   return { market, account, rpc, book, content };
 }
 
-/** The contract that holds the rewards of jobs; null: members follow none yet, or do not tell this caller. */
-async function bookFollowedBy(market: Market): Promise<string | null> {
-  const followed = { params: { name: "jobbook" } };
-  // A caller that may not ask for sources may still see the contract's first job.
-  const first = { params: { id: "c1" } };
-  const source = await answerOf<{ readonly address: string }>(
-    market.ask("GET /api/v1/events/sources/:name", followed),
+/**
+ * Returns the address of the job book that the members follow; null if they follow none yet, or do not reveal it to
+ * this caller.
+ */
+async function fetchFollowedBook(market: Market): Promise<string | null> {
+  const sourceRequest = { params: { name: "jobbook" } };
+  // A caller without permission to read event sources may still read the contract's first job, which names the job
+  // book.
+  const firstJobRequest = { params: { id: "c1" } };
+  const source = await nullIfRefused<{ readonly address: string }>(
+    market.ask("GET /api/v1/events/sources/:name", sourceRequest),
   );
   if (source !== null) return source.address;
-  const job = await answerOf<{ readonly chain: { readonly book: string } | null }>(
-    market.ask("GET /api/v1/jobs/:id", first),
+  const job = await nullIfRefused<{ readonly chain: { readonly book: string } | null }>(
+    market.ask("GET /api/v1/jobs/:id", firstJobRequest),
   );
   return job?.chain?.book ?? null;
 }
 
-async function answerOf<Answer>(pending: Promise<Answer>): Promise<Answer | null> {
+async function nullIfRefused<Answer>(pending: Promise<Answer>): Promise<Answer | null> {
   return await pending.catch((error: unknown) => {
     if (error instanceof RefusedError) return null;
     throw error;

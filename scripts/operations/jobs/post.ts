@@ -25,13 +25,16 @@ import { fetchJob } from "./show.ts";
 
 /** What a job runs, and on which workers. */
 export type JobSpec = {
-  /** A file, or a container's image: name@sha256:…, or sha256:… if workers have it. */
+  /**
+   * `module` is the path of a WebAssembly file. `image` is a container image: name@sha256:…, or sha256:… if workers
+   * already have it.
+   */
   readonly module?: string;
   readonly image?: string;
-  /** Files. */
+  /** The paths of the input files. */
   readonly inputs: readonly string[];
   readonly command: readonly string[];
-  /** From its earliest start to its deadline. */
+  /** Hours from the job's earliest start to its deadline. */
   readonly hours: number;
   /** Hours in which the creator can review the result. */
   readonly review: number;
@@ -60,7 +63,7 @@ export type PostedJob = {
   readonly inputs: readonly string[];
   /** Counted from the submission of the result. If the creator does not respond by then, the job is paid. */
   readonly reviewSeconds: number;
-  /** The share of the reward that its worker does not get; null: the chain did not say. */
+  /** The share of the reward that the worker does not get; null if it could not be read from the chain. */
   readonly feePercent: number | null;
 };
 
@@ -90,7 +93,7 @@ type FundedJob = {
   readonly body: Pick<Order, "deadline" | "reviewSeconds"> & { readonly inputs: readonly string[] };
   /** In wei. */
   readonly reward: bigint;
-  /** To upload, by CID. */
+  /** The files to upload, by CID. */
   readonly files: Files["all"];
 };
 
@@ -114,10 +117,12 @@ export async function postFunded(
     inputCid: inputs[0] ?? "",
   };
   const id = await fundJob(account, book, funding, await readFeeLimit(context.rpc, book));
-  // The job is paid for now: nothing may throw before that is logged.
+  // The job is funded at this point, so nothing may throw before that is logged.
   const feePercent = await readJobFee(context.rpc, book, id).catch(() => null);
-  const less = feePercent ? `; of the reward, ${feePercent} % are a fee that votes have set` : "";
-  log(`${id}: funded by ${account.address}${less}`);
+  const feeNote = feePercent
+    ? `; of the reward, ${feePercent} % are a fee that votes have set`
+    : "";
+  log(`${id}: funded by ${account.address}${feeNote}`);
   try {
     await waitUntilKnown(market, id);
     await uploadFiles(context, id, files);
@@ -137,7 +142,10 @@ export async function postFunded(
   return { id, inputs, reviewSeconds, feePercent };
 }
 
-/** @throws UsageError for a predecessor that the cluster would refuse, which it does only after the reward is paid */
+/**
+ * @throws UsageError for a predecessor job that the cluster would refuse. The cluster itself checks only after the
+ * reward is paid
+ */
 async function requirePredecessors(market: Market, ids: readonly string[]): Promise<void> {
   for (const id of ids) {
     const { creator, status } = await fetchJob(market, id).catch((error: unknown) => {
@@ -156,7 +164,7 @@ async function requirePredecessors(market: Market, ids: readonly string[]): Prom
   }
 }
 
-/** Node.js has this, but its types do not. */
+/** Node.js has this global, but its type definitions lack it. */
 declare const WebAssembly: { validate(bytes: Uint8Array): boolean };
 
 type Files = {
@@ -174,8 +182,8 @@ export async function readJobFiles({ module: program, inputs: names }: JobSpec):
       throw new UsageError(`${option} ${file}: ${describeError(error).replace(`${file}: `, "")}`);
     });
     if (bytes.length > fileBytesMax) {
-      const most = `expected at most ${fileBytesMax} bytes, got ${bytes.length}`;
-      throw new UsageError(`${option} ${file}: ${most}`);
+      const sizeProblem = `expected at most ${fileBytesMax} bytes, got ${bytes.length}`;
+      throw new UsageError(`${option} ${file}: ${sizeProblem}`);
     }
     if (option === "--module" && !WebAssembly.validate(bytes)) {
       const expected = "expected a module of WebAssembly, such as compilers make for wasm32-wasip1";
@@ -191,7 +199,7 @@ export async function readJobFiles({ module: program, inputs: names }: JobSpec):
   return { all, module, inputs };
 }
 
-/** Without a deadline. */
+/** Builds the job's description, except for its deadline. */
 export async function buildDescription(
   { market, rpc }: Pick<JobContext, "market" | "rpc">,
   request: JobSpec & Pick<JobRequest, "after">,
@@ -200,9 +208,9 @@ export async function buildDescription(
   const { chainId, contract, address } = market;
   const owner = { chainId, contract, service: "jobs", owner: address } as const;
   const { cpu, memoryMb, verifiedOnly, network, command, replication, tier } = request;
-  const isWithEnv = Object.keys(request.env).length > 0;
+  const hasEnv = Object.keys(request.env).length > 0;
   return {
-    ...(isWithEnv && {
+    ...(hasEnv && {
       env: await verifyKeyAndSeal(
         await market.ask<SealingKey>("GET /api/v1/jobs/env-key"),
         rpc,
@@ -211,7 +219,8 @@ export async function buildDescription(
       ),
     }),
     ...(module === null ? { kind: "docker", image: request.image } : { kind: "wasm", module }),
-    // A module gets the names of its inputs as arguments. If some are still to come, the cluster names them all.
+    // By default a module gets the names of its inputs as arguments. If some inputs come from predecessor jobs, the
+    // cluster fills in all the names.
     command: module !== null && command.length === 0 && !request.after ? inputs : command,
     inputs,
     requirements: { cpu, memoryMb, verifiedOnly, network },
@@ -267,26 +276,26 @@ async function followJobBook(market: Market, address: string): Promise<void> {
 
 const isForbidden = ({ status }: RefusedError): boolean => status === 401 || status === 403;
 
-/** For callers that may not ask for sources: anyone may see the contract's first job. */
+/** A fallback for callers without permission to read event sources: anyone may read the contract's first job. */
 async function isFollowingBook(market: Market, address: string): Promise<boolean> {
   const options = { params: { id: "c1" } };
-  const first = await market
+  const firstJob = await market
     .ask<{ readonly chain: { readonly book: string } | null }>("GET /api/v1/jobs/:id", options)
     .catch(() => null);
-  return first?.chain?.book === address;
+  return firstJob?.chain?.book === address;
 }
 
-const knownMsMax = 60_000;
+const jobVisibleTimeoutMs = 60_000;
 
 /** Waits until a quorum of members has seen the job on the chain. */
 export async function waitUntilKnown(market: Market, id: string): Promise<void> {
-  const endMs = Date.now() + knownMsMax;
+  const deadlineMs = Date.now() + jobVisibleTimeoutMs;
   for (;;) {
     try {
       await market.ask("GET /api/v1/jobs/:id", { params: { id } });
       return;
     } catch (error) {
-      if (!(error instanceof RefusedError) || error.status !== 404 || Date.now() > endMs)
+      if (!(error instanceof RefusedError) || error.status !== 404 || Date.now() > deadlineMs)
         throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, 500));

@@ -11,12 +11,12 @@ export type ReputationBook = {
   readonly chainId: number;
   /** The contract's address, for `REPUTATION_BOOK` of the nodes. */
   readonly book: string;
-  /** The cluster's wallet that writes there. It needs coins for that. */
+  /** The cluster's wallet that writes to the contract. It needs coins for gas. */
   readonly writer: string;
   readonly owner: string;
 };
 
-const knownMsMax = 30_000;
+const walletTimeoutMs = 30_000;
 const pollMs = 200;
 
 /**
@@ -45,8 +45,8 @@ export type ReputationContext = {
 
 /** This may take a while: the leader has to ask its enclave first. */
 async function fetchWriter(market: ReputationContext["market"]): Promise<string> {
-  const endMs = Date.now() + knownMsMax;
-  while (Date.now() < endMs) {
+  const deadlineMs = Date.now() + walletTimeoutMs;
+  while (Date.now() < deadlineMs) {
     const { wallet } = await market.ask<{ readonly wallet: string | null }>(
       "POST /api/v1/reputation/wallet",
     );

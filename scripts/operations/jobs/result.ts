@@ -1,4 +1,4 @@
-/** Writes the files of a result into a folder. Their names come from a worker, whom nobody has to trust. */
+/** Writes the files of a result into a folder. Their names come from a worker, and are not trusted. */
 import { constants, copyFile, lstat, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
@@ -11,11 +11,14 @@ type ResultFiles = {
   readonly resultNames?: readonly string[] | null;
 };
 
-/** A file keeps its CID as its name if it has no other, or a hidden one: programs obey files such as `.git/config`. */
+/**
+ * A file is named by its CID if it has no name, or if its path is hidden. Hidden files such as `.git/config` could
+ * configure other programs.
+ */
 export function resolveResultPaths({ result, resultNames }: ResultFiles) {
   const names = resultPaths.safeParse(resultNames).data ?? [];
-  return result.map((cid, at) => {
-    const name = names[at];
+  return result.map((cid, index) => {
+    const name = names[index];
     return { cid, path: name === undefined || /(^|\/)\./.test(name) ? cid : name };
   });
 }
@@ -23,7 +26,7 @@ export function resolveResultPaths({ result, resultNames }: ResultFiles) {
 /** A path from `/output` that could not be written. Its file is there under its CID. */
 export type UnwrittenPath = { readonly path: string; readonly reason: string };
 
-/** Writes each file under its CID, and a copy under its path. No path can keep a file from being written. */
+/** Writes each file under its CID, and a copy under its path. So every file is written even if its path is unusable. */
 export async function writeResult(
   content: Content,
   job: ResultFiles,
@@ -31,7 +34,7 @@ export async function writeResult(
 ): Promise<readonly UnwrittenPath[]> {
   await makeFolder(dir);
   const { signal } = new AbortController();
-  // These come first, because a path may be the CID of another file.
+  // Write the files named by CID first, because one file's path may equal another file's CID.
   for (const cid of new Set(job.result)) {
     await writeFile(join(dir, cid), await content.fetch(cid, signal));
   }
@@ -44,15 +47,15 @@ export async function writeResult(
   return unwritten;
 }
 
-/** @throws Error rather than follow a link, or replace a file that holds something else */
+/** @throws Error instead of following a link, or of replacing a file that has different content */
 async function copyInside(dir: string, cid: string, path: string): Promise<void> {
   if (path === cid) return;
   let folder = dir;
-  for (const part of path.split("/").slice(0, -1)) {
-    folder = join(folder, part);
-    const found = await lstat(folder).catch(() => null);
-    if (found === null) await makeFolder(folder);
-    else if (!found.isDirectory()) throw new Error(`${folder} is a file or a link, not a folder`);
+  for (const segment of path.split("/").slice(0, -1)) {
+    folder = join(folder, segment);
+    const stats = await lstat(folder).catch(() => null);
+    if (stats === null) await makeFolder(folder);
+    else if (!stats.isDirectory()) throw new Error(`${folder} is a file or a link, not a folder`);
   }
   const [from, to] = [join(dir, cid), join(dir, path)];
   await copyFile(from, to, constants.COPYFILE_EXCL).catch(async (error) => {

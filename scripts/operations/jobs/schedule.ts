@@ -1,4 +1,7 @@
-/** Recurring jobs. Paid ones are funded ahead, one job per run; unpaid ones run by a schedule. */
+/**
+ * Recurring jobs. Paid jobs are funded in advance, one job per run. Unpaid jobs are posted by a schedule in the
+ * cluster.
+ */
 import { nextDueTime, parseCalendar } from "../../../node/src/services/jobs/calendar.ts";
 import type { Schedule } from "../../../node/src/services/jobs/schema.ts";
 import { columns } from "../../lib/columns.ts";
@@ -20,26 +23,32 @@ export type ScheduleRequest = Omit<Series, "times"> & {
 };
 type ListedSchedule = Omit<Schedule, "job" | "timer"> & { readonly name: string };
 
-/** How long members keep the files that a creator signs for, and those that come with the permission. */
+/**
+ * How many days members keep uploaded files: `signed` for uploads that a creator signs, `permitted` for uploads by a
+ * caller with upload permission.
+ */
 const retentionDays = { signed: 30, permitted: 3_650 };
 
 const formatTime = (ms: number): string => new Date(ms).toISOString();
 
-/** @returns in seconds @throws UsageError */
+/**
+ * @returns the start times, in seconds since the Unix epoch
+ * @throws UsageError
+ */
 export function computeStartTimes(
   { every, timeZone, times }: Series,
   work: JobSpec,
 ): readonly number[] {
   const calendar = parseCalendar(every);
-  const starts: number[] = [];
-  for (let afterMs = Date.now(); starts.length < times; ) {
+  const startTimes: number[] = [];
+  for (let afterMs = Date.now(); startTimes.length < times; ) {
     const nextMs = calendar && nextDueTime(calendar, timeZone, afterMs);
     if (nextMs === null) throw new UsageError(`--every ${every}: expected a day that exists`);
     requireFilesKept(work, nextMs / 1_000);
-    starts.push(nextMs / 1_000);
+    startTimes.push(nextMs / 1_000);
     afterMs = nextMs;
   }
-  return starts;
+  return startTimes;
 }
 
 /** @throws UsageError if the job's files would be gone before its deadline */
@@ -53,14 +62,14 @@ export function requireFilesKept({ module, inputs, hours }: JobSpec, start: numb
 }
 
 export async function postSeries(
-  parts: JobContext,
-  wanted: JobRequest,
-  starts: readonly number[],
+  context: JobContext,
+  request: JobRequest,
+  startTimes: readonly number[],
   log: (message: string) => void,
 ) {
   const jobs = [];
-  for (const notBefore of starts) {
-    const posted = await postJob(parts, { ...wanted, notBefore }, log);
+  for (const notBefore of startTimes) {
+    const posted = await postJob(context, { ...request, notBefore }, log);
     log(`${posted.id} waits until ${formatTime(notBefore * 1_000)}`);
     jobs.push({ ...posted, notBefore });
   }
@@ -69,15 +78,15 @@ export async function postSeries(
 }
 
 export async function schedule(
-  parts: Pick<JobContext, "market" | "rpc">,
+  context: Pick<JobContext, "market" | "rpc">,
   { name, every, timeZone, work }: ScheduleRequest,
 ) {
-  const { market } = parts;
+  const { market } = context;
   const files = await readJobFiles(work);
   for (const body of files.all.values()) {
     await market.raw("POST", `/api/v1/content?days=${retentionDays.permitted}`, { body });
   }
-  const job = await buildDescription(parts, work, files);
+  const job = await buildDescription(context, work, files);
   const body = { when: every, timeZone, withinSeconds: work.hours * 3_600, job };
   const stored = await market.signedCall<ListedSchedule>("PUT /api/v1/schedules/:name", body, {
     name,

@@ -16,7 +16,7 @@ export type Settlement = {
   readonly outcome: "confirmed" | "halved" | "refunded";
 };
 
-const decidedMsMax = 60_000;
+const decisionTimeoutMs = 60_000;
 const pollMs = 500;
 
 /** @throws Error if the cluster has not decided */
@@ -57,27 +57,27 @@ export async function settleJob(
         throw new Error(`${id}: its contract refunds the creator ${when}`, { cause });
       });
     }
-    const owed = { whose: creator, token };
-    if ((await readCredit(rpc, book, owed)) > 0n) await claim(account, book, owed);
+    const credit = { whose: creator, token };
+    if ((await readCredit(rpc, book, credit)) > 0n) await claim(account, book, credit);
     return { paid: creator, outcome: "refunded" };
   }
   // The job's worker may have settled it first.
   if (chain.closedIn === null) await settle(account, book, { id, worker, proof });
   const paid = worker ?? creator;
   for (const whose of outcome === "halved" ? [paid, creator] : [paid]) {
-    const owed = { whose, token };
-    if ((await readCredit(rpc, book, owed)) > 0n) await claim(account, book, owed);
+    const credit = { whose, token };
+    if ((await readCredit(rpc, book, credit)) > 0n) await claim(account, book, credit);
   }
   return { paid, outcome };
 }
 
 /** Members sign the decision some seconds after it was written. */
 async function waitForProof(market: Market, key: string): Promise<string> {
-  const endMs = Date.now() + decidedMsMax;
+  const deadlineMs = Date.now() + decisionTimeoutMs;
   for (;;) {
     const proof = await market.proof(key);
     const { held } = JSON.parse(proof) as { readonly held: unknown };
-    if (held !== null || Date.now() > endMs) return proof;
+    if (held !== null || Date.now() > deadlineMs) return proof;
     await pause(pollMs);
   }
 }

@@ -23,19 +23,22 @@ export type JobView = {
   /** The worker's pay, in the token's smallest unit. `token` is null for the chain's own coin. */
   readonly reward: string;
   readonly token: string | null;
-  /** When its present state ends by itself, in seconds since the Unix epoch. */
+  /** When the job's current state times out, in seconds since the Unix epoch. */
   readonly endsAt: number;
-  /** CIDs. */
+  /** The CIDs of the result files. */
   readonly result: readonly string[];
-  /** Their paths in `/output`; null: the worker named none. Earlier releases leave it out. */
+  /**
+   * The paths of the result files in `/output`; null if the worker reported none. Members of earlier releases omit this
+   * field.
+   */
   readonly resultNames?: readonly string[] | null;
-  /** Whether it waits for the jobs in `after`, or for `notBefore`, in seconds. */
+  /** Whether the job is waiting for the jobs in `after`, or for the time `notBefore` (in seconds). */
   readonly isPostponed?: boolean;
   readonly after?: readonly string[];
   readonly afterState?: string;
   readonly notBefore?: number | null;
   readonly lastError: string | null;
-  /** Workers that have failed at it, or stopped responding. */
+  /** Workers that have failed to run the job, or stopped responding. */
   readonly failedBy?: readonly string[];
   readonly disputeReason: string | null;
   /** `book`: the contract that has its money; `closedIn`: the transaction that paid it out, or null. */
@@ -44,7 +47,7 @@ export type JobView = {
 export type JobDetails = JobView & {
   /** The job's output; null: not known. */
   readonly output: string | null;
-  /** The fee in percent of everything that the creator paid; null: the chain does not say. */
+  /** The fee, in percent of the creator's total payment; null if it could not be read from the chain. */
   readonly feePercent: number | null;
   /** Paths that `--dir` left out; absent if there are none. */
   readonly unwritten?: readonly UnwrittenPath[];
@@ -87,14 +90,14 @@ export async function inspectJob(
 export function formatJob(job: JobDetails): string {
   const { id, status, worker, progress, reward, token, feePercent } = job;
   const { lastError, disputeReason, output, unwritten = [] } = job;
-  const paid = token === null ? Value.formatEther(BigInt(reward)) : `${reward} of ${token}`;
+  const rewardText = token === null ? Value.formatEther(BigInt(reward)) : `${reward} of ${token}`;
   const rows: readonly (readonly [string, string | null])[] = [
     ["state", `${status}: ${formatNextStep(job)}`],
     ["worker", worker],
     ["progress", `${progress} %`],
     [
       "reward",
-      `${paid}${feePercent ? `, after a fee of ${feePercent} % that votes have set` : ""}`,
+      `${rewardText}${feePercent ? `, after a fee of ${feePercent} % that votes have set` : ""}`,
     ],
     ["last error", lastError],
     ["dispute", disputeReason],
@@ -103,9 +106,9 @@ export function formatJob(job: JobDetails): string {
     ),
     ...unwritten.map(({ path, reason }) => ["only by CID", `${path}: ${reason}`] as const),
   ];
-  const known = rows.flatMap(([name, text]) => (text ? [[name, text]] : []));
-  const printed = output === null || output === "" ? [] : ["it printed:", output.trimEnd()];
-  return [id, ...columns(known), ...printed].join("\n");
+  const filledRows = rows.flatMap(([name, text]) => (text ? [[name, text]] : []));
+  const outputLines = output === null || output === "" ? [] : ["it printed:", output.trimEnd()];
+  return [id, ...columns(filledRows), ...outputLines].join("\n");
 }
 
 function formatDependencies({ after = [], afterState, notBefore }: JobView): string {
@@ -116,7 +119,7 @@ function formatDependencies({ after = [], afterState, notBefore }: JobView): str
 
 function formatNextStep(job: JobView): string {
   const { id, kind, status, endsAt, chain, failedBy = [] } = job;
-  // A creator can name a deadline that no calendar has.
+  // A creator can set a deadline beyond the range of `Date`.
   const until = endsAt > 8.64e12 ? "for ever" : `until ${new Date(endsAt * 1_000).toISOString()}`;
   switch (status) {
     case "open": {
@@ -126,9 +129,12 @@ function formatNextStep(job: JobView): string {
       if (job.isPostponed)
         return `it waits ${formatDependencies(job)}, and can be handed in ${until}`;
       const countAttempts = (worker: string) => failedBy.filter((each) => each === worker).length;
-      const out = [...new Set(failedBy)].filter((worker) => countAttempts(worker) >= attemptsMax);
-      const other = out.length === 0 ? "" : ` other than ${out.join(", ")}`;
-      return `it waits for a worker${other}, and can be handed in ${until}`;
+      const excludedWorkers = [...new Set(failedBy)].filter(
+        (worker) => countAttempts(worker) >= attemptsMax,
+      );
+      const exclusionNote =
+        excludedWorkers.length === 0 ? "" : ` other than ${excludedWorkers.join(", ")}`;
+      return `it waits for a worker${exclusionNote}, and can be handed in ${until}`;
     }
     case "submitted":
       return `look at the result ${until}; then it is ${chain === null ? "confirmed" : "paid"} unless you dispute it`;

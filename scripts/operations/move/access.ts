@@ -4,7 +4,7 @@ import type { Cluster } from "./cluster.ts";
 import { decodeKey } from "./keys.ts";
 
 export type Grant = {
-  /** For people. */
+  /** A human-readable description. */
   readonly text: string;
   /** A call of etcd's API. */
   readonly path: string;
@@ -12,7 +12,7 @@ export type Grant = {
 };
 
 export type Access = {
-  /** In an order in which they can be made. */
+  /** In an order in which the calls can be executed. */
   readonly grants: readonly Grant[];
   readonly roles: readonly string[];
   readonly users: readonly string[];
@@ -60,8 +60,8 @@ export async function readAccess(store: Store): Promise<Access> {
 /** The grants of `wanted` that `present` lacks. */
 export function missingGrants(wanted: Access, present: Access): readonly Grant[] {
   const grantKey = ({ path, body }: Grant) => JSON.stringify([path, body]);
-  const ids = new Set(present.grants.map(grantKey));
-  return wanted.grants.filter((grant) => !ids.has(grantKey(grant)));
+  const presentGrantKeys = new Set(present.grants.map(grantKey));
+  return wanted.grants.filter((grant) => !presentGrantKeys.has(grantKey(grant)));
 }
 
 /** Users that sign in with a password or a certificate; the store does not tell which. */
@@ -70,8 +70,8 @@ export function passwordUsers({ users }: Access): readonly string[] {
 }
 
 /**
- * The API adds the roles that the contract gives to its owner and to workloads. They must not be copied: stored in the
- * new cluster, they would outlast a change of owner or `workload --remove`.
+ * The API adds the roles that the contract gives to its owner and to workloads. These roles must not be copied: if they
+ * were stored in the new cluster, they would outlast a change of owner or `workload --remove`.
  */
 async function readStoredRoles({ etcd, owner, workloads }: Store, name: string): Promise<string[]> {
   const { roles = [] } = (await etcd.ask("auth/user/get", { name })) as { roles?: string[] };

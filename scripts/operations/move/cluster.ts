@@ -45,10 +45,10 @@ const callMsMax = 30_000;
  * The caller closes `etcd`.
  *
  * @param side the option that names this cluster, for messages
- * @throws UsageError if it is no cluster of that chain, or the caller is not its root
+ * @throws UsageError if the URL is not a cluster on that chain, or the caller is not the cluster's root user
  */
-export async function openCluster(place: ClusterAccess, side: "from" | "to"): Promise<Cluster> {
-  const { url, rpcUrl, password } = place;
+export async function openCluster(access: ClusterAccess, side: "from" | "to"): Promise<Cluster> {
+  const { url, rpcUrl, password } = access;
   const { id: chainId = null, contract: named = null } =
     (await call<Status>(url, "/status", {}))?.chain ?? {};
   if (chainId === null || named === null) {
@@ -75,12 +75,12 @@ export async function openCluster(place: ClusterAccess, side: "from" | "to"): Pr
     "latest",
   );
 
-  const { etcd, hasPermissions } = await signIn(place, side);
+  const { etcd, hasPermissions } = await signIn(access, side);
   async function headers(): Promise<Record<string, string>> {
     const { token } =
       hasPermissions && password !== undefined
         ? await etcd.ask("auth/authenticate", { name: "root", password })
-        : place;
+        : access;
     return token === undefined ? {} : { authorization: `Bearer ${token}` };
   }
   return {
@@ -95,8 +95,8 @@ export async function openCluster(place: ClusterAccess, side: "from" | "to"): Pr
     hasPermissions,
     get: async (path) => call(url, path, { headers: await headers() }),
     async put(path, body) {
-      const json = { ...(await headers()), "content-type": "application/json" };
-      await call(url, path, { method: "PUT", headers: json, body: JSON.stringify(body) });
+      const jsonHeaders = { ...(await headers()), "content-type": "application/json" };
+      await call(url, path, { method: "PUT", headers: jsonHeaders, body: JSON.stringify(body) });
     },
   };
 }
@@ -105,7 +105,10 @@ export function fetchSource(cluster: Cluster, name: string): Promise<Source | nu
   return cluster.get<Source>(`/api/v1/events/sources/${name}`);
 }
 
-/** Development chains all have one id, and even the same addresses. Their first blocks differ. */
+/**
+ * Development chains all have the same chain id, and even the same addresses. So this also compares the hashes of their
+ * genesis blocks.
+ */
 export async function isSameChain(one: Cluster, other: Cluster): Promise<boolean> {
   if (one.chainId !== other.chainId) return false;
   const [first, second] = await Promise.all(
@@ -135,8 +138,10 @@ async function signIn({ url, token, password }: ClusterAccess, side: string) {
     etcd?.close();
     if (!hasPermissions) throw cause;
     const reason = describeError(cause).replace(/: expected --user.*/, "");
-    const ways = `--${side}-token, or its password in ${side.toUpperCase()}_PASSWORD`;
-    throw new UsageError(`${reason}: expected root's login token in ${ways}`, { cause });
+    const credentialOptions = `--${side}-token, or its password in ${side.toUpperCase()}_PASSWORD`;
+    throw new UsageError(`${reason}: expected root's login token in ${credentialOptions}`, {
+      cause,
+    });
   }
 }
 

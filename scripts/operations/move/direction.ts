@@ -7,16 +7,19 @@ import { viemAt } from "../../lib/viem.ts";
 import type { Cluster } from "./cluster.ts";
 import { isClientKey, type KeyInventory } from "./keys.ts";
 
-const ownerSet = AbiEvent.fromAbi(membershipAbi, "OwnershipTransferred");
+const ownershipTransferredEvent = AbiEvent.fromAbi(membershipAbi, "OwnershipTransferred");
 
 /** @throws UsageError */
 export async function requireNewerTarget(
-  old: Cluster,
-  next: Cluster,
+  oldCluster: Cluster,
+  newCluster: Cluster,
   sharesChain: boolean,
 ): Promise<void> {
-  if (next.version < old.version || (sharesChain && (await isCreatedBefore(next, old)))) {
-    throw swappedError(`the contract of ${next.url} is older than that of ${old.url}`);
+  if (
+    newCluster.version < oldCluster.version ||
+    (sharesChain && (await isCreatedBefore(newCluster, oldCluster)))
+  ) {
+    throw swappedError(`the contract of ${newCluster.url} is older than that of ${oldCluster.url}`);
   }
 }
 
@@ -33,7 +36,7 @@ export function swappedError(symptom: string): UsageError {
   );
 }
 
-/** Endpoints may limit searches for events, or lack old states. If one does both, the result is false. */
+/** Endpoints may limit log searches, or lack old state. If an endpoint has both limitations, the result is false. */
 async function isCreatedBefore(one: Cluster, other: Cluster): Promise<boolean> {
   const [first, second] = await Promise.all(
     [one, other].map((cluster) =>
@@ -46,24 +49,24 @@ async function isCreatedBefore(one: Cluster, other: Cluster): Promise<boolean> {
 }
 
 async function findCreationBlockByEvent({ rpc, contract }: Cluster): Promise<bigint> {
-  const [created] = await viemAt(rpc).getLogs({
+  const [creationLog] = await viemAt(rpc).getLogs({
     address: contract as Address,
-    event: ownerSet,
+    event: ownershipTransferredEvent,
     args: { previousOwner: `0x${"0".repeat(40)}` },
     fromBlock: 0n,
   });
-  if (created === undefined) throw new Error("the endpoint has dropped old events");
-  return created.blockNumber;
+  if (creationLog === undefined) throw new Error("the endpoint has dropped old events");
+  return creationLog.blockNumber;
 }
 
 async function findCreationBlockByCode({ rpc, contract }: Cluster): Promise<bigint> {
   const { getBlock, getCode } = viemAt(rpc);
-  let [least, most] = [0n, (await getBlock()).number];
-  while (least < most) {
-    const blockNumber = (least + most) / 2n;
+  let [low, high] = [0n, (await getBlock()).number];
+  while (low < high) {
+    const blockNumber = (low + high) / 2n;
     const code = await getCode({ address: contract as Address, blockNumber });
-    if (code === undefined) least = blockNumber + 1n;
-    else most = blockNumber;
+    if (code === undefined) low = blockNumber + 1n;
+    else high = blockNumber;
   }
-  return most;
+  return high;
 }

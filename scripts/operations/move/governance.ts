@@ -11,7 +11,10 @@ import { nullIfLacking, viemAt } from "../../lib/viem.ts";
 import { type Cluster, fetchSource, type Source } from "./cluster.ts";
 
 export type Governance = {
-  /** Whether the new cluster takes it over. It does not if it follows another one, or is on another chain. */
+  /**
+   * Whether the new cluster takes over this governance. It does not if it follows another governance, or is on another
+   * chain.
+   */
   readonly isKept: boolean;
   readonly timelock: string;
   readonly staking: string;
@@ -26,24 +29,24 @@ type Plan = {
   readonly missing: ReadonlyMap<string, Source>;
 };
 
-const names = ["clustertoken", "staking", "governor", "timelock", "clusterparams"];
+const sourceNames = ["clustertoken", "staking", "governor", "timelock", "clusterparams"];
 const secondsPerDay = 86_400;
 const timelockAbi = Abi.from(["function getMinDelay() view returns (uint256)"]);
 
 export async function planGovernance(
-  old: Cluster,
-  next: Cluster,
+  oldCluster: Cluster,
+  newCluster: Cluster,
   isSameChain: boolean,
 ): Promise<Plan> {
   const [wanted, present] = await Promise.all([
-    fetchGovernanceSources(old),
-    fetchGovernanceSources(next),
+    fetchGovernanceSources(oldCluster),
+    fetchGovernanceSources(newCluster),
   ]);
   const [staking, timelock] = [wanted.get("staking")?.address, wanted.get("timelock")?.address];
   if (staking === undefined || timelock === undefined)
     return { governance: null, missing: new Map() };
-  await readVersion(old.rpc, staking, "ClusterStaking");
-  const { readContract } = viemAt(old.rpc);
+  await readVersion(oldCluster.rpc, staking, "ClusterStaking");
+  const { readContract } = viemAt(oldCluster.rpc);
   const contract = { address: staking, abi: clusterStakingAbi };
   const staked = await readContract({ ...contract, functionName: "totalStaked" });
   const coolDown = await readContract({ ...contract, functionName: "COOL_DOWN_SECONDS" });
@@ -65,8 +68,8 @@ export async function findOwningTimelock({
 }: Cluster): Promise<string | null> {
   const { readContract } = viemAt(rpc);
   const membership = { address: contract as Address, abi: membershipAbi };
-  const offered = await readContract({ ...membership, functionName: "pendingOwner" });
-  for (const address of [owner as Address, offered]) {
+  const pendingOwner = await readContract({ ...membership, functionName: "pendingOwner" });
+  for (const address of [owner as Address, pendingOwner]) {
     const call = readContract({ address, abi: timelockAbi, functionName: "getMinDelay" });
     if ((await call.catch(nullIfLacking)) !== null) return address.toLowerCase();
   }
@@ -74,10 +77,10 @@ export async function findOwningTimelock({
 }
 
 async function fetchGovernanceSources(cluster: Cluster): Promise<ReadonlyMap<string, Source>> {
-  const found = new Map<string, Source>();
-  for (const name of names) {
+  const sources = new Map<string, Source>();
+  for (const name of sourceNames) {
     const source = await fetchSource(cluster, name);
-    if (source !== null) found.set(name, source);
+    if (source !== null) sources.set(name, source);
   }
-  return found;
+  return sources;
 }

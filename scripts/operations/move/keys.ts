@@ -1,6 +1,6 @@
 /**
  * Chooses the keys that a move carries over, and copies them. The clients' values may not fit into memory, so they are
- * compared by their hashes, and read once more for the copy.
+ * compared by their hashes, and read again for the copy.
  */
 import { createHash, type Hash, hash } from "node:crypto";
 import { services } from "../../../node/src/services/registry.ts";
@@ -12,7 +12,10 @@ import { servicesPrefix } from "../store/leftOut.ts";
 import { restoreKeys } from "../store/restore.ts";
 import { readKeys } from "../store/save.ts";
 
-/** The values of services are kept, as they are in the nodes' memory too. */
+/**
+ * `value` is null for clients' keys. The values of services are kept in memory here, because the nodes also hold them
+ * in memory.
+ */
 type ListedKey = Omit<SavedKey, "value"> & {
   readonly valueHash: string;
   readonly value: string | null;
@@ -30,7 +33,7 @@ export type KeyInventory = {
   readonly services: ReadonlySet<string>;
 };
 
-/** A cluster that was moved to has this key. */
+/** This key marks a cluster that has been the target of a move. */
 export const recordKey = `${servicesPrefix}move`;
 
 /** The data of the other built-in services depend on the old contract, its members or its app's keys. */
@@ -47,18 +50,18 @@ const operationsMax = 128;
 export async function readCarried(etcd: Etcd): Promise<KeyInventory> {
   const carried: ListedKey[] = [];
   const totalHash = createHash("sha256");
-  const left = new Set<string>();
+  const servicesLeftBehind = new Set<string>();
   const leased: ListedKey[] = [];
   let revision = "";
   for (const prefix of ["", servicesPrefix]) {
-    const read = await readKeys(etcd, prefix);
-    revision ||= read.revision;
-    for await (const saved of read.keys) {
+    const listing = await readKeys(etcd, prefix);
+    revision ||= listing.revision;
+    for await (const saved of listing.keys) {
       const [, service = ""] = prefix === "" ? [] : decodeKey(saved).split("/");
       const { key, value, lease } = saved;
       const valueHash = hash("sha256", value, "base64");
       const listed = { ...saved, valueHash, value: prefix === "" ? null : value };
-      if (skippedServices.has(service)) left.add(service);
+      if (skippedServices.has(service)) servicesLeftBehind.add(service);
       else if (lease !== undefined) leased.push(listed);
       else {
         carried.push(listed);
@@ -66,7 +69,7 @@ export async function readCarried(etcd: Etcd): Promise<KeyInventory> {
       }
     }
   }
-  return { carried, hash: totalHash, leased, revision, services: left };
+  return { carried, hash: totalHash, leased, revision, services: servicesLeftBehind };
 }
 
 /** @throws Error if the store has compacted that revision */
@@ -78,16 +81,18 @@ function atRevision(etcd: Etcd, revision: string): Etcd {
   return { ...etcd, ask: (path, body) => etcd.ask(path, { ...body, revision }) };
 }
 
-/** The target's keys that a copy affects: those without a lease, and those that it will write. */
+/**
+ * The target's keys that a copy affects: all keys without a lease, and the leased keys that the copy will overwrite.
+ */
 export function findAffectedKeys(
   present: KeyInventory,
   wanted: KeyInventory,
 ): readonly ListedKey[] {
-  const needed = new Set(wanted.carried.map(({ key }) => key));
-  return [...present.carried, ...present.leased.filter(({ key }) => needed.has(key))];
+  const wantedKeys = new Set(wanted.carried.map(({ key }) => key));
+  return [...present.carried, ...present.leased.filter(({ key }) => wantedKeys.has(key))];
 }
 
-/** What a copy does to the keys that the target has, by their names. */
+/** The names of the target's keys that a copy deletes or replaces. */
 export type Losses = { readonly deleted: readonly string[]; readonly replaced: readonly string[] };
 
 /** @param guarded tables that are left as they are */
@@ -96,11 +101,13 @@ export function findLosses(
   wanted: readonly ListedKey[],
   guarded: readonly string[] = [],
 ): Losses {
-  const needed = new Set(wanted.map(({ key }) => key));
-  const lost = findDiffering(present, wanted).filter((each) => !guarded.includes(findTable(each)));
+  const wantedKeys = new Set(wanted.map(({ key }) => key));
+  const lostKeys = findDiffering(present, wanted).filter(
+    (each) => !guarded.includes(findTable(each)),
+  );
   return {
-    deleted: lost.filter(({ key }) => !needed.has(key)).map(decodeKey),
-    replaced: lost.filter(({ key }) => needed.has(key)).map(decodeKey),
+    deleted: lostKeys.filter(({ key }) => !wantedKeys.has(key)).map(decodeKey),
+    replaced: lostKeys.filter(({ key }) => wantedKeys.has(key)).map(decodeKey),
   };
 }
 
@@ -118,7 +125,7 @@ export function isClientKey(saved: ListedKey): boolean {
   return findTable(saved) === "";
 }
 
-/** The keys that `present` has with a lease or another value than `wanted`, or that `wanted` lacks. */
+/** The keys of `present` that have a lease, have a different value in `wanted`, or are missing from `wanted`. */
 function findDiffering(
   present: readonly ListedKey[],
   wanted: readonly ListedKey[],
@@ -130,11 +137,11 @@ function findDiffering(
 }
 
 /**
- * Makes the store equal to the source. Only a refusal shows which tables of the user's own services are guarded, so each
- * table is written by itself.
+ * Makes the target store equal to the source. The only way to find out that a table of a user-defined service is
+ * guarded is a refused write, so each table is written separately.
  *
  * @param source the old store, and the keys that were read from it
- * @param present the store's keys
+ * @param present the target store's keys
  * @returns the guarded tables, which are left as they are
  */
 export async function copyKeys(
@@ -143,7 +150,7 @@ export async function copyKeys(
   present: readonly ListedKey[],
 ): Promise<readonly string[]> {
   const { carried: wanted, revision } = source.keys;
-  const old = atRevision(source.etcd, revision);
+  const oldStore = atRevision(source.etcd, revision);
   const wantedKeys = new Set(wanted.map(({ key }) => key));
   const unleased = present.filter(({ lease }) => lease === undefined);
   const toPut = Map.groupBy(findDiffering(wanted, unleased), findTable);
@@ -156,7 +163,7 @@ export async function copyKeys(
   for (const table of new Set([...toPut.keys(), ...toDelete.keys()])) {
     try {
       await deleteKeys(etcd, toDelete.get(table) ?? []);
-      await restoreKeys(etcd, withValues(toPut.get(table) ?? [], old), "overwrite");
+      await restoreKeys(etcd, withValues(toPut.get(table) ?? [], oldStore), "overwrite");
     } catch (error) {
       if (table === "" || !describeError(error).includes(errors.guardedKey[0])) throw error;
       guarded.push(table);
@@ -167,7 +174,7 @@ export async function copyKeys(
 
 function withValues(
   keys: readonly ListedKey[],
-  old: Etcd,
+  oldStore: Etcd,
 ): SavedKeys & { readonly length: number } {
   return {
     length: keys.length,
@@ -178,7 +185,7 @@ function withValues(
         else yield { key, value };
       }
       if (unread.size === 0) return;
-      for await (const saved of (await readKeys(old, "")).keys) {
+      for await (const saved of (await readKeys(oldStore, "")).keys) {
         if (unread.has(saved.key)) yield saved;
       }
     },
@@ -189,15 +196,15 @@ export function decodeKey({ key }: Pick<SavedKey, "key">): string {
   return Buffer.from(key, "base64").toString();
 }
 
-/** Such as `dstack-cluster/desks/bookings`; "" for the keys of clients. */
+/** Returns the key's table, such as `dstack-cluster/desks/bookings`, or "" for a client's key. */
 function findTable(saved: ListedKey): string {
   const name = decodeKey(saved);
   return name.startsWith(servicesPrefix) ? name.split("/", 3).join("/") : "";
 }
 
 async function deleteKeys({ ask }: Etcd, keys: readonly ListedKey[]): Promise<void> {
-  for (let at = 0; at < keys.length; at += operationsMax) {
-    const some = keys.slice(at, at + operationsMax);
-    await ask("kv/txn", { success: some.map(({ key }) => ({ request_delete_range: { key } })) });
+  for (let offset = 0; offset < keys.length; offset += operationsMax) {
+    const batch = keys.slice(offset, offset + operationsMax);
+    await ask("kv/txn", { success: batch.map(({ key }) => ({ request_delete_range: { key } })) });
   }
 }

@@ -22,14 +22,14 @@ type Proposal = {
   readonly calls: readonly { readonly to: string; readonly data: string }[];
 };
 
-const callsAtOnce = 20n;
+const concurrentCalls = 20n;
 
-export async function findUnsettled(old: Cluster): Promise<Unsettled> {
-  const { jobBook } = await findJobAddresses(old.rpc, old.contract);
-  const books = new Set([jobBook, (await fetchSource(old, "jobbook"))?.address ?? jobBook]);
+export async function findUnsettled(oldCluster: Cluster): Promise<Unsettled> {
+  const { jobBook } = await findJobAddresses(oldCluster.rpc, oldCluster.contract);
+  const books = new Set([jobBook, (await fetchSource(oldCluster, "jobbook"))?.address ?? jobBook]);
   const jobs: string[] = [];
-  for (const book of books) jobs.push(...(await unpaidJobs(old, book)));
-  return { jobs, proposals: await openProposals(old, [old.contract, ...books]) };
+  for (const book of books) jobs.push(...(await unpaidJobs(oldCluster, book)));
+  return { jobs, proposals: await openProposals(oldCluster, [oldCluster.contract, ...books]) };
 }
 
 /** Asks the chain, because the members may not have seen the newest jobs yet. */
@@ -39,35 +39,42 @@ async function unpaidJobs({ rpc }: Cluster, address: Address): Promise<readonly 
   await readVersion(rpc, address, "JobBook");
   const book = { address, abi: jobBookAbi };
   const count = await readContract({ ...book, functionName: "jobCount" });
-  async function unpaid(id: bigint): Promise<readonly string[]> {
+  async function idIfUnpaid(id: bigint): Promise<readonly string[]> {
     const { escrow } = await readContract({ ...book, functionName: "jobOf", args: [id] });
     return escrow > 0n ? [`c${id}`] : [];
   }
-  const found: string[] = [];
-  for (let first = 1n; first <= count; first += callsAtOnce) {
-    const ids = Array.from({ length: Number(callsAtOnce) }, (_, at) => first + BigInt(at));
-    found.push(...(await Promise.all(ids.filter((id) => id <= count).map(unpaid))).flat());
+  const unpaidIds: string[] = [];
+  for (let first = 1n; first <= count; first += concurrentCalls) {
+    const ids = Array.from(
+      { length: Number(concurrentCalls) },
+      (_, offset) => first + BigInt(offset),
+    );
+    unpaidIds.push(...(await Promise.all(ids.filter((id) => id <= count).map(idIfUnpaid))).flat());
   }
-  return found;
+  return unpaidIds;
 }
 
-/** A call counts if it goes to one of the contracts, or has one as an argument, as calls of `Workloads` do. */
+/**
+ * A proposal is relevant if one of its calls goes to one of the contracts, or has one of them as an argument, as calls
+ * to `Workloads` do.
+ */
 async function openProposals(
-  old: Cluster,
+  oldCluster: Cluster,
   contracts: readonly string[],
 ): Promise<readonly string[]> {
   const path = "/api/v1/governance/proposals";
-  const listed = (await old.get<readonly Proposal[]>(path)) ?? [];
-  const found: string[] = [];
+  const listed = (await oldCluster.get<readonly Proposal[]>(path)) ?? [];
+  const proposalIds: string[] = [];
   for (const { id } of listed.filter(({ phase }) => isOpen(phase))) {
-    const { calls = [] } = (await old.get<Proposal>(`${path}/${id}`)) ?? {};
+    const { calls = [] } = (await oldCluster.get<Proposal>(`${path}/${id}`)) ?? {};
     const text = calls
       .map(({ to, data }) => `${to} ${data}`)
       .join(" ")
       .toLowerCase();
-    // Every proposal has calls: if none is shown, the members have not stored them.
-    if (calls.length === 0 || contracts.some((each) => text.includes(each.slice(2))))
-      found.push(id);
+    // Every proposal has calls. If none is listed, the members have not stored them, so the proposal is assumed to be
+    // relevant.
+    if (calls.length === 0 || contracts.some((address) => text.includes(address.slice(2))))
+      proposalIds.push(id);
   }
-  return found;
+  return proposalIds;
 }

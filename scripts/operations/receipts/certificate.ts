@@ -1,9 +1,9 @@
 /**
- * The common part of receipts and proofs: reads a checkpoint, and checks whether a quorum of the
- * contract's roster signed it. Step by step and offline.
+ * The common part of receipts and proofs: reads a checkpoint, and checks whether a quorum of the contract's roster
+ * signed it. It works offline and reports each step.
  *
- * Safety assumes: the roster is the contract's, and keccak-256 and secp256k1 hold. The list of
- * signers is compared with the signatures, never trusted.
+ * Safety assumes: the roster is the contract's, and keccak-256 and secp256k1 are secure. The list of signers is
+ * compared with the signatures, never trusted.
  */
 import { createCheckpointSignerRecoverer } from "../../../node/src/chain/signed/checkpointTypedData.ts";
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
@@ -40,7 +40,7 @@ export function toVerdict(
   return { holds: steps.every(({ result }) => result !== "failed"), steps, certified };
 }
 
-/** Adds a step that was taken elsewhere. */
+/** Adds the result of a check that was made elsewhere. */
 export function withStep<Verdict extends CertificateVerdict>(
   verdict: Verdict,
   step: VerificationStep,
@@ -55,18 +55,18 @@ export async function checkCertificate(
   const signatures = await Promise.all(
     certified.signatures.map((signature) => checkSignature(certified, signature, roster)),
   );
-  const counted = signatures.filter(({ result }) => result === "ok").length;
-  return [...signatures, checkQuorum(counted, roster), checkBeginning(certified, roster)];
+  const validCount = signatures.filter(({ result }) => result === "ok").length;
+  return [...signatures, checkQuorum(validCount, roster), checkBeginning(certified, roster)];
 }
 
 export function checkCluster(
   { chainId, contract }: Certified,
   roster: SavedRoster,
 ): VerificationStep {
-  const own = `contract ${contract} on chain ${chainId}`;
-  if (chainId === roster.chainId && contract === roster.contract) return ok("cluster", own);
+  const actual = `contract ${contract} on chain ${chainId}`;
+  if (chainId === roster.chainId && contract === roster.contract) return ok("cluster", actual);
   const expected = `contract ${roster.contract} on chain ${roster.chainId}`;
-  return failed("cluster", `expected ${expected}, got ${own}`);
+  return failed("cluster", `expected ${expected}, got ${actual}`);
 }
 
 type Signature = Certified["signatures"][number];
@@ -83,7 +83,7 @@ async function checkSignature(
   const signer = await recover(toCheckpoint(checkpoint), signature);
   if (signer === null) return failed(step, "not a signature with low s and v 27 or 28");
   if (signer !== wallet) return failed(step, `expected it by ${wallet}, it is by ${signer}`);
-  const member = members.find((one) => one.wallet === signer);
+  const member = members.find((candidate) => candidate.wallet === signer);
   if (member === undefined) return ignored(step, `by ${signer}, who is not on the roster`);
   if (member.revoked) return ignored(step, `by ${signer}, who was revoked`);
   return member.slot === slot
@@ -91,23 +91,28 @@ async function checkSignature(
     : failed(step, `by ${signer}: expected slot ${member.slot}, as the roster has it`);
 }
 
-function checkQuorum(counted: number, { members, mandate, block }: SavedRoster): VerificationStep {
+function checkQuorum(
+  validCount: number,
+  { members, mandate, block }: SavedRoster,
+): VerificationStep {
   // A quorum of the members registered so far proves nothing.
   if (mandate === 0) return failed("quorum", "the contract's mandate 1 has not begun");
   const needed = quorumSize(members.length);
   const summary = `of ${members.length} members signed, ${needed} are needed`;
-  const detail = `${counted} ${summary}; roster of mandate ${mandate} at block ${block.number}`;
-  return counted >= needed ? ok("quorum", detail) : failed("quorum", detail);
+  const detail = `${validCount} ${summary}; roster of mandate ${mandate} at block ${block.number}`;
+  return validCount >= needed ? ok("quorum", detail) : failed("quorum", detail);
 }
 
-/** Before a cold start another entry may have stood at that index. */
+/**
+ * The checkpoint must belong to the newest log, because before a cold start the same index may have held another entry.
+ */
 function checkBeginning(
   { checkpoint: { beginning } }: Certified,
   roster: SavedRoster,
 ): VerificationStep {
   if (beginning === roster.beginning) return ok("beginning", `${beginning}, the contract's newest`);
-  const former = roster.format === 1 ? [] : roster.formerBeginnings;
-  const beginnings = [...former, roster.beginning].map(toHash);
+  const formerBeginnings = roster.format === 1 ? [] : roster.formerBeginnings;
+  const beginnings = [...formerBeginnings, roster.beginning].map(toHash);
   return isNewestLog({ beginnings }, toHash(beginning), sha256Chain)
     ? ok("beginning", `${beginning}, an earlier one and the contract's newest`)
     : failed("beginning", `expected the contract's newest, ${roster.beginning}, got ${beginning}`);

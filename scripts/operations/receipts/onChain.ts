@@ -1,4 +1,4 @@
-/** Has the contract itself check a receipt's certificate. The Merkle path from the entry is checked offline. */
+/** Asks the contract itself to verify a receipt's certificate. The Merkle path from the entry is checked offline. */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { toChainError } from "../../../node/src/chain/contract/refusal.ts";
@@ -23,12 +23,14 @@ export async function verifyOnChain(
 ): Promise<VerificationStep> {
   if (certified === null)
     return { step, result: "failed", detail: "there is no receipt to ask about" };
-  const ignored = new Set(
+  const ignoredSteps = new Set(
     steps.filter(({ result }) => result === "ignored").map((one) => one.step),
   );
-  const counted = certified.signatures.filter(({ slot }) => !ignored.has(`signature ${slot}`));
+  const countedSignatures = certified.signatures.filter(
+    ({ slot }) => !ignoredSteps.has(`signature ${slot}`),
+  );
   try {
-    const data = encodeRequireCertified(certified, counted);
+    const data = encodeRequireCertified(certified, countedSignatures);
     parseResult(
       hexText,
       await rpc.call("eth_call", [{ to: contract, data }, "latest"]),
@@ -47,6 +49,6 @@ function encodeRequireCertified(
   signatures: Certified["signatures"],
 ): `0x${string}` {
   const { signerBitmap, blob } = packSignatures(signatures);
-  const words = { ...checkpoint, index: BigInt(checkpoint.index) };
-  return AbiFunction.encodeData(requireCertified, [words, signerBitmap, blob]);
+  const checkpointArgument = { ...checkpoint, index: BigInt(checkpoint.index) };
+  return AbiFunction.encodeData(requireCertified, [checkpointArgument, signerBitmap, blob]);
 }

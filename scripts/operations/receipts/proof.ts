@@ -1,7 +1,7 @@
 /**
  * Checks a proof of a key's value against the contract's roster, step by step and offline.
  *
- * Safety assumes: what certificate.ts does, and that SHA-256 holds.
+ * Safety assumes: the same as certificate.ts, and that SHA-256 is secure.
  */
 import { z } from "zod";
 import { fromProofJson, type Proof, proofSchema } from "../../../node/src/runtime/proofs/proof.ts";
@@ -24,19 +24,19 @@ export type ProofVerdict = CertificateVerdict & {
   readonly proof: Proof | null;
 };
 
-/** Only proofs name a key. */
+/** Tells proofs from receipts: only a proof has a `key` field. */
 export function isProof(text: string): boolean {
   return readJson(text, z.object({ key: z.object({}) })).ok;
 }
 
 /** @param text JSON, as `GET /proof` returns it */
 export async function verifyProof(text: string, roster: SavedRoster): Promise<ProofVerdict> {
-  const read = readJson(text, proofSchema);
-  if (!read.ok) {
-    const detail = `expected a proof, as GET /proof returns it: ${read.problem}`;
+  const parsed = readJson(text, proofSchema);
+  if (!parsed.ok) {
+    const detail = `expected a proof, as GET /proof returns it: ${parsed.problem}`;
     return { ...toVerdict([failed("format", detail)], null), proof: null };
   }
-  const proof = read.value;
+  const proof = parsed.value;
   const steps = [
     ok("format", `a proof of format ${proof.format}`),
     checkCluster(proof, roster),
@@ -48,11 +48,11 @@ export async function verifyProof(text: string, roster: SavedRoster): Promise<Pr
 
 function checkState(proof: Proof): VerificationStep {
   const { path, checkpoint, held } = proof;
-  const hashed = stateHashFromProof(fromProofJson(proof), sha256Bytes);
-  if (hashed === null) {
+  const computedHash = stateHashFromProof(fromProofJson(proof), sha256Bytes);
+  if (computedHash === null) {
     return failed("state", held === null ? "the key's own leaf is there" : "not a key's own path");
   }
-  const stateHash = `0x${Buffer.from(hashed, "latin1").toString("hex")}`;
+  const stateHash = `0x${Buffer.from(computedHash, "latin1").toString("hex")}`;
   return stateHash === checkpoint.stateHash
     ? ok("state", `${path.length} hashes lead from the key to the state's hash ${stateHash}`)
     : failed("state", `expected the state's hash ${checkpoint.stateHash}, got ${stateHash}`);

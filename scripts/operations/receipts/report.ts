@@ -1,4 +1,4 @@
-/** Formats a verdict for people, and for programs. */
+/** Formats a verdict as text and as JSON. */
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { describeEntryBody as contentIn } from "../../../node/src/runtime/calls/logPage.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
@@ -43,11 +43,11 @@ export function withSignerNames(
   steps: readonly VerificationStep[],
   names: NamesByWallet,
 ): readonly VerificationStep[] {
-  const named = (wallet: string) =>
+  const withName = (wallet: string) =>
     names.has(wallet) ? `${names.get(wallet)} (${wallet})` : wallet;
   return steps.map((step) => ({
     ...step,
-    detail: step.detail.replace(/0x[0-9a-f]{40}\b/g, named),
+    detail: step.detail.replace(/0x[0-9a-f]{40}\b/g, withName),
   }));
 }
 
@@ -77,12 +77,12 @@ function describeProof({ key, held, revision, checkpoint }: Proof): string {
   return `${when} the key ${formatBytes(key)} held ${formatBytes(held.value)}, since revision ${held.modRevision}.`;
 }
 
-/** Longer values are cut off here. --json has all of them. */
+/** Longer values are truncated in the text output. --json shows them in full. */
 const displayLengthMax = 256;
 
 function formatBytes({ base64, text }: Proof["key"]): string {
-  const whole = text === undefined ? `base64 ${base64}` : JSON.stringify(text);
-  return whole.length <= displayLengthMax ? whole : `${whole.slice(0, displayLengthMax)}…`;
+  const fullText = text === undefined ? `base64 ${base64}` : JSON.stringify(text);
+  return fullText.length <= displayLengthMax ? fullText : `${fullText.slice(0, displayLengthMax)}…`;
 }
 
 function describeEntry({ kind, index, term, time, content }: EntryContent): string {

@@ -73,10 +73,10 @@ export async function readRoster(rpc: Endpoint, contract: string): Promise<Saved
   ]);
   const version = await contractVersion(rpc, contract);
   const data = AbiFunction.encodeData(clusterFunction);
-  const at = { blockHash: block.hash };
+  const blockReference = { blockHash: block.hash };
   const response = parseResult(
     hexText,
-    await rpc.call("eth_call", [{ to: contract, data }, at]),
+    await rpc.call("eth_call", [{ to: contract, data }, blockReference]),
     "eth_call",
   );
   const { mandate, beginnings, members } = AbiFunction.decodeResult(
@@ -98,7 +98,7 @@ export async function readRoster(rpc: Endpoint, contract: string): Promise<Saved
   });
 }
 
-/** In the format for the contract's version. Earlier releases can still read the first one. */
+/** Uses the file format for the contract's version. Earlier releases can still read format 1. */
 export function toSavedRoster({
   contractVersion,
   beginnings,
@@ -117,14 +117,14 @@ export function toSavedRoster({
 /** @throws Error that says what in the file differs from the format of `writeRoster` */
 export async function loadRoster(path: string): Promise<SavedRoster> {
   const text = readText(path);
-  const read = readJson(text, rosterSchema);
-  if (read.ok) return read.value;
+  const parsed = readJson(text, rosterSchema);
+  if (parsed.ok) return parsed.value;
   if (readJson(text, firstReleaseSchema).ok) {
     throw new Error(
       `${path} was saved by build d805584, whose members signed other checkpoints: expected that build's \`npm run verify-receipt\` to check it`,
     );
   }
-  throw new Error(`${path} is not a saved roster: ${read.problem}`);
+  throw new Error(`${path} is not a saved roster: ${parsed.problem}`);
 }
 
 export async function writeRoster(path: string, roster: SavedRoster): Promise<void> {

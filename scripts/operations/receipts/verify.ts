@@ -1,7 +1,7 @@
 /**
  * Checks a receipt against the contract's roster, step by step and offline.
  *
- * Safety assumes: what certificate.ts does, and that SHA-256 holds.
+ * Safety assumes: the same as certificate.ts, and that SHA-256 is secure.
  */
 import { z } from "zod";
 import { rootOfPath } from "../../../node/src/consensus/checkpoints/merkle.ts";
@@ -29,15 +29,15 @@ export type Verdict = CertificateVerdict & {
 
 /** @param text JSON, as `GET /receipts/{index}` returns it */
 export async function verifyReceipt(text: string, roster: SavedRoster): Promise<Verdict> {
-  const read = readJson(text, receiptSchema);
-  if (!read.ok) {
+  const parsed = readJson(text, receiptSchema);
+  if (!parsed.ok) {
     const expected = "a receipt, as GET /receipts/{index} returns it";
     return {
-      ...toVerdict([failed("format", explainFormatError(text, expected, read.problem))], null),
+      ...toVerdict([failed("format", explainFormatError(text, expected, parsed.problem))], null),
       entry: null,
     };
   }
-  const receipt = read.value;
+  const receipt = parsed.value;
   const entry = decodeReceiptEntry(receipt);
   const steps = [
     ok("format", `a receipt of format ${receipt.format}`),
@@ -61,27 +61,30 @@ export function explainFormatError(text: string, expected: string, problem: stri
 
 function checkEntry({ index, term: inTerm }: Receipt, entry: Entry | null): VerificationStep {
   if (entry === null) return failed("entry", "the bytes are not a log entry");
-  const own = `entry ${entry.index} of term ${entry.term}`;
+  const actual = `entry ${entry.index} of term ${entry.term}`;
   if (entry.body.kind === "command" && !valuesMatchHashes(entry.body.payload, sha256Bytes))
-    return failed("entry", `${own}: its values are not those it was hashed with`);
+    return failed("entry", `${actual}: its values are not those it was hashed with`);
   return entry.index === index && entry.term === inTerm
-    ? ok("entry", `${own}, hash ${entry.hash}`)
-    : failed("entry", `expected entry ${index} of term ${inTerm}, the bytes say ${own}`);
+    ? ok("entry", `${actual}, hash ${entry.hash}`)
+    : failed("entry", `expected entry ${index} of term ${inTerm}, the bytes say ${actual}`);
 }
 
 function checkPath(
   { index, prevHash, entry, path, checkpoint }: Receipt,
-  read: Entry | null,
+  decodedEntry: Entry | null,
 ): VerificationStep {
-  const entryHash = read?.hash ?? sha256Chain(toHash(prevHash), fromHex(entry));
+  const entryHash = decodedEntry?.hash ?? sha256Chain(toHash(prevHash), fromHex(entry));
   const leaf = { index, size: checkpoint.index, entryHash };
   const root = rootOfPath(leaf, path.map(toHash), sha256Tree);
-  const where = `entry ${index} of ${checkpoint.index}`;
+  const position = `entry ${index} of ${checkpoint.index}`;
   if (root === toHash(checkpoint.logRoot)) {
-    return ok("Merkle path", `${path.length} hashes lead from ${where} to the log root ${root}`);
+    return ok("Merkle path", `${path.length} hashes lead from ${position} to the log root ${root}`);
   }
-  const reached = root === null ? `a path of ${path.length} hashes has no place there` : root;
-  return failed("Merkle path", `${where}: expected root ${checkpoint.logRoot}, got ${reached}`);
+  const computedRoot = root === null ? `a path of ${path.length} hashes has no place there` : root;
+  return failed(
+    "Merkle path",
+    `${position}: expected root ${checkpoint.logRoot}, got ${computedRoot}`,
+  );
 }
 
 function decodeReceiptEntry({ entry, prevHash }: Receipt): Entry | null {

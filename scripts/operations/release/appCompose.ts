@@ -1,10 +1,9 @@
 /**
- * The app-compose.json of one cluster. A dstack guest boots from it, and the compose hash is its
- * hash.
+ * The app-compose.json of one cluster. A dstack guest boots from it, and the compose hash is its hash.
  *
- * A release has a template, in which only the cluster's own values are missing. They go into the
- * text rather than into the environment, which the host of a member can replace. The bytes follow
- * from template and values alone, so that everybody who generates them gets the same hash.
+ * A release has a template, in which only the cluster's own values are missing. They go into the text rather than into
+ * the environment, which the host of a member can replace. The bytes depend only on the template and the values, so
+ * everybody who generates the file gets the same hash.
  *
  * @see dstack: `AppCompose` in dstack-types; https://github.com/Dstack-TEE/dstack
  */
@@ -17,8 +16,8 @@ import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
 /** Values by the names of a node's variables, and `NODE_MEMORY_LIMIT`. */
 export type ClusterValues = Readonly<Record<string, string>>;
 
-const imageVariable = /\$\{NODE_IMAGE\b[^}]*\}/g;
-const variable = /\$\{([A-Za-z_][A-Za-z0-9_]*)[^}]*\}/g;
+const imageVariablePattern = /\$\{NODE_IMAGE\b[^}]*\}/g;
+const variablePattern = /\$\{([A-Za-z_][A-Za-z0-9_]*)[^}]*\}/g;
 
 /** Variables that must match the compose file's own ports, volumes and mounts. */
 const containerVariables = [
@@ -39,11 +38,11 @@ const containerVariables = [
  * @throws Error unless the compose file names that variable once
  */
 export function buildTemplate(composeFile: string, image: string): string {
-  const occurrences = composeFile.match(imageVariable)?.length ?? 0;
+  const occurrences = composeFile.match(imageVariablePattern)?.length ?? 0;
   if (occurrences !== 1) {
     throw new Error(`the compose file names \${NODE_IMAGE} ${occurrences} times; expected once`);
   }
-  const docker_compose_file = composeFile.replace(imageVariable, () => image);
+  const docker_compose_file = composeFile.replace(imageVariablePattern, () => image);
   return serialize({
     manifest_version: 2,
     name: "dstack-cluster",
@@ -54,10 +53,11 @@ export function buildTemplate(composeFile: string, image: string): string {
     gateway_enabled: true,
     local_key_provider_enabled: false,
     key_provider_id: "",
-    // A node's log names its wallet, to which its operator mints a token; it holds no secret.
+    // The logs are public because a node logs its wallet, for which its operator mints a token. They contain no
+    // secrets.
     public_logs: true,
     public_sysinfo: false,
-    // Those who admit a node compare this file with its hash.
+    // Whoever admits a node needs to fetch this file, to compare it with the compose hash.
     public_tcbinfo: true,
     allowed_envs: listVariables(docker_compose_file),
     // The instance id tells members apart.
@@ -67,18 +67,18 @@ export function buildTemplate(composeFile: string, image: string): string {
 }
 
 /**
- * Lists values that a node would refuse, and those that are not the cluster's to set; one sentence
+ * Lists the values that a node would refuse, and the values that cannot be set for the whole cluster; one sentence
  * each.
  */
 export function findValueProblems(values: ClusterValues): readonly string[] {
-  const foreign = Object.keys(values).flatMap((name) => {
-    const place = "expected it in the environment of its machine";
-    if (hostSettableVariables.includes(name)) return [`${name}: each member's own; ${place}`];
+  const misplacedProblems = Object.keys(values).flatMap((name) => {
+    const remedy = "expected it in the environment of its machine";
+    if (hostSettableVariables.includes(name)) return [`${name}: each member's own; ${remedy}`];
     return containerVariables.includes(name)
       ? [`${name}: fixed by the rest of the compose file`]
       : [];
   });
-  if (foreign.length > 0) return foreign;
+  if (misplacedProblems.length > 0) return misplacedProblems;
   const { RPC_URLS: urls = "", REPUTATION_RPC_URLS: others = "" } = values;
   const { CONTRACT_ADDRESS: contract = "" } = values;
   if (/^0x0{40}$/.test(contract)) {
@@ -90,36 +90,39 @@ export function findValueProblems(values: ClusterValues): readonly string[] {
   const member = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
   const { NODE_MEMORY_LIMIT: limit = "", ...variables } = values;
   const { STORE_MEMORY_QUOTA: quota = "" } = variables;
-  const read = readConfig({ ...variables, ...member, RPC_KEYS: keys.join() });
-  // Here all variables are meant for the node.
-  return [...(read.ok ? read.warnings : read.problems), ...findMemoryLimitProblems(limit, quota)];
+  const parsed = readConfig({ ...variables, ...member, RPC_KEYS: keys.join() });
+  // Warnings count as problems, because all variables here are meant for the node.
+  return [
+    ...(parsed.ok ? parsed.warnings : parsed.problems),
+    ...findMemoryLimitProblems(limit, quota),
+  ];
 }
 
-const places: Readonly<Record<string, string>> = {
+const secretRemedies: Readonly<Record<string, string>> = {
   RPC_URLS: "; {key} is its place, RPC_KEYS its own",
   REPUTATION_RPC_URLS: "; {key} is its place, RPC_KEYS its own, behind those of RPC_URLS",
   DATABASE_URL: "; DATABASE_PASSWORD is its place",
 };
-const credential = /\/\/[^/]*@|[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
+const credentialPattern = /\/\/[^/]*@|[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
 
-/** Lists values that look like secrets, one sentence each. The sentences do not repeat them. */
+/** Lists values that look like secrets, one sentence each. The sentences do not contain the values. */
 export function findSecrets(values: ClusterValues): readonly string[] {
-  // Certificates are made to be shown, and look like keys.
+  // Certificates are skipped: they are public, but look like API keys.
   const { CLIENT_CA: _, PCCS_CERTIFICATE: __, ...others } = values;
   return Object.entries(others).flatMap(([name, value]) =>
-    value.split(",").flatMap((entry, at) => {
+    value.split(",").flatMap((entry, index) => {
       // A database URL is a secret only if it has a password.
-      const pattern = name === "DATABASE_URL" ? /:[^/:@]+@/ : credential;
+      const pattern = name === "DATABASE_URL" ? /:[^/:@]+@/ : credentialPattern;
       if (!pattern.test(entry.trim())) return [];
-      const remedy = places[name] ?? "";
-      return [`${name}: entry ${at + 1} seems to hold a key, and the file is public${remedy}`];
+      const remedy = secretRemedies[name] ?? "";
+      return [`${name}: entry ${index + 1} seems to hold a key, and the file is public${remedy}`];
     }),
   );
 }
 
 /**
- * @param values without problems
- * @throws Error if the template's text has no place for one of them
+ * @param values must have passed `findValueProblems`
+ * @throws Error if the template has no line for one of the values
  */
 export function renderAppCompose(template: Uint8Array, values: ClusterValues): string {
   const content = parseAppCompose(template);
@@ -127,8 +130,8 @@ export function renderAppCompose(template: Uint8Array, values: ClusterValues): s
   const { NODE_MEMORY_LIMIT: limit = "", ...variables } = values;
   const text = Object.entries(variables).reduce(withValue, withMemoryLimit(String(before), limit));
   const { DOCKER_SOCKET: socket = "", FRONT_PORTS: fronts = "" } = values;
-  const published = fronts === "" ? text : withPorts(text, fronts);
-  const docker_compose_file = socket === "" ? published : withEngine(published);
+  const textWithPorts = fronts === "" ? text : withPorts(text, fronts);
+  const docker_compose_file = socket === "" ? textWithPorts : withEngine(textWithPorts);
   return serialize({ ...content, docker_compose_file });
 }
 
@@ -143,7 +146,8 @@ export function withComposeFile(
 }
 
 /**
- * Enables the engine's socket, a comment in the template: nodes without deployments never see it.
+ * Uncomments the mount of the container engine's socket. It is commented out in the template, so that nodes without
+ * deployments have no access to the socket.
  */
 function withEngine(composeFile: string): string {
   return composeFile.replace(/^( +)# (- \/var\/run\/docker\.sock:)/m, "$1$2");
@@ -156,7 +160,8 @@ function withPorts(composeFile: string, range: string): string {
 function withValue(composeFile: string, [name, value]: readonly [string, string]): string {
   const line = new RegExp(`^( +${name}: )"[^"]*"$`, "m");
   if (!line.test(composeFile)) throw new Error(`the release's compose file has no ${name}`);
-  // As in the template, so that giving a default value changes nothing; `$$` is a plain `$`.
+  // Quote the value as the template does, so that giving a default value changes nothing. In a compose file, `$$` is a
+  // literal `$`.
   const literal = JSON.stringify(value).replaceAll("$", "$$$$");
   return composeFile.replace(line, (_, before: string) => `${before}${literal}`);
 }
@@ -167,6 +172,6 @@ function serialize(content: Readonly<Record<string, unknown>>): string {
 
 /** The environment variables that the file uses, in their order there. */
 function listVariables(composeFile: string): readonly string[] {
-  const names = [...composeFile.matchAll(variable)].map(([, name = ""]) => name);
+  const names = [...composeFile.matchAll(variablePattern)].map(([, name = ""]) => name);
   return [...new Set(names)];
 }

@@ -23,7 +23,7 @@ export type OwnerCall = {
 export type Outcome =
   | { readonly kind: "already"; readonly chainId: number }
   | { readonly kind: "changed"; readonly chainId: number }
-  /** The chain signs for nobody, or not for the owner. */
+  /** The RPC endpoint has no unlocked account, or its unlocked account is not the owner. */
   | { readonly kind: "notSigned"; readonly chainId: number; readonly owner: string };
 
 export type ChangeRequest = {
@@ -54,18 +54,19 @@ export function ownerCall(contract: string, change: Change, composeHash: string)
 }
 
 /**
- * Sends the change from the owner's account if the chain itself signs for it, as development chains
- * do. Waits until it is mined, and reads it back.
+ * Sends the change from the owner's account if that account is unlocked on the RPC endpoint, as on development chains.
+ * Waits until the transaction is mined, and reads the setting back.
  *
- * @throws Error if the contract refuses, or there is none
+ * @throws Error if the contract reverts, or does not exist
  * @throws ChainError chain.unreachable
  */
 export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
   const { rpc, contract, change, composeHash, timeoutMs } = request;
   await requireContract(rpc, contract);
   const chainId = Number(await fetchQuantity(rpc, "eth_chainId", []));
-  const wanted = change === "add";
-  if ((await isAllowed(rpc, contract, composeHash)) === wanted) return { kind: "already", chainId };
+  const shouldBeAllowed = change === "add";
+  if ((await isAllowed(rpc, contract, composeHash)) === shouldBeAllowed)
+    return { kind: "already", chainId };
 
   const ownerResponse = await callContract(rpc, contract, AbiFunction.encodeData(functions.owner));
   const owner = AbiFunction.decodeResult(functions.owner, ownerResponse).toLowerCase();
@@ -74,9 +75,12 @@ export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
   const outbox = await openOutbox(rpc);
   const { calldata } = ownerCall(contract, change, composeHash);
   await outbox.send(`${change} the compose hash`, { to: contract, data: calldata });
+  // Wait until the transaction is mined.
   await outbox.settled(timeoutMs);
-  if ((await isAllowed(rpc, contract, composeHash)) !== wanted) {
-    throw new Error(`the transaction is mined, yet allowedComposeHashes answers ${!wanted}`);
+  if ((await isAllowed(rpc, contract, composeHash)) !== shouldBeAllowed) {
+    throw new Error(
+      `the transaction is mined, yet allowedComposeHashes answers ${!shouldBeAllowed}`,
+    );
   }
   return { kind: "changed", chainId };
 }
@@ -86,14 +90,14 @@ async function isAllowed(rpc: Endpoint, contract: string, composeHash: string): 
   return AbiFunction.decodeResult(functions.allowed, await callContract(rpc, contract, data));
 }
 
-/** The account that an outbox sends from, in lower case; `null` if the chain signs for nobody. */
+/** The account that an outbox sends from, in lower case; `null` if the RPC endpoint has no unlocked account. */
 async function findUnlockedAccount(rpc: Endpoint): Promise<string | null> {
   const accounts = await rpc.call("eth_accounts", []).catch((error: unknown) => {
     if (error instanceof RpcRefusal) return [];
     throw error;
   });
-  const [first] = Array.isArray(accounts) ? accounts : [];
-  return typeof first === "string" ? first.toLowerCase() : null;
+  const [firstAccount] = Array.isArray(accounts) ? accounts : [];
+  return typeof firstAccount === "string" ? firstAccount.toLowerCase() : null;
 }
 
 async function requireContract(rpc: Endpoint, contract: string): Promise<void> {

@@ -1,4 +1,4 @@
-/** Compares the record of a release with a new build, and with the file beside the record. */
+/** Compares the record of a release with a new build, and with the template file that the record names. */
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { readCommit } from "./commit.ts";
@@ -13,7 +13,7 @@ export type CheckRequest = {
   readonly repository: string;
   readonly record: string;
   readonly version: string;
-  /** Where to write the image that is built, as an OCI archive; `null`: nowhere. */
+  /** Where to write the built image as an OCI archive; `null` to skip writing it. */
   readonly oci: string | null;
   readonly note: (text: string) => void;
 };
@@ -60,9 +60,9 @@ export function isReproduced(checks: readonly Check[]): boolean {
 async function checkFile(file: string, release: Release): Promise<readonly Check[]> {
   const bytes = await readFile(file);
   const { docker_compose_file } = parseAppCompose(bytes);
-  const named = /^\s*image: (\S+)$/m.exec(String(docker_compose_file))?.[1] ?? "none";
+  const templateImage = /^\s*image: (\S+)$/m.exec(String(docker_compose_file))?.[1] ?? "none";
   return [
     { what: "template hash", expected: release.templateHash, found: computeComposeHash(bytes) },
-    { what: "its image", expected: release.image, found: named },
+    { what: "its image", expected: release.image, found: templateImage },
   ];
 }

@@ -12,8 +12,8 @@ export type Commit = {
 };
 
 /**
- * @param repository any folder of it
- * @throws Error when there is no such commit here
+ * @param repository any folder inside the repository
+ * @throws Error if the repository has no such commit
  */
 export async function readCommit(repository: string, revision: string): Promise<Commit> {
   const args = ["log", "--max-count=1", "--format=%H %ct", "--end-of-options", revision, "--"];

@@ -1,8 +1,8 @@
 /**
- * Computes the compose hash as dstack does, and finds what a compose file leaves out of it.
+ * Computes the compose hash as dstack does, and finds the inputs of a compose file that the hash does not cover.
  *
- * dstack hashes the file's bytes as they were deployed. Whitespace, the order of keys and unknown
- * fields all count, so nothing here parses a file and writes it out again.
+ * dstack hashes the file's bytes as they were deployed. Whitespace, the order of keys and unknown fields all count, so
+ * nothing here parses a file and writes it out again.
  *
  * @see dstack: `sha256(tcb_info.app_compose) == compose_hash`
  */
@@ -25,9 +25,8 @@ export class AppComposeError extends Error {
 }
 
 /**
- * Lists what the hash of this app-compose.json does not fix, one sentence each. It helps those who
- * admit a hash, and is no guard against the file's author: it reads lines and flow mappings, not
- * all of YAML.
+ * Lists the inputs that the hash of this app-compose.json does not pin, one sentence each. This helps whoever approves
+ * a hash, but does not protect against a malicious author: it parses only lines and flow mappings, not all of YAML.
  *
  * @throws AppComposeError if the bytes are not a JSON object in UTF-8
  */
@@ -48,17 +47,18 @@ export function findUnpinnedInputs(file: Uint8Array): readonly string[] {
         "expected the value itself",
     ),
   ]);
-  const named = lines.some((line) => findYamlValues("image", line).length > 0);
-  const unnamed = named ? [] : ["it names no image: expected image: name@sha256:…"];
-  return [...unpinned, ...unnamed, ...checkAllowedEnvs(allowed)];
+  const hasImage = lines.some((line) => findYamlValues("image", line).length > 0);
+  const missingImageProblems = hasImage ? [] : ["it names no image: expected image: name@sha256:…"];
+  return [...unpinned, ...missingImageProblems, ...checkAllowedEnvs(allowed)];
 }
 
 /** @throws AppComposeError */
 export function parseAppCompose(file: Uint8Array): Readonly<Record<string, unknown>> {
-  const refuse = (why: string) => new AppComposeError(`it is not an app-compose.json: ${why}`);
+  const refuse = (reason: string) =>
+    new AppComposeError(`it is not an app-compose.json: ${reason}`);
   let content: unknown;
   try {
-    // A byte order mark stays, and is refused: the guest's parser accepts none either.
+    // A byte order mark is not stripped, so parsing fails. The guest's parser does not accept one either.
     content = JSON.parse(new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(file));
   } catch (error) {
     throw refuse(error instanceof Error ? error.message : String(error));
@@ -86,13 +86,13 @@ function checkAllowedEnvs(allowedEnvs: unknown): readonly string[] {
     Array.isArray(allowedEnvs) ? allowedEnvs.map(String) : [],
   );
   if (names.length === 0) return [];
-  const most = `expected none but ${hostSettableVariables.join(", ")}`;
+  const expectation = `expected none but ${hostSettableVariables.join(", ")}`;
   return [
-    `allowed_envs lets the host set ${names.join(", ")}, and no node takes part then: ${most}`,
+    `allowed_envs lets the host set ${names.join(", ")}, and no node takes part then: ${expectation}`,
   ];
 }
 
-/** The variables in a line, except an image's and those with values that are the host's to set. */
+/** Lists the variables in a line, except variables in an image name and variables that the host is allowed to set. */
 function findHostVariables(line: string): readonly string[] {
   const [, key = ""] = /^\s*(?:-\s+)?["']?(\w+)["']?\s*[:=]/.exec(line) ?? [];
   if (key === "image") return [];

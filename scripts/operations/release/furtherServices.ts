@@ -1,8 +1,9 @@
 /**
  * Reads a compose file with services that are to run beside the node in every member's CVM.
  *
- * They become part of the measured text, so nothing of them may come from outside it: no variable, no file of this
- * machine, no image by its tag. What a CVM would refuse only at its boot is refused here.
+ * The services become part of the text that the compose hash covers, so they must not depend on anything outside it: no
+ * variables, no files of this machine, and no images named by tag. Anything that a CVM would refuse only when it boots
+ * is refused here.
  */
 import { parseDocument, type ScalarTag } from "yaml";
 import { z } from "zod";
@@ -27,7 +28,7 @@ const serviceSchema = z.looseObject({
   depends_on: z.union([z.array(z.string()), z.record(z.string(), z.unknown())]).optional(),
   volumes: z.array(mount).optional(),
   ports: z.array(z.unknown()).optional(),
-  /** Every member reaches them at NAMESLOT.cluster. */
+  /** Ports that every member can reach at the host name `<service name><slot>.cluster`. */
   "x-shared-ports": z.array(sharedPort).optional(),
 });
 
@@ -42,37 +43,37 @@ export const furtherServicesSchema = z.strictObject({
 export type FurtherServices = z.infer<typeof furtherServicesSchema>;
 export type FurtherService = z.infer<typeof serviceSchema>;
 
-/** Stands for the release's image of `connect`. */
+/** Matches the placeholder for the release's `connect` image. */
 export const connectImage = /^\$\{CONNECT_IMAGE(?::?[-?][^}]*)?\}$/;
-/** The service that holds the network, and the volume in which the node names its member. */
+/** The service that owns the network namespace, and the volume to which the node writes its member's identity. */
 export const machineService = "machine";
 export const memberVolume = "member";
 
-const ownServices = ["node", machineService];
-const ownVolumes = ["data", "keys"];
+const reservedServices = ["node", machineService];
+const reservedVolumes = ["data", "keys"];
 
-const sharedNetwork = "all services share the machine's network; expected none";
-const unmeasured = "the compose hash would not cover it; expected the values themselves";
+const sharedNetworkReason = "all services share the machine's network; expected none";
+const unmeasuredReason = "the compose hash would not cover it; expected the values themselves";
 const refusedFields: Readonly<Record<string, string>> = {
   build: "a CVM builds nothing; expected only an image",
-  env_file: unmeasured,
-  extends: unmeasured,
+  env_file: unmeasuredReason,
+  extends: unmeasuredReason,
   secrets: "the file is public; expected passwords from `connect --own --secret`",
   profiles: "a CVM would never start it; expected none",
   volumes_from: "expected volumes by their names",
-  dns: sharedNetwork,
-  dns_opt: sharedNetwork,
-  dns_search: sharedNetwork,
-  expose: `${sharedNetwork}, or x-shared-ports`,
-  extra_hosts: sharedNetwork,
-  hostname: sharedNetwork,
-  links: sharedNetwork,
-  mac_address: sharedNetwork,
-  network_mode: sharedNetwork,
-  networks: sharedNetwork,
+  dns: sharedNetworkReason,
+  dns_opt: sharedNetworkReason,
+  dns_search: sharedNetworkReason,
+  expose: `${sharedNetworkReason}, or x-shared-ports`,
+  extra_hosts: sharedNetworkReason,
+  hostname: sharedNetworkReason,
+  links: sharedNetworkReason,
+  mac_address: sharedNetworkReason,
+  network_mode: sharedNetworkReason,
+  networks: sharedNetworkReason,
 };
 
-/** Compose reads a file's mode, such as 0440, in this way, which YAML 1.2 has given up. */
+/** Compose reads a file mode such as 0440 as an octal number, which YAML 1.2 no longer does. */
 const octal: ScalarTag = {
   tag: "tag:yaml.org,2002:int",
   default: true,
@@ -90,40 +91,40 @@ export function readFurtherServices(file: string): FurtherServices {
   } catch (error) {
     throw refuse([describeError(error)]);
   }
-  const read = furtherServicesSchema.safeParse(content);
-  if (!read.success) {
+  const parsed = furtherServicesSchema.safeParse(content);
+  if (!parsed.success) {
     throw refuse(
-      read.error.issues.map(({ path, message }) =>
+      parsed.error.issues.map(({ path, message }) =>
         [path.join("."), message].filter(Boolean).join(": "),
       ),
     );
   }
-  const problems = findFileProblems(read.data);
+  const problems = findFileProblems(parsed.data);
   if (problems.length > 0) throw refuse(problems);
-  return read.data;
+  return parsed.data;
 }
 
-/** The file with its anchors filled in, and without the fields that only name it or hold anchors. */
+/** Parses the file with its YAML anchors resolved, and drops the top-level `name`, `version` and `x-` fields. */
 function parseComposeYaml(text: string): unknown {
   const document = parseDocument(text, { merge: true, customTags: (tags) => [octal, ...tags] });
   const [problem] = [...document.errors, ...document.warnings];
   if (problem !== undefined) throw new Error(problem.message.replace(/:\n.*/s, ""));
-  const whole = z.record(z.string(), z.unknown()).safeParse(document.toJS());
-  if (!whole.success) throw new Error("expected a compose file, with services");
-  const fields = Object.entries(whole.data);
+  const topLevel = z.record(z.string(), z.unknown()).safeParse(document.toJS());
+  if (!topLevel.success) throw new Error("expected a compose file, with services");
+  const fields = Object.entries(topLevel.data);
   return Object.fromEntries(fields.filter(([name]) => !/^(?:x-.*|name|version)$/.test(name)));
 }
 
 function findFileProblems(file: FurtherServices): readonly string[] {
   const { services, volumes = {}, configs = {} } = file;
-  const taken = (kind: string, own: readonly string[], input: object) =>
-    own
+  const findReservedNames = (kind: string, reservedNames: readonly string[], input: object) =>
+    reservedNames
       .filter((name) => name in input)
       .map((name) => `${kind}.${name}: the node has it; expected another name`);
   return [
     ...(Object.keys(services).length === 0 ? ["services: expected at least one"] : []),
-    ...taken("services", ownServices, services),
-    ...taken("volumes", ownVolumes, volumes),
+    ...findReservedNames("services", reservedServices, services),
+    ...findReservedNames("volumes", reservedVolumes, volumes),
     ...Object.entries(services).flatMap(([name, service]) =>
       findServiceProblems(service, file).map((problem) => `services.${name}.${problem}`),
     ),
@@ -137,17 +138,19 @@ function findServiceProblems(
   file: FurtherServices,
 ): readonly string[] {
   const { environment = [], depends_on: needed = [], volumes = [], ports = [] } = service;
-  const isFixed = connectImage.test(image) || (isByDigest(image) && !image.includes("$"));
+  const isPinned = connectImage.test(image) || (isByDigest(image) && !image.includes("$"));
   const unset = Array.isArray(environment)
     ? environment.filter((entry) => !entry.includes("="))
     : Object.keys(environment).filter((name) => environment[name] === null);
   const unknownServices = (Array.isArray(needed) ? needed : Object.keys(needed)).filter(
-    (name) => !ownServices.includes(name) && !(name in file.services),
+    (name) => !reservedServices.includes(name) && !(name in file.services),
   );
   return [
-    ...(isFixed ? [] : [`image: ${image} may change; expected name@sha256:…, as a push prints it`]),
-    ...Object.entries(refusedFields).flatMap(([field, why]) =>
-      field in service ? [`${field}: ${why}`] : [],
+    ...(isPinned
+      ? []
+      : [`image: ${image} may change; expected name@sha256:…, as a push prints it`]),
+    ...Object.entries(refusedFields).flatMap(([field, reason]) =>
+      field in service ? [`${field}: ${reason}`] : [],
     ),
     ...unset.map((name) => `environment.${name}: the host would choose it; expected a value`),
     ...unknownServices.map((name) => `depends_on: there is no service ${name}`),
@@ -159,11 +162,11 @@ function findServiceProblems(
   ];
 }
 
-/** Whether an entry of `ports`, short or long, has that TCP port on either side. */
+/** Whether an entry of `ports`, in short or long syntax, has that TCP port as its published or its target port. */
 function hasPort(entry: unknown, port: number): boolean {
   const { published, target, protocol = "tcp" } = Object(entry) as Record<string, unknown>;
-  const short = typeof entry === "object" ? `${published}:${target}/${protocol}` : `${entry}`;
-  const [sides = "", kind = "tcp"] = short.split("/");
+  const shortSyntax = typeof entry === "object" ? `${published}:${target}/${protocol}` : `${entry}`;
+  const [sides = "", kind = "tcp"] = shortSyntax.split("/");
   const ranges = sides.split(":").slice(-2);
   return ranges.some((range) => {
     const [first, last = first] = range.split("-");
@@ -190,8 +193,8 @@ function findMountProblems(
 
 function findValueProblems(value: unknown, path: string): readonly string[] {
   if (typeof value === "object" && value !== null) {
-    return Object.entries(value).flatMap(([name, part]) =>
-      findValueProblems(part, `${path}.${name}`),
+    return Object.entries(value).flatMap(([name, child]) =>
+      findValueProblems(child, `${path}.${name}`),
     );
   }
   if (typeof value === "number" && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER)) {

@@ -7,13 +7,13 @@ import { z } from "zod";
 import { type ImageIdentity, writeLayout } from "./oci.ts";
 import { run } from "./tools.ts";
 
-/** TDX exists on this platform alone. */
+/** TDX exists only on this platform. */
 export const platform = "linux/amd64";
 
 export type ImageSources = {
   /** The root of the project's files. */
   readonly context: string;
-  /** The base image. If it is not named by digest, only an engine that has it can repeat this. */
+  /** The base image. If it is not named by digest, only an engine that already has it can reproduce the build. */
   readonly baseImage: string;
   /** Seconds since the Unix epoch, for the times in the image's configuration. */
   readonly epochSeconds: number;
@@ -22,20 +22,20 @@ export type ImageSources = {
 /** The targets of the Dockerfile that are released. */
 export type Target = "node" | "connect";
 
-/** `connect` is built after `node`, and takes the packages that this has just installed without cache. */
-const uncached: Readonly<Record<Target, readonly string[]>> = {
+/** `connect` is built after `node`, and reuses the packages that the uncached build of `node` has just installed. */
+const noCacheOptions: Readonly<Record<Target, readonly string[]>> = {
   node: ["--no-cache"],
   connect: ["--no-cache-filter", "connect-program,connect"],
 };
 
-const baseDefault = /^ARG NODE_IMAGE=(\S+)$/m;
-const byDigest = /@sha256:[0-9a-f]{64}$/;
+const baseImagePattern = /^ARG NODE_IMAGE=(\S+)$/m;
+const digestSuffixPattern = /@sha256:[0-9a-f]{64}$/;
 const digestsSchema = z.array(z.string()).nullable();
 
 /**
- * Builds without cache, so that nothing of an earlier build can hide a difference.
+ * Builds without cache, so that layers of an earlier build cannot hide a difference.
  *
- * @param archive where to write the image as an OCI archive, to be pushed; `null`: nowhere
+ * @param archive where to write the image as an OCI archive, to be pushed; `null` to skip writing it
  * @throws Error with the end of the build's log
  */
 export async function buildImage(
@@ -47,8 +47,8 @@ export async function buildImage(
   const folder = await mkdtemp(join(tmpdir(), "image-"));
   try {
     await run("docker", [
-      ...["buildx", "build", ...uncached[target], "--load", "--platform", platform],
-      // Attestations would be part of what is saved, and name the time of the build.
+      ...["buildx", "build", ...noCacheOptions[target], "--load", "--platform", platform],
+      // Build attestations would be saved with the image, and they contain the time of the build.
       ...["--provenance=false", "--sbom=false"],
       ...["--build-arg", `NODE_IMAGE=${baseImage}`],
       ...["--build-arg", `SOURCE_DATE_EPOCH=${epochSeconds}`],
@@ -67,35 +67,34 @@ async function exportAndIdentify(
   folder: string,
   archive: string | null,
 ): Promise<ImageIdentity> {
-  const [file, saved, layout] = [
+  const [file, savedFolder, layout] = [
     join(folder, "saved.tar"),
     join(folder, "saved"),
     join(folder, "layout"),
   ] as const;
   await run("docker", ["image", "save", "--output", file, tag]);
-  await mkdir(saved);
-  await run("tar", ["-xf", file, "-C", saved]);
+  await mkdir(savedFolder);
+  await run("tar", ["-xf", file, "-C", savedFolder]);
   await rm(file);
-  const identity = await writeLayout(saved, layout);
+  const identity = await writeLayout(savedFolder, layout);
   if (archive !== null) {
-    const parts = ["blobs", "index.json", "oci-layout"];
-    await run("tar", ["-cf", resolve(archive), "-C", layout, ...parts]);
+    const layoutEntries = ["blobs", "index.json", "oci-layout"];
+    await run("tar", ["-cf", resolve(archive), "-C", layout, ...layoutEntries]);
   }
   return identity;
 }
 
 /** @throws Error when the Dockerfile names no base */
 export function findBaseImage(dockerfile: string): string {
-  const [, image] = baseDefault.exec(dockerfile) ?? [];
+  const [, image] = baseImagePattern.exec(dockerfile) ?? [];
   if (image !== undefined) return image;
   throw new Error("compose/Dockerfile names no base image: expected ARG NODE_IMAGE=…");
 }
 
 /**
- * Names an image by the digest that its tag has today.
+ * Pins an image to the digest that its tag has now.
  *
- * @returns the image with its digest; unchanged if the engine made it itself, and no registry knows
- *   it
+ * @returns the image with its digest; unchanged if the image was built locally and is in no registry
  */
 export async function pinBaseImage(image: string): Promise<string> {
   if (isByDigest(image)) return image;
@@ -106,14 +105,14 @@ export async function pinBaseImage(image: string): Promise<string> {
     return inspect();
   });
   const repository = image.replace(/:[^/:]*$/, "");
-  const own = digestsSchema
+  const repoDigest = digestsSchema
     .parse(JSON.parse(digests))
     ?.find((digest) => digest.startsWith(`${repository}@`));
-  return own === undefined ? image : `${image}${own.slice(repository.length)}`;
+  return repoDigest === undefined ? image : `${image}${repoDigest.slice(repository.length)}`;
 }
 
 export function isByDigest(image: string): boolean {
-  return byDigest.test(image);
+  return digestSuffixPattern.test(image);
 }
 
 /** @param image `name@sha256:…` */

@@ -36,28 +36,28 @@ const nodeFileSchema = z.object({
 });
 
 const memberFolder = "/run/member";
-const onMachine = { network_mode: `service:${machineService}` };
+const sharedNetworkMode = { network_mode: `service:${machineService}` };
 
 /**
- * The app-compose.json of a cluster.
+ * Renders the app-compose.json of a cluster.
  *
- * @param record the file of the releases
- * @param values without problems
- * @param further undefined: the node runs alone
+ * @param record the path of the file that lists the releases
+ * @param values must have passed `findValueProblems`
+ * @param furtherServices undefined if the node runs alone
  * @throws RecordError, UsageError
  */
 export async function renderReleaseAppCompose(
   { record, release }: { readonly record: string; readonly release: string },
   values: ClusterValues,
-  further: FurtherServices | undefined,
+  furtherServices: FurtherServices | undefined,
 ): Promise<string> {
   const template = await readTemplate(record, release);
-  if (further === undefined) return renderAppCompose(template, values);
+  if (furtherServices === undefined) return renderAppCompose(template, values);
   const recorded = requireRelease(await readReleases(record), release);
-  const all = addSharedPorts(values, further);
-  const { SHARED_PORTS: sharedPorts = "" } = all;
-  return withComposeFile(renderAppCompose(template, all), (nodeFile) =>
-    buildMachineCompose(nodeFile, withImages(further, recorded), sharedPorts),
+  const allValues = addSharedPorts(values, furtherServices);
+  const { SHARED_PORTS: sharedPorts = "" } = allValues;
+  return withComposeFile(renderAppCompose(template, allValues), (nodeFile) =>
+    buildMachineCompose(nodeFile, withImages(furtherServices, recorded), sharedPorts),
   );
 }
 
@@ -66,7 +66,8 @@ function addSharedPorts(values: ClusterValues, { services }: FurtherServices): C
   const { DOCKER_SOCKET: socket = "", SHARED_PORTS: configured = "" } = values;
   for (const [name, { environment = [] }] of Object.entries(services)) {
     const variables = Array.isArray(environment) ? environment : Object.keys(environment);
-    if (socket === "" || !variables.some((each) => /^DOCKER_SOCKET(=|$)/.test(each))) continue;
+    if (socket === "" || !variables.some((variable) => /^DOCKER_SOCKET(=|$)/.test(variable)))
+      continue;
     throw new UsageError(
       `services.${name}.environment.DOCKER_SOCKET: the node finds its own container by this variable; expected another name`,
     );
@@ -76,57 +77,67 @@ function addSharedPorts(values: ClusterValues, { services }: FurtherServices): C
   );
   const SHARED_PORTS = [...new Set([...configured.split(",").filter(Boolean), ...ports])].join();
   if (SHARED_PORTS === "") return values;
-  const all = { ...values, SHARED_PORTS, SHARED_PORTS_FILE: `${memberFolder}/member.env` };
-  const problems = findValueProblems(all);
+  const allValues = { ...values, SHARED_PORTS, SHARED_PORTS_FILE: `${memberFolder}/member.env` };
+  const problems = findValueProblems(allValues);
   if (problems.length > 0) throw new UsageError(`with x-shared-ports, ${problems.join("; ")}`);
-  return all;
+  return allValues;
 }
 
 /** @throws UsageError if the release has no image of `connect`, and a service needs it */
-function withImages(further: FurtherServices, { version, connect }: Release): FurtherServices {
-  const services = Object.entries(further.services).map(([name, service]) => {
+function withImages(
+  furtherServices: FurtherServices,
+  { version, connect }: Release,
+): FurtherServices {
+  const services = Object.entries(furtherServices.services).map(([name, service]) => {
     if (!connectImage.test(service.image)) return [name, service];
     if (connect !== undefined) return [name, { ...service, image: connect.image }];
     throw new UsageError(
       `services.${name}.image: release ${version} has no image of connect; expected one made with --build or --connect-image`,
     );
   });
-  return { ...further, services: Object.fromEntries(services) };
+  return { ...furtherServices, services: Object.fromEntries(services) };
 }
 
 function buildMachineCompose(
   nodeFile: string,
-  further: FurtherServices,
+  furtherServices: FurtherServices,
   sharedPorts: string,
 ): string {
-  const own = nodeFileSchema.parse(parse(nodeFile));
-  const { ports, ...node } = own.services.node;
-  const others = Object.entries(further.services);
-  const published = [...ports, ...others.flatMap(([, service]) => service.ports ?? [])];
+  const nodeCompose = nodeFileSchema.parse(parse(nodeFile));
+  const { ports, ...node } = nodeCompose.services.node;
+  const furtherEntries = Object.entries(furtherServices.services);
+  const published = [...ports, ...furtherEntries.flatMap(([, service]) => service.ports ?? [])];
   const services = {
     [machineService]: buildNetworkHolder(node.image, published, sharedPorts),
-    node: { ...node, ...onMachine, volumes: [...node.volumes, `${memberVolume}:${memberFolder}`] },
+    node: {
+      ...node,
+      ...sharedNetworkMode,
+      volumes: [...node.volumes, `${memberVolume}:${memberFolder}`],
+    },
     ...Object.fromEntries(
-      others.map(([name, { ports: _, ...service }]) => [name, { ...service, ...onMachine }]),
+      furtherEntries.map(([name, { ports: _, ...service }]) => [
+        name,
+        { ...service, ...sharedNetworkMode },
+      ]),
     ),
   };
-  const volumes = { ...own.volumes, [memberVolume]: null, ...further.volumes };
-  return `${JSON.stringify({ services, volumes, configs: further.configs }, null, 2)}\n`;
+  const volumes = { ...nodeCompose.volumes, [memberVolume]: null, ...furtherServices.volumes };
+  return `${JSON.stringify({ services, volumes, configs: furtherServices.configs }, null, 2)}\n`;
 }
 
 /**
- * The holder adds the host names of all possible slots to /etc/hosts: a missing name would be looked up in the host's
- * DNS.
+ * The service that owns the network namespace adds the host names of all possible slots to /etc/hosts. A missing name
+ * would be looked up in the host's DNS.
  */
 function buildNetworkHolder(image: string, ports: readonly unknown[], sharedPorts: string) {
   const names = new Set(
     sharedPorts.split(",").flatMap((entry) => /^[^:]+/.exec(entry.trim()) ?? []),
   );
   const hosts = [...names].map((name) => `${name}$$slot.cluster`).join(" ");
-  const naming = `for slot in $$(seq 0 255); do echo "127.77.0.$$slot ${hosts}"; done >>/etc/hosts; `;
+  const hostsScript = `for slot in $$(seq 0 255); do echo "127.77.0.$$slot ${hosts}"; done >>/etc/hosts; `;
   return {
     image,
-    command: ["sh", "-c", `${names.size === 0 ? "" : naming}exec sleep infinity`],
+    command: ["sh", "-c", `${names.size === 0 ? "" : hostsScript}exec sleep infinity`],
     init: true,
     user: "0:0",
     cap_drop: ["ALL"],

@@ -71,22 +71,22 @@ export async function makeRelease(
     templateHash: computeComposeHash(template),
     reproduce: `npx dstack-cluster release --check ${version}`,
   };
-  const extended = withRelease(releases, release);
-  // The file is written first, so that a record never names a missing one.
+  const updatedReleases = withRelease(releases, release);
+  // The template is written first, so that the record never names a missing file.
   const file = join(dirname(record), path);
   await makeFolder(dirname(file));
   await writeFile(file, template);
-  if (extended !== null) await writeReleases(record, extended);
-  return { release, isNew: extended !== null };
+  if (updatedReleases !== null) await writeReleases(record, updatedReleases);
+  return { release, isNew: updatedReleases !== null };
 }
 
-/** A node logs the version of its package.json, so that must be the release's. */
+/** A node logs the version in its package.json, so that version must equal the release's. */
 async function requireVersion(repository: string, commit: Commit, version: string): Promise<void> {
   const text = await readFileAtCommit(repository, commit, "package.json");
-  const found = packageSchema.parse(JSON.parse(text)).version;
-  if (found === version) return;
+  const packageVersion = packageSchema.parse(JSON.parse(text)).version;
+  if (packageVersion === version) return;
   throw new Error(
-    `package.json of commit ${commit.id} is of version ${found}; expected ${version}`,
+    `package.json of commit ${commit.id} is of version ${packageVersion}; expected ${version}`,
   );
 }
 
@@ -94,12 +94,12 @@ async function chooseBaseImage(
   { repository, base, source, note }: ReleaseRequest,
   commit: Commit,
 ): Promise<string> {
-  const named =
+  const requestedImage =
     base ?? findBaseImage(await readFileAtCommit(repository, commit, "compose/Dockerfile"));
-  const pinned = source.kind === "pushed" ? named : await pinBaseImage(named);
+  const pinned = source.kind === "pushed" ? requestedImage : await pinBaseImage(requestedImage);
   if (!isByDigest(pinned)) {
     note(
-      `warning: ${named} has no digest: only an engine that holds this very image reproduces it`,
+      `warning: ${requestedImage} has no digest: only an engine that holds this very image reproduces it`,
     );
   }
   return pinned;
@@ -113,25 +113,26 @@ async function obtainImage(
 ): Promise<MadeImage> {
   if (source.kind === "pushed") {
     const { image, connect } = source;
-    const others = connect === undefined ? {} : { connect: { image: connect, imageId: null } };
-    return { image, imageDigest: parseImageDigest(image), imageId: null, ...others };
+    const connectFields =
+      connect === undefined ? {} : { connect: { image: connect, imageId: null } };
+    return { image, imageDigest: parseImageDigest(image), imageId: null, ...connectFields };
   }
   const { node, connect } = await buildCommit({ repository, commit, baseImage }, source.oci);
-  const named = ({ digest, imageId }: ImageIdentity) => ({
+  const toImageFields = ({ digest, imageId }: ImageIdentity) => ({
     image: `${source.name}@${digest}`,
     imageId,
   });
   return {
-    ...named(node),
+    ...toImageFields(node),
     imageDigest: node.digest,
-    ...(connect === null ? {} : { connect: named(connect) }),
+    ...(connect === null ? {} : { connect: toImageFields(connect) }),
   };
 }
 
 /**
- * Builds from the commit's own files, so that nothing untracked or unsaved takes part.
+ * Builds from the commit's own files, so that untracked or uncommitted files cannot affect the image.
  *
- * @param oci the node's archive; that of `connect` goes beside it
+ * @param oci the path for the node image's archive; the archive of `connect` is written next to it
  * @returns `connect` is null for a commit that has no such image
  */
 export async function buildCommit(

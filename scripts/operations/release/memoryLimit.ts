@@ -1,6 +1,6 @@
 /**
- * `NODE_MEMORY_LIMIT`, the memory limit of a node's container. It is given like a node's variable, but the container
- * engine reads it. It stands in the text that the compose hash covers, so a host cannot set it.
+ * `NODE_MEMORY_LIMIT`, the memory limit of a node's container. It is set like a node's variable, but the container
+ * engine reads it. It is part of the text that the compose hash covers, so a host cannot change it.
  */
 import { findMemoryQuotaProblem, memoryLimitBytesMin } from "../../../node/src/config/quotas.ts";
 import { formatMebibytes, mebibyte, readSize } from "../../../node/src/config/sizes.ts";
@@ -8,13 +8,16 @@ import { formatMebibytes, mebibyte, readSize } from "../../../node/src/config/si
 /** V8 gives its old generation at most half of the memory. The compose file's options add this young generation. */
 const youngGenerationBytes = 96 * mebibyte;
 
-/** Also finds a memory quota with which the nodes would refuse to start. Empty values are not set. */
+/**
+ * Checks the limit, and also reports a memory quota with which the nodes would refuse to start. An empty string means
+ * that the value is not set.
+ */
 export function findMemoryLimitProblems(limit: string, memoryQuota: string): readonly string[] {
   if (limit === "") return [];
   const limitBytes = readSize(limit);
   if (limitBytes === undefined || limitBytes < memoryLimitBytesMin) {
-    const least = formatMebibytes(memoryLimitBytesMin);
-    const expected = `a size of at least ${least}, such as 1536MiB or 2g`;
+    const minimumText = formatMebibytes(memoryLimitBytesMin);
+    const expected = `a size of at least ${minimumText}, such as 1536MiB or 2g`;
     return [`NODE_MEMORY_LIMIT: expected ${expected}, got ${JSON.stringify(limit)}`];
   }
   const heapBytes = limitBytes / 2 + youngGenerationBytes;
@@ -23,10 +26,10 @@ export function findMemoryLimitProblems(limit: string, memoryQuota: string): rea
 }
 
 /**
- * Enables the limit, which is a comment in the template.
+ * Sets the limit, whose line is commented out in the template.
  *
- * @param limit without problems
- * @throws Error if the template has no place for it
+ * @param limit must have passed `findMemoryLimitProblems`
+ * @throws Error if the template has no line for it
  */
 export function withMemoryLimit(composeFile: string, limit: string): string {
   if (limit === "") return composeFile;

@@ -1,9 +1,9 @@
 /**
  * Computes the digest of an image from the output of `docker save`.
  *
- * A usual manifest lists layers as they are transferred, and compressors differ between engines and
- * their versions. The one made here lists them uncompressed, so its digest follows from the image's
- * content alone. Registries and engines take such layers.
+ * A normal manifest lists compressed layers, and compressors differ between engines and their versions. The manifest
+ * built here lists uncompressed layers, so its digest depends only on the image's content. Registries and engines
+ * accept uncompressed layers.
  *
  * @see OCI image format specification 1.1: manifest, image layout
  */
@@ -19,7 +19,10 @@ import { makeFolder } from "../../../node/src/folder.ts";
 export type ImageIdentity = {
   /** `sha256:` and 64 hex digits: the manifest's digest, which `image: name@…` names. */
   readonly digest: string;
-  /** The same of the configuration: the image's id, which no compression changes. */
+  /**
+   * The digest of the image's configuration, in the same format. This is the image id, which compression does not
+   * affect.
+   */
   readonly imageId: string;
 };
 
@@ -48,7 +51,7 @@ export async function writeLayout(saved: string, layout: string): Promise<ImageI
   if (diff_ids.length !== Layers.length) {
     throw new Error(`${Layers.length} layers were saved; expected ${diff_ids.length}`);
   }
-  // An image may hold one layer twice, which is then one file.
+  // An image may contain the same layer twice, but the layer is saved as a single file.
   const layers = new Map<string, Descriptor>();
   for (const [position, digest] of diff_ids.entries()) {
     if (layers.has(digest)) continue;
@@ -78,7 +81,7 @@ async function moveLayer(file: string, layout: string, digest: string): Promise<
   if ((await hashFile(file)) === digest) {
     await rename(file, target);
   } else {
-    // Engines with containerd's image store save layers as they were transferred.
+    // Engines with containerd's image store save layers compressed, as they were transferred.
     await pipeline(createReadStream(file), createGunzip(), createWriteStream(target)).catch(
       async (error: unknown) => {
         await rm(target, { force: true });
@@ -87,8 +90,9 @@ async function moveLayer(file: string, layout: string, digest: string): Promise<
         });
       },
     );
-    const found = await hashFile(target);
-    if (found !== digest) throw new Error(`the layer ${file} is ${found}; expected ${digest}`);
+    const actualDigest = await hashFile(target);
+    if (actualDigest !== digest)
+      throw new Error(`the layer ${file} is ${actualDigest}; expected ${digest}`);
   }
   return (await stat(target)).size;
 }

@@ -30,7 +30,7 @@ const releaseSchema = z.strictObject({
   template: z.string(),
   /** SHA-256 of the template's bytes, without 0x. */
   templateHash: z.string().regex(/^[0-9a-f]{64}$/),
-  /** The command that builds it again and compares. */
+  /** The command that rebuilds the release and compares the result with this record. */
   reproduce: z.string(),
 });
 const releasesSchema = z.array(releaseSchema).readonly();
@@ -48,19 +48,19 @@ export class RecordError extends Error {
  */
 export async function readReleases(file: string): Promise<readonly Release[]> {
   const text = readTextIfExists(file) ?? "[]";
-  const read = readJson(text, releasesSchema);
-  if (read.ok) return read.value;
-  throw new RecordError(`${file} is not a record of releases: ${read.problem}`);
+  const parsed = readJson(text, releasesSchema);
+  if (parsed.ok) return parsed.value;
+  throw new RecordError(`${file} is not a record of releases: ${parsed.problem}`);
 }
 
 /** @throws RecordError naming the versions that are recorded */
 export function requireRelease(releases: readonly Release[], version: string): Release {
-  const found = releases.find((release) => release.version === version);
-  if (found !== undefined) return found;
-  const known = releases.map((release) => release.version).join(", ");
+  const match = releases.find((release) => release.version === version);
+  if (match !== undefined) return match;
+  const recordedVersions = releases.map((release) => release.version).join(", ");
   const command = `npx dstack-cluster release --version ${version} --build ghcr.io/OWNER/dstack-cluster`;
   throw new RecordError(
-    `there is no release ${version}; recorded are: ${known || "none"}; ` +
+    `there is no release ${version}; recorded are: ${recordedVersions || "none"}; ` +
       `\`${command} --oci image.tar\` makes one, which docs/dstack.md says how to push`,
   );
 }
@@ -74,36 +74,35 @@ export async function readTemplate(record: string, version: string): Promise<Uin
   const { template, templateHash } = requireRelease(await readReleases(record), version);
   const path = join(dirname(record), template);
   const bytes = await readFile(path);
-  const found = computeComposeHash(bytes);
-  if (found === templateHash) return bytes;
+  const actualHash = computeComposeHash(bytes);
+  if (actualHash === templateHash) return bytes;
   throw new RecordError(
-    `${path} is not what was released: expected ${templateHash}, found ${found}`,
+    `${path} is not what was released: expected ${templateHash}, found ${actualHash}`,
   );
 }
 
 /**
- * Adds a release. What was published under a version stays, so another one of that version is
- * refused.
+ * Adds a release. A published version never changes, so a different release with the same version is refused.
  *
- * @returns `null` if exactly this one is recorded already
+ * @returns `null` if exactly this release is recorded already
  * @throws RecordError naming each field that differs, with both values
  */
 export function withRelease(
   releases: readonly Release[],
   release: Release,
 ): readonly Release[] | null {
-  const before = releases.find(({ version }) => version === release.version);
-  if (before === undefined) return [...releases, release];
+  const recorded = releases.find(({ version }) => version === release.version);
+  if (recorded === undefined) return [...releases, release];
   const fields = Object.keys(release) as (keyof Release)[];
   const differing = fields.filter(
-    (field) => formatField(before, field) !== formatField(release, field),
+    (field) => formatField(recorded, field) !== formatField(release, field),
   );
   if (differing.length === 0) return null;
-  const each = differing.map(
-    (field) => `${field} ${formatField(before, field)}, now ${formatField(release, field)}`,
+  const differences = differing.map(
+    (field) => `${field} ${formatField(recorded, field)}, now ${formatField(release, field)}`,
   );
   throw new RecordError(
-    `release ${release.version} is recorded otherwise: ${each.join("; ")}; expected a new version`,
+    `release ${release.version} is recorded otherwise: ${differences.join("; ")}; expected a new version`,
   );
 }
 
@@ -111,7 +110,7 @@ function formatField(release: Release, field: keyof Release): string {
   return field === "connect" ? (release.connect?.image ?? "none") : String(release[field]);
 }
 
-/** Replaces the file in one step, so that nobody sees half of it. */
+/** Replaces the file atomically, so that nobody reads a partly written file. */
 export async function writeReleases(file: string, releases: readonly Release[]): Promise<void> {
   const temporary = `${file}.new`;
   await writeFile(temporary, `${JSON.stringify(releases, null, 2)}\n`);

@@ -14,7 +14,10 @@ import { stripTypeScriptTypes } from "node:module";
 import { dirname, join, normalize } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 
-/** In double quotes, as Biome formats imports. A URL names a thread's program. */
+/**
+ * Matches double quotes only, because Biome formats imports that way. The URL form is used for the programs of worker
+ * threads.
+ */
 const relativeImport =
   /(?<keyword>\b(?:from |import |import\(|new URL\())"(?<path>\.{1,2}\/[^"\n]+)\.ts"/g;
 
@@ -32,13 +35,17 @@ export type StrippedModule = {
 /** @param file relative to the root; imports are resolved against it */
 export function stripModule(file: string, source: string): StrippedModule {
   const imports: string[] = [];
-  const named = [...source.matchAll(namedFile)].map(([, path = ""]) => path);
+  const referencedFiles = [...source.matchAll(namedFile)].map(([, path = ""]) => path);
   const code = stripTypeScriptTypes(source).replaceAll(relativeImport, (...match) => {
     const { keyword, path } = match.at(-1) as { keyword: string; path: string };
     imports.push(normalize(join(dirname(file), `${path}.ts`)));
     return `${keyword}"${path}.js"`;
   });
-  return { code, imports, files: named.map((path) => normalize(join(dirname(file), path))) };
+  return {
+    code,
+    imports,
+    files: referencedFiles.map((path) => normalize(join(dirname(file), path))),
+  };
 }
 
 /**
@@ -52,10 +59,12 @@ export async function stripPrograms(
   const importers = new Map(programs.map((program) => [normalize(program), "the command line"]));
   // The map grows during the loop. Each module is read once, so cycles end.
   for (const [file, importer] of importers) {
-    const { code, imports, files } = stripModule(file, sourceOf(file, importer).toString("utf8"));
-    for (const each of imports) if (!importers.has(each)) importers.set(each, file);
+    const { code, imports, files } = stripModule(file, readSource(file, importer).toString("utf8"));
+    for (const dependency of imports)
+      if (!importers.has(dependency)) importers.set(dependency, file);
     await write(join(output, file.replace(/\.ts$/, ".js")), code);
-    for (const each of files) await write(join(output, each), sourceOf(each, file));
+    for (const dependency of files)
+      await write(join(output, dependency), readSource(dependency, file));
   }
   return [...importers.keys()];
 }
@@ -65,7 +74,7 @@ async function write(target: string, content: string | Buffer): Promise<void> {
   writeFileSync(target, content);
 }
 
-function sourceOf(file: string, importer: string): Buffer {
+function readSource(file: string, importer: string): Buffer {
   try {
     return readFileSync(file);
   } catch (error) {

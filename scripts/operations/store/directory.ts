@@ -2,8 +2,8 @@
  * Reads a cluster's state from its members' data directories. This is for clusters that have lost most of their
  * machines, or whose data format current nodes cannot continue from. Nothing in the directories is changed.
  *
- * A write counts as soon as one log has it. So the state may include writes that were never acknowledged, but it omits
- * no acknowledged write that this log has.
+ * A write is included as soon as one log has it. So the state may include writes that were never acknowledged, but it
+ * omits no acknowledged write that the chosen log has.
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -35,7 +35,10 @@ export type DirectoryState = {
   readonly directory: string;
   readonly revision: string;
   readonly data: Keyspace;
-  /** The keys in the folder's other directories, which may have a value that is damaged in this one. */
+  /**
+   * Loaders for the keyspaces of the folder's other data directories, which may have an intact copy of a value that is
+   * damaged in this directory.
+   */
   readonly others: readonly (() => Keyspace)[];
   /** Data of the first release, which had nothing but a counter; null for all later ones. */
   readonly counter: LegacyCounter | null;
@@ -43,7 +46,10 @@ export type DirectoryState = {
 
 type LoadedState = Omit<DirectoryState, "others">;
 
-/** How far a log reaches. The one with the newest term, and then the longest one, has all that was acknowledged. */
+/**
+ * The last term and index of a node's log. The log with the newest term, and among those the longest, has every
+ * acknowledged write.
+ */
 type NodeLog = {
   readonly term: number;
   readonly index: number;
@@ -56,20 +62,20 @@ export function isDirectory(path: string): boolean {
 }
 
 /**
- * @param path a node's data directory, or a folder with several
+ * @param path a node's data directory, or a folder that contains several
  * @param acceptLoss whether a damaged log is used, as far as it can be read
- * @throws UsageError if there is none; StorageError if a node uses one of them, or it cannot be read; Error if the log
- *   that reaches furthest is damaged, or most logs are
+ * @throws UsageError if there is no data directory; StorageError if a directory is in use by a node, or cannot be read;
+ * Error if the most up-to-date log is damaged, or most logs are
  */
 export function readDirectory(path: string, acceptLoss: boolean): DirectoryState {
   if (!isDirectory(path)) throw new UsageError(`${path}: expected a directory`);
-  const inside = readdirSync(path, { withFileTypes: true }).flatMap((entry) =>
+  const subdirectories = readdirSync(path, { withFileTypes: true }).flatMap((entry) =>
     entry.isDirectory() ? [join(path, entry.name)] : [],
   );
-  const found = [path, ...inside].filter(isDataDirectory).map(readNode);
-  const damaged = ({ damage }: NodeLog) => Number(damage !== null);
-  const [newest, ...others] = found.sort(
-    (a, b) => b.term - a.term || b.index - a.index || damaged(a) - damaged(b),
+  const nodeLogs = [path, ...subdirectories].filter(isDataDirectory).map(readNode);
+  const damageRank = ({ damage }: NodeLog) => Number(damage !== null);
+  const [newest, ...others] = nodeLogs.sort(
+    (a, b) => b.term - a.term || b.index - a.index || damageRank(a) - damageRank(b),
   );
   if (newest === undefined)
     throw new UsageError(
@@ -79,8 +85,8 @@ export function readDirectory(path: string, acceptLoss: boolean): DirectoryState
   for (const { damage } of others) {
     if (damage !== null) printError(`warning: ${damage}; ${stored.directory} is read instead`);
   }
-  // An intact log may have lagged behind a majority.
-  const isMostDamaged = found.filter(damaged).length > found.length / 2;
+  // If most logs are damaged, the intact log may have lagged behind the majority.
+  const isMostDamaged = nodeLogs.filter(damageRank).length > nodeLogs.length / 2;
   if (newest.damage === null && !isMostDamaged) return stored;
   const loss =
     newest.damage === null
@@ -103,18 +109,21 @@ function readNode(directory: string): NodeLog {
   try {
     return readCurrentFormat(directory);
   } catch (error) {
-    const isFirst =
+    const isLegacyFormat =
       error instanceof StorageError &&
       error.fault.code === "storage.versionUnknown" &&
       error.fault.version === legacyFormatVersion;
-    if (!isFirst) throw error;
+    if (!isLegacyFormat) throw error;
     return readLegacyFormat(directory);
   } finally {
     release();
   }
 }
 
-/** A running node would go on writing. A disk that is mounted read-only cannot be locked, and need not be. */
+/**
+ * Locks the directory, because a running node would keep writing to it. A disk that is mounted read-only cannot be
+ * locked, and needs no lock.
+ */
 function lock(directory: string): () => void {
   try {
     return lockDirectory(directory).release;

@@ -16,10 +16,10 @@ export type DirectoryKeys = Iterable<SavedKey> & {
   readonly damaged: readonly string[];
 };
 
-const namedMax = 20;
+const listedKeysMax = 20;
 
 /**
- * Checks all selected values first, so that nothing is saved or restored if one is refused.
+ * Checks all selected values first, so that nothing is saved or restored if a damaged value causes an error.
  *
  * @throws Error if a value is damaged in all directories, unless that loss is accepted
  */
@@ -29,19 +29,21 @@ export function listKeys(
   acceptLoss: boolean,
 ): DirectoryKeys {
   const { directory, others } = stored;
-  const { intact = [], lost = [] } = Object.groupBy(select(stored.data, selection), (version) =>
-    version instanceof StoredVersion && readValue(version, others) === null ? "lost" : "intact",
+  const { intact = [], lost = [] } = Object.groupBy(
+    selectVersions(stored.data, selection),
+    (version) =>
+      version instanceof StoredVersion && readValue(version, others) === null ? "lost" : "intact",
   );
-  const damaged = lost.map((version) => formatKey(describe(version)));
+  const damaged = lost.map((version) => formatKey(toKeyAndLease(version)));
   if (damaged.length > 0) {
     const loss =
       damaged.length === 1
         ? `${directory}: the value of 1 key is damaged or missing`
         : `${directory}: the values of ${damaged.length} keys are damaged or missing`;
     if (!acceptLoss) {
-      const more = damaged.length > namedMax ? ", …" : "";
+      const ellipsis = damaged.length > listedKeysMax ? ", …" : "";
       throw new Error(
-        `${loss}: ${damaged.slice(0, namedMax).join(", ")}${more}; expected a folder that also has another member's directory, or --accept-loss`,
+        `${loss}: ${damaged.slice(0, listedKeysMax).join(", ")}${ellipsis}; expected a folder that also has another member's directory, or --accept-loss`,
       );
     }
     printError([`warning: ${loss}; left out:`, ...damaged].join("\n"));
@@ -51,7 +53,7 @@ export function listKeys(
     damaged,
     *[Symbol.iterator]() {
       for (const version of intact) {
-        const { key, ...lease } = describe(version);
+        const { key, ...lease } = toKeyAndLease(version);
         const value = readValue(version, others);
         if (value === null) {
           throw new Error(
@@ -64,17 +66,17 @@ export function listKeys(
   };
 }
 
-function select(data: Keyspace, selection: Selection): Version[] {
+function selectVersions(data: Keyspace, selection: Selection): Version[] {
   const versions: Version[] = [];
   visitKeys(data, prefixInterval(noBytes), Number.POSITIVE_INFINITY, (version) => {
-    if (selection.count(describe(version))) versions.push(version);
+    if (selection.count(toKeyAndLease(version))) versions.push(version);
     return true;
   });
   return versions;
 }
 
 /** The lease is a number, as in etcd's JSON. */
-function describe({ key, lease }: Version): Omit<SavedKey, "value"> {
+function toKeyAndLease({ key, lease }: Version): Omit<SavedKey, "value"> {
   if (lease === "") return { key: base64(key) };
   return { key: base64(key), lease: String(Buffer.from(lease, "latin1").readBigInt64BE()) };
 }

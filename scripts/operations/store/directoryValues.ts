@@ -42,14 +42,17 @@ export function listValueFiles(directory: string, manifest: Manifest): ValueFile
 }
 
 /**
- * @param others the keys in other members' directories; each is loaded only if it is needed
- * @returns null if the value is damaged or missing in all of them
+ * @param otherKeyspaces loaders for the keyspaces in other members' directories; each is called only if it is needed
+ * @returns null if the value is damaged or missing in all directories
  */
-export function readValue(version: Version, others: readonly (() => Keyspace)[]): Buffer | null {
+export function readValue(
+  version: Version,
+  otherKeyspaces: readonly (() => Keyspace)[],
+): Buffer | null {
   if (!(version instanceof StoredVersion)) return Buffer.from(version.value ?? "", "latin1");
-  const own = readChecked(version);
-  if (own !== null) return own.subarray(saltBytes);
-  for (const load of others) {
+  const localBytes = readChecked(version);
+  if (localBytes !== null) return localBytes.subarray(saltBytes);
+  for (const load of otherKeyspaces) {
     const copy = findVersion(load(), version.key, version.modRevision);
     if (copy === null) continue;
     const bytes =
@@ -66,7 +69,7 @@ function readChecked(version: StoredVersion): Buffer | null {
   const { file, offset } = version;
   if (!(file instanceof ReadOnlyFile)) return null;
   const bytes = file.content.readNow(offset, sizeInFile(version));
-  // Keys are read in their order, which may jump between more files than a process can keep open.
+  // Close the file after each read: reading in key order may jump between more files than a process can keep open.
   file.content.close();
   return matchesValueHash(version, bytes) ? bytes : null;
 }

@@ -10,14 +10,14 @@ import { createTransport, defaultTransport, type Transport } from "../../target/
 
 export type Member = {
   readonly url: string;
-  /** Hash of the node's TLS key; null: an authority vouches for it. */
+  /** The hash of the node's TLS key; null to verify its certificate against certificate authorities instead. */
   readonly pin: string | null;
 };
 
 export type Access = Member & {
   /** Members that take over if the first one fails. */
   readonly others?: readonly Member[];
-  /** null: the server asks for no user. */
+  /** null if the server does not require authentication. */
   readonly user: { readonly name: string; readonly password: string } | null;
   /** The token of a user who has signed in already. */
   readonly token?: string | undefined;
@@ -29,24 +29,28 @@ export type Access = Member & {
 
 export type Etcd = {
   /**
-   * If a member fails, a read is repeated at another one. A write is not.
+   * Calls etcd's JSON API. If a member fails, a read is retried at another member, but a write is not.
    *
-   * @throws Error in the server's words; UnknownOutcomeError for such a write, if there is another member
+   * @throws Error with the server's message; UnknownOutcomeError for a write whose member failed, if there are several
+   * members
    */
   ask(path: string, body: object): Promise<Readonly<Record<string, unknown>>>;
-  /** Raises a cluster's counter. @throws Error in the server's words */
+  /**
+   * Increments a cluster's counter.
+   * @throws Error with the server's message
+   */
   increment(by: number, idempotencyKey: string | null): Promise<void>;
   close(): void;
 };
 
 const callTimeoutMs = 60_000;
-/** The maximum length of a text. */
-const answerBytesMax = 512 * 1_024 * 1_024 - 32;
+/** The maximum length of a JavaScript string. */
+const responseBytesMax = 512 * 1_024 * 1_024 - 32;
 /** How long to wait for a leader, if there are several members. */
 const electionMsMax = 30_000;
 const unauthorized = 401;
-/** The member, or a proxy before it, cannot serve now. */
-const unavailable = [502, 503, 504];
+/** Statuses that mean that the member, or a proxy in front of it, cannot serve now. */
+const unavailableStatuses = [502, 503, 504];
 
 type Call = {
   readonly path: string;
@@ -55,7 +59,7 @@ type Call = {
   /** Whether it does no harm if it is executed twice. */
   readonly isRepeatable: boolean;
 };
-type Answer = { readonly url: string; readonly status: number; readonly text: string };
+type HttpResponse = { readonly url: string; readonly status: number; readonly text: string };
 
 export async function openEtcd(access: Access): Promise<Etcd> {
   const { user, others = [] } = access;
@@ -63,10 +67,10 @@ export async function openEtcd(access: Access): Promise<Etcd> {
     [access, ...others].map((member) => [member.url, openTransport(member, access)]),
   );
   const failover = createFailover([...transports.keys()]);
-  const hasOthers = transports.size > 1;
+  const canFailOver = transports.size > 1;
   let { token = "" } = access;
 
-  async function post(url: string, call: Call, signal: AbortSignal): Promise<Answer> {
+  async function post(url: string, call: Call, signal: AbortSignal): Promise<HttpResponse> {
     const transport = transports.get(url) ?? defaultTransport;
     const response = await transport.send(new URL(call.path, url), {
       method: "POST",
@@ -78,13 +82,13 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       },
       signal: AbortSignal.any([signal, AbortSignal.timeout(callTimeoutMs)]),
     });
-    const text = (await readResponseBody(response, answerBytesMax)).toString("utf8");
+    const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
     return { url, status: response.statusCode ?? 0, text };
   }
 
-  async function sendTo(url: string, call: Call, signal: AbortSignal): Promise<Answer> {
+  async function sendTo(url: string, call: Call, signal: AbortSignal): Promise<HttpResponse> {
     function fail(message: string, cause: NodeJS.ErrnoException | null): never {
-      if (!hasOthers) throw new Error(message, { cause });
+      if (!canFailOver) throw new Error(message, { cause });
       if (call.isRepeatable || cause?.code === "ECONNREFUSED") {
         throw new MemberError(message, { cause, isTemporary: cause === null });
       }
@@ -95,10 +99,12 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       const reason = describeError(signal.aborted ? signal.reason : error);
       return fail(`${url}: ${reason}${pinAdvice(error)}`, error);
     });
-    return unavailable.includes(answer.status) ? fail(refusalIn(answer), null) : answer;
+    return unavailableStatuses.includes(answer.status)
+      ? fail(describeRefusal(answer), null)
+      : answer;
   }
 
-  function send(call: Call): Promise<Answer> {
+  function send(call: Call): Promise<HttpResponse> {
     return failover.send((url, signal) => sendTo(url, call, signal), { waitMs: electionMsMax });
   }
 
@@ -106,15 +112,15 @@ export async function openEtcd(access: Access): Promise<Etcd> {
     if (user === null) return;
     token = "";
     const answer = await send({ path: "/v3/auth/authenticate", body: user, isRepeatable: true });
-    ({ token } = readAnswer(answer) as { readonly token: string });
+    ({ token } = requireSuccess(answer) as { readonly token: string });
   }
 
   async function ask(call: Call) {
     const answer = await send(call);
-    if (answer.status !== unauthorized || user === null) return readAnswer(answer);
-    // Tokens expire, some etcd's after five minutes.
+    if (answer.status !== unauthorized || user === null) return requireSuccess(answer);
+    // Tokens expire, on some etcd servers after five minutes.
     await signIn();
-    return readAnswer(await send(call));
+    return requireSuccess(await send(call));
   }
 
   await signIn();
@@ -136,25 +142,25 @@ function isRead(path: string, body: object): boolean {
   return [...success, ...failure].every((operation) => "request_range" in operation);
 }
 
-function readAnswer(answer: Answer): Readonly<Record<string, unknown>> {
-  const fields = fieldsIn(answer);
+function requireSuccess(answer: HttpResponse): Readonly<Record<string, unknown>> {
+  const fields = parseJsonBody(answer);
   const { error } = fields ?? {};
   if (fields !== null && answer.status === 200 && error === undefined) return fields;
-  throw new Error(refusalIn(answer));
+  throw new Error(describeRefusal(answer));
 }
 
-function refusalIn(answer: Answer): string {
+function describeRefusal(answer: HttpResponse): string {
   const { url, status } = answer;
-  const fields = fieldsIn(answer);
+  const fields = parseJsonBody(answer);
   if (fields === null) return `${url} answered ${status}, and no JSON: is it an etcd's client URL?`;
   const { error, message, detail } = fields;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);
-  const isNobody = reason.includes("user name is empty");
-  return `${url}: ${reason}${isNobody ? ": expected --user or --token" : ""}`;
+  const isUnauthenticated = reason.includes("user name is empty");
+  return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token" : ""}`;
 }
 
 /** @returns null if it is not JSON */
-function fieldsIn({ text }: Answer): Readonly<Record<string, unknown>> | null {
+function parseJsonBody({ text }: HttpResponse): Readonly<Record<string, unknown>> | null {
   try {
     return JSON.parse(text);
   } catch {

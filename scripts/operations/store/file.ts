@@ -1,6 +1,6 @@
 /**
- * Keys in a file: JSON, one a line. The first line names the format, and the last has the number of keys, which shows
- * whether the file is complete.
+ * The file format for saved keys: one JSON object per line. The first line names the format, and the last line has the
+ * number of keys, which shows whether the file is complete.
  */
 
 import { once } from "node:events";
@@ -15,14 +15,14 @@ import { type Input, openInput } from "./input.ts";
 export type SavedKey = {
   readonly key: string;
   readonly value: string;
-  /** The lease that the key had, and would have ended with. */
+  /** The lease that the key was attached to when it was saved. */
   readonly lease?: string;
 };
 
 /** Keys that can be read several times. Their values need not fit into memory together. */
 export type SavedKeys = Iterable<SavedKey> | AsyncIterable<SavedKey>;
 
-/** @param bytes one character a byte */
+/** @param bytes a string with one character per byte */
 export function base64(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString("base64");
 }
@@ -39,26 +39,26 @@ export async function writeSaved(
   { revision, keys }: { readonly revision: string; readonly keys: SavedKeys },
 ): Promise<number> {
   const isFile = file !== "-";
-  // Only its owner may read it: it holds secrets in clear.
-  const to = isFile ? createWriteStream(file, { flags: "wx", mode: 0o600 }) : process.stdout;
+  // Only the file's owner may read it, because it holds secrets in plaintext.
+  const output = isFile ? createWriteStream(file, { flags: "wx", mode: 0o600 }) : process.stdout;
   if (isFile) {
-    await once(to, "open").catch((error: unknown) => {
+    await once(output, "open").catch((error: unknown) => {
       const reason = describeError(error).replace(/; expected .*/, "");
       throw new UsageError(`expected a new file: ${reason}`);
     });
   }
   const write = async (line: object): Promise<void> => {
-    if (!to.write(`${JSON.stringify(line)}\n`)) await once(to, "drain");
+    if (!output.write(`${JSON.stringify(line)}\n`)) await once(output, "drain");
   };
   try {
     await write({ format, revision });
     let count = 0;
-    for await (const each of keys) {
-      await write(each);
+    for await (const savedKey of keys) {
+      await write(savedKey);
       count += 1;
     }
     await write({ keys: count });
-    if (isFile) await new Promise<void>((resolve) => to.end(resolve));
+    if (isFile) await new Promise<void>((resolve) => output.end(resolve));
     return count;
   } catch (error) {
     if (isFile) await rm(file);
@@ -84,10 +84,10 @@ export async function readSaved(
   const lineOfKey = new Map<string, number>();
   try {
     for await (const { saved, number } of readEntries(file, input)) {
-      const first = lineOfKey.get(saved.key);
-      if (first !== undefined) {
+      const firstLineNumber = lineOfKey.get(saved.key);
+      if (firstLineNumber !== undefined) {
         throw new UsageError(
-          `${file}: line ${number}: its key is in line ${first} too; expected each key once`,
+          `${file}: line ${number}: its key is in line ${firstLineNumber} too; expected each key once`,
         );
       }
       lineOfKey.set(saved.key, number);
@@ -113,20 +113,20 @@ type Line = {
 
 async function* readEntries(file: string, input: Input) {
   const lines = readLines(file, input);
-  const first = await lines.next();
-  if (first.done === true || first.value.fields.format !== format) {
+  const headerLine = await lines.next();
+  if (headerLine.done === true || headerLine.value.fields.format !== format) {
     throw new UsageError(`${file}: expected what \`dstack-cluster store save\` wrote`);
   }
-  let last: Line | null = null;
+  let previousLine: Line | null = null;
   let count = 0;
   for await (const line of lines) {
-    if (last !== null) {
+    if (previousLine !== null) {
       count += 1;
-      yield { saved: parseEntry(file, last), number: last.number };
+      yield { saved: parseEntry(file, previousLine), number: previousLine.number };
     }
-    last = line;
+    previousLine = line;
   }
-  if (last?.fields.keys !== count) {
+  if (previousLine?.fields.keys !== count) {
     throw new UsageError(`${file} is not whole: expected its last line to count its keys`);
   }
 }
@@ -143,7 +143,7 @@ async function* readLines(file: string, input: Input): AsyncGenerator<Line, void
 
 function parseEntry(file: string, { fields, number }: Line): SavedKey {
   const { key, value, lease } = fields;
-  const refusal = (why: string) => new UsageError(`${file}: line ${number}: ${why}`);
+  const refusal = (reason: string) => new UsageError(`${file}: line ${number}: ${reason}`);
   if (!isBase64(key) || !isBase64(value)) {
     throw refusal("expected a key and a value in base64, with padding");
   }

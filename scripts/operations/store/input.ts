@@ -1,8 +1,9 @@
 /**
- * Opens an input so that it can be read several times: a restore checks all of it before it puts any key.
+ * Opens an input so that it can be read several times, because a restore checks the whole input before it writes any
+ * key.
  *
- * A pipe can be read only once, so it is copied. What comes through a pipe has often just been decrypted, and must not
- * reach a disk in clear. So the copy's file has no name, and is encrypted with a key that only this process has.
+ * A pipe can be read only once, so it is copied. Piped data has often just been decrypted, and must not reach a disk in
+ * plaintext. So the temporary file is unlinked, and is encrypted with a key that only this process has.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { type FileHandle, open, rm } from "node:fs/promises";
@@ -34,30 +35,30 @@ export async function copyStream(
 ): Promise<Input> {
   const [key, iv] = [randomBytes(32), randomBytes(16)];
   const cipher = createCipheriv(cipherName, key, iv);
-  const head: Uint8Array[] = [];
+  const memoryChunks: Uint8Array[] = [];
   let bytes = 0;
-  let rest: FileHandle | null = null;
+  let overflowFile: FileHandle | null = null;
   try {
     for await (const chunk of stream) {
       bytes += chunk.length;
-      if (bytes <= memoryBytesMax) head.push(chunk);
+      if (bytes <= memoryBytesMax) memoryChunks.push(chunk);
       else {
-        rest ??= await openUnnamed().catch(failToCopy);
-        await rest.appendFile(cipher.update(chunk)).catch(failToCopy);
+        overflowFile ??= await openUnnamed().catch(failToCopy);
+        await overflowFile.appendFile(cipher.update(chunk)).catch(failToCopy);
       }
     }
   } catch (error) {
-    await rest?.close();
+    await overflowFile?.close();
     throw error;
   }
   return {
     async *read() {
-      yield* head;
-      if (rest === null) return;
+      yield* memoryChunks;
+      if (overflowFile === null) return;
       const decipher = createDecipheriv(cipherName, key, iv);
-      for await (const chunk of readChunks(rest)) yield decipher.update(chunk);
+      for await (const chunk of readChunks(overflowFile)) yield decipher.update(chunk);
     },
-    close: async () => await rest?.close(),
+    close: async () => await overflowFile?.close(),
   };
 }
 

@@ -1,6 +1,6 @@
 /**
  * Keys below dstack-cluster/, where services keep their data. `save` and `restore` leave them out unless --prefix names
- * them, and report that. Otherwise somebody would take a file without them for a whole backup.
+ * them, and report that. Otherwise a user could mistake a file without them for a complete backup.
  */
 import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
@@ -21,16 +21,17 @@ export function countLeftOut(leftOut: LeftOut, key: string): void {
 /** @param command the command that includes them; each line below it completes that command */
 export function formatLeftOut(leftOut: LeftOut, command: string): readonly string[] {
   if (leftOut.size === 0) return [];
-  const all = [...leftOut.values()].reduce((sum, count) => sum + count, 0);
-  // Anybody may have written keys there, and there could be a line for each.
-  const named = leftOut.size <= linesMax ? [...leftOut] : [[servicesPrefix, all] as const];
-  const rows = named.map(([prefix, count]) => [
+  const totalCount = [...leftOut.values()].reduce((sum, count) => sum + count, 0);
+  // The number of lines is capped, because anybody may have written keys there, each with a different prefix.
+  const listedPrefixes =
+    leftOut.size <= linesMax ? [...leftOut] : [[servicesPrefix, totalCount] as const];
+  const rows = listedPrefixes.map(([prefix, count]) => [
     `--prefix ${shellWord(prefix)}`,
     formatKeyCount(count),
   ]);
-  const were = all === 1 ? "was" : "were";
+  const were = totalCount === 1 ? "was" : "were";
   return [
-    `${formatKeyCount(all)} below ${servicesPrefix}, where services keep their data, ${were} left out. ${command}:`,
+    `${formatKeyCount(totalCount)} below ${servicesPrefix}, where services keep their data, ${were} left out. ${command}:`,
     ...columns(rows).map((row) => `  ${row}`),
   ];
 }

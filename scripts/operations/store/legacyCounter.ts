@@ -1,8 +1,8 @@
 /**
- * Carries the counter of the first release, commit d805584, and its idempotency keys into a new cluster.
+ * Migrates the counter of the first release, commit d805584, and its idempotency keys into a new cluster.
  *
- * The same increments are made again, in their order. So each key gets the response that it had, and a client that repeats
- * a call from before is not counted twice.
+ * The same increments are replayed in their original order. So each idempotency key gets the same response as before,
+ * and a client that retries an earlier call is not counted twice.
  */
 import { byMax, counterKey, isIncrement } from "../../../node/src/stateMachine/legacyCounter.ts";
 import { readLegacyState, windowEntries } from "../../../node/src/stateMachine/legacyState.ts";
@@ -19,21 +19,23 @@ type KeyedIncrement = {
   readonly value: number;
   readonly index: number;
 };
-/** `keys` in the order in which they came. */
+/** `keys` are in the order in which they were applied. */
 export type LegacyCounter = { readonly count: number; readonly keys: readonly KeyedIncrement[] };
 
 const service = "counter";
 
-/** @param state as of the entry before the first one; null: the counter was not raised before */
+/**
+ * @param state the snapshot that precedes the first entry; null if the counter was never incremented before that entry
+ */
 export function replayLegacyCounter(
   state: Uint8Array | null,
   entries: readonly Pick<LegacyEntry, "index" | "payload">[],
 ): LegacyCounter {
-  const before = state === null ? { count: 0, keys: [] } : readLegacyState(state);
-  if (before === null) throw new Error("the snapshot holds no counter: is it damaged?");
-  let { count } = before;
+  const snapshotState = state === null ? { count: 0, keys: [] } : readLegacyState(state);
+  if (snapshotState === null) throw new Error("the snapshot holds no counter: is it damaged?");
+  let { count } = snapshotState;
   const keys = new Map<string, KeyedIncrement>();
-  for (const { key, index, command, outcome } of before.keys) {
+  for (const { key, index, command, outcome } of snapshotState.keys) {
     if (outcome.kind === "refused") continue;
     const by = Number(command.slice(service.length + 1));
     keys.set(key, { key, by, value: Number(outcome.result), index });
@@ -47,17 +49,23 @@ export function replayLegacyCounter(
     count += by;
     if (key !== null) keys.set(key, { key, by, value: count, index });
   }
-  const last = entries.at(-1)?.index ?? 0;
-  return { count, keys: [...keys.values()].filter(({ index }) => last - index <= windowEntries) };
+  const lastIndex = entries.at(-1)?.index ?? 0;
+  return {
+    count,
+    keys: [...keys.values()].filter(({ index }) => lastIndex - index <= windowEntries),
+  };
 }
 
 type Step = { readonly by: number; readonly key: string | null; readonly value: number };
 
-/** The increments that lead to the same counter and responses. Those without a key are merged. */
+/**
+ * Plans the increments that reproduce the same counter value and responses. Increments without an idempotency key are
+ * merged.
+ */
 export function planIncrements({ count, keys }: LegacyCounter): readonly Step[] {
   const steps: Step[] = [];
   let value = 0;
-  const raiseTo = (target: number): void => {
+  const incrementTo = (target: number): void => {
     while (value < target) {
       const by = Math.min(target - value, byMax);
       value += by;
@@ -65,11 +73,11 @@ export function planIncrements({ count, keys }: LegacyCounter): readonly Step[] 
     }
   };
   for (const { key, by, value: after } of keys) {
-    raiseTo(after - by);
+    incrementTo(after - by);
     value = after;
     steps.push({ by, key, value });
   }
-  raiseTo(count);
+  incrementTo(count);
   return steps;
 }
 
@@ -87,19 +95,19 @@ export async function restoreCounter(etcd: Etcd, legacy: LegacyCounter): Promise
   const key = base64(counterKey);
   const { kvs = [] } = (await etcd.ask("kv/range", { key })) as { readonly kvs?: Counter[] };
   const [stored] = kvs;
-  const made = Number(stored?.version ?? 0);
+  const completedCount = Number(stored?.version ?? 0);
   const value = Buffer.from(stored?.value ?? "", "base64").toString();
-  if (made > 0 && String(steps[made - 1]?.value) !== value) {
+  if (completedCount > 0 && String(steps[completedCount - 1]?.value) !== value) {
     throw new RestoreError(
       `the counter was raised to ${value} already: expected a new cluster, so that repeated increments get the answers they had`,
     );
   }
-  for (const [at, step] of steps.entries()) {
-    if (at < made) continue;
+  for (const [position, step] of steps.entries()) {
+    if (position < completedCount) continue;
     try {
       await etcd.increment(step.by, step.key);
     } catch (error) {
-      const progress = `${at} of ${steps.length} increments are done: the same command again goes on from there`;
+      const progress = `${position} of ${steps.length} increments are done: the same command again goes on from there`;
       throw new RestoreError(`${(error as Error).message}; ${progress}`, { cause: error });
     }
   }

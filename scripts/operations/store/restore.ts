@@ -9,7 +9,7 @@ import type { SavedKey, SavedKeys } from "./file.ts";
 /** etcd's limits are 128 operations and 1.5 MiB. */
 const opsMax = 128;
 const bytesMax = 1_024 * 1_024;
-/** How many members may fail while one batch is put. */
+/** Maximum number of member failures that are tolerated while one batch is written. */
 const failuresMax = 5;
 
 type StoredValue = { readonly value?: string; readonly mod_revision: string };
@@ -20,13 +20,14 @@ type Txn = {
   }[];
 };
 
-/** How to treat keys that hold other values. */
+/** How to treat keys that already exist with a different value. */
 export type ConflictPolicy = "refuse" | "keep" | "overwrite";
 
 export type RestoreResult = {
   readonly put: number;
+  /** The number of keys that already had the saved value. */
   readonly there: number;
-  /** Keys that hold other values, and were left as they are. */
+  /** Keys that had a different value, and were left unchanged. */
   readonly kept: readonly string[];
 };
 
@@ -36,80 +37,90 @@ export class RestoreError extends Error {
 }
 
 /**
- * @throws RestoreError if keys hold other values and the policy is "refuse", before any is put; or if it is interrupted
+ * @throws RestoreError before anything is written, if keys have different values and the policy is "refuse"; or if the
+ * restore is interrupted
  */
 export async function restoreKeys(
   etcd: Etcd,
   saved: SavedKeys & { readonly length: number },
-  others: ConflictPolicy,
+  onConflict: ConflictPolicy,
 ): Promise<RestoreResult> {
-  if (others === "refuse") await refuseConflicts(etcd, saved);
+  if (onConflict === "refuse") await refuseConflicts(etcd, saved);
   const kept: string[] = [];
   let put = 0;
-  let done = 0;
+  let processedCount = 0;
   try {
     for await (const batch of toBatches(saved)) {
-      const result = await putBatch(etcd, batch, others);
+      const result = await putBatch(etcd, batch, onConflict);
       put += result.put;
       kept.push(...result.kept);
-      done += batch.length;
+      processedCount += batch.length;
     }
   } catch (error) {
     const isFull = (error as Error).message.includes("database space exceeded");
-    const first = isFull ? "raise the quota that the nodes' logs name, and " : "";
-    const rest = `${first}the same command again goes on from there`;
-    const progress = `${done} of ${saved.length} keys are done: ${rest}`;
+    const quotaHint = isFull ? "raise the quota that the nodes' logs name, and " : "";
+    const resumeHint = `${quotaHint}the same command again goes on from there`;
+    const progress = `${processedCount} of ${saved.length} keys are done: ${resumeHint}`;
     throw new RestoreError(`${(error as Error).message}; ${progress}`, { cause: error });
   }
-  return { put, there: done - put - kept.length, kept };
+  return { put, there: processedCount - put - kept.length, kept };
 }
 
 async function refuseConflicts(etcd: Etcd, saved: SavedKeys): Promise<void> {
-  const others: string[] = [];
+  const conflicts: string[] = [];
   for await (const batch of toBatches(saved)) {
-    const found = await readCurrentValues(etcd, batch);
-    others.push(...batch.filter((each, at) => isConflict(each, found[at])).map(formatKey));
+    const currentValues = await readCurrentValues(etcd, batch);
+    conflicts.push(
+      ...batch
+        .filter((savedKey, index) => isConflict(savedKey, currentValues[index]))
+        .map(formatKey),
+    );
   }
-  if (others.length === 0) return;
-  const some = others.slice(0, 3).join(", ");
+  if (conflicts.length === 0) return;
+  const examples = conflicts.slice(0, 3).join(", ");
   throw new RestoreError(
-    `${others.length} of the keys hold other values, as ${some}: nothing was put; --keep leaves them and puts the rest, --overwrite replaces them`,
+    `${conflicts.length} of the keys hold other values, as ${examples}: nothing was put; --keep leaves them and puts the rest, --overwrite replaces them`,
   );
 }
 
 /**
- * Puts all keys if each is still as it was seen, or else none. If a member fails meanwhile, the keys are read again to
- * see whether they were put. Should its transaction arrive late, the comparisons let only one of the two succeed.
+ * Writes the batch in one transaction, which succeeds only if no key has changed since it was read. If a member fails
+ * meanwhile, the keys are read again to see whether they were written. If the first transaction arrives late, the
+ * comparisons let only one of the two transactions succeed.
  */
 async function putBatch(
   etcd: Etcd,
   batch: readonly SavedKey[],
-  others: ConflictPolicy,
+  onConflict: ConflictPolicy,
 ): Promise<Omit<RestoreResult, "there">> {
   let failures = 0;
   /** Number of keys in the last transaction whose outcome is unknown. */
   let unconfirmed = 0;
   for (;;) {
-    const found = await readCurrentValues(etcd, batch);
-    const other = batch.filter((each, at) => isConflict(each, found[at])).map(formatKey);
-    if (other.length > 0 && others === "refuse") throw new Error(`${other[0]} was put meanwhile`);
-    const due = batch.flatMap(({ key, value }, at) =>
-      found[at] === undefined || (others === "overwrite" && (found[at].value ?? "") !== value)
-        ? [{ key, value, mod_revision: found[at]?.mod_revision ?? "0" }]
+    const currentValues = await readCurrentValues(etcd, batch);
+    const conflicts = batch
+      .filter((savedKey, index) => isConflict(savedKey, currentValues[index]))
+      .map(formatKey);
+    if (conflicts.length > 0 && onConflict === "refuse")
+      throw new Error(`${conflicts[0]} was put meanwhile`);
+    const toWrite = batch.flatMap(({ key, value }, index) =>
+      currentValues[index] === undefined ||
+      (onConflict === "overwrite" && (currentValues[index].value ?? "") !== value)
+        ? [{ key, value, mod_revision: currentValues[index]?.mod_revision ?? "0" }]
         : [],
     );
-    const kept = others === "keep" ? other : [];
-    if (due.length === 0) return { put: unconfirmed, kept };
+    const kept = onConflict === "keep" ? conflicts : [];
+    if (toWrite.length === 0) return { put: unconfirmed, kept };
     try {
       const { succeeded } = (await etcd.ask("kv/txn", {
-        compare: due.map(({ key, mod_revision }) => ({ key, target: "MOD", mod_revision })),
-        success: due.map(({ key, value }) => ({ request_put: { key, value } })),
+        compare: toWrite.map(({ key, mod_revision }) => ({ key, target: "MOD", mod_revision })),
+        success: toWrite.map(({ key, value }) => ({ request_put: { key, value } })),
       })) as Txn;
-      if (succeeded === true) return { put: due.length, kept };
+      if (succeeded === true) return { put: toWrite.length, kept };
     } catch (error) {
       failures += 1;
       if (!(error instanceof UnknownOutcomeError) || failures > failuresMax) throw error;
-      unconfirmed = due.length;
+      unconfirmed = toWrite.length;
     }
   }
 }
@@ -121,11 +132,11 @@ async function readCurrentValues(
 ): Promise<readonly (StoredValue | undefined)[]> {
   const success = batch.map(({ key }) => ({ request_range: { key } }));
   const { responses = [] } = (await ask("kv/txn", { success })) as Txn;
-  return batch.map((_, at) => responses[at]?.response_range?.kvs?.[0]);
+  return batch.map((_, index) => responses[index]?.response_range?.kvs?.[0]);
 }
 
-function isConflict({ value }: SavedKey, found: StoredValue | undefined): boolean {
-  return found !== undefined && (found.value ?? "") !== value;
+function isConflict({ value }: SavedKey, current: StoredValue | undefined): boolean {
+  return current !== undefined && (current.value ?? "") !== value;
 }
 
 export function formatKey({ key }: Pick<SavedKey, "key">): string {
@@ -135,15 +146,15 @@ export function formatKey({ key }: Pick<SavedKey, "key">): string {
 async function* toBatches(saved: SavedKeys): AsyncGenerator<readonly SavedKey[]> {
   let batch: SavedKey[] = [];
   let bytes = 0;
-  for await (const each of saved) {
+  for await (const savedKey of saved) {
     // Base64 is a third longer than the bytes. The comparison repeats the key.
-    const size = each.key.length * 2 + each.value.length;
+    const size = savedKey.key.length * 2 + savedKey.value.length;
     if (batch.length === opsMax || (batch.length > 0 && bytes + size > bytesMax)) {
       yield batch;
       batch = [];
       bytes = 0;
     }
-    batch.push(each);
+    batch.push(savedKey);
     bytes += size;
   }
   if (batch.length > 0) yield batch;

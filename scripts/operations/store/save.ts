@@ -18,11 +18,11 @@ type Page = {
   readonly more?: boolean;
 };
 
-/** Even after small keys, the next ones may have 1.5 MiB each. */
+/** Maximum number of keys per page. Even after a page of small values, the next values may have 1.5 MiB each. */
 const keysMax = 200;
 /** Approximate size of a page. */
 const pageBytes = 2 * 1_024 * 1_024;
-const zero = "\0";
+const nullByte = "\0";
 
 /**
  * Whether a key begins with `prefix`. The cluster's own keys, such as its counter, belong to no application: "" leaves
@@ -43,19 +43,19 @@ export function matchesPrefix(key: string, prefix: string): boolean {
  */
 export async function readKeys({ ask }: Etcd, prefix: string) {
   const range = prefixRange(prefix);
-  // All pages are read at the revision of this one.
+  // All pages are read at the revision of this first read.
   const { revision } = (await readPage(ask, { ...range, keys_only: true }, 1)).header;
   const leftOut: LeftOut = new Map();
   // A range that spans the cluster's own keys skips them, except in earlier releases. So they are read separately.
-  const isAround = servicesPrefix.startsWith(prefix) && prefix !== servicesPrefix;
+  const spansServiceKeys = servicesPrefix.startsWith(prefix) && prefix !== servicesPrefix;
 
   async function* keys(): AsyncGenerator<SavedKey> {
     for await (const saved of readRange(ask, { ...range, revision })) {
-      if (!isAround || matchesPrefix(saved.key, "")) yield saved;
+      if (!spansServiceKeys || matchesPrefix(saved.key, "")) yield saved;
     }
-    if (!isAround) return;
-    const own = { ...prefixRange(servicesPrefix), revision, keys_only: prefix === "" };
-    for await (const saved of readRange(ask, own)) {
+    if (!spansServiceKeys) return;
+    const serviceRange = { ...prefixRange(servicesPrefix), revision, keys_only: prefix === "" };
+    for await (const saved of readRange(ask, serviceRange)) {
       if (prefix === "") countLeftOut(leftOut, saved.key);
       else yield saved;
     }
@@ -66,7 +66,7 @@ export async function readKeys({ ask }: Etcd, prefix: string) {
 
 function prefixRange(prefix: string): Range {
   const { from, to } = prefixInterval(toBytes(toUtf8(prefix)));
-  return { key: base64(from === "" ? zero : from), range_end: base64(to ?? zero) };
+  return { key: base64(from === "" ? nullByte : from), range_end: base64(to ?? nullByte) };
 }
 
 async function* readRange(ask: Etcd["ask"], range: Range): AsyncGenerator<SavedKey> {
@@ -78,12 +78,12 @@ async function* readRange(ask: Etcd["ask"], range: Range): AsyncGenerator<SavedK
       bytes += value.length;
       yield { key, value, ...(lease !== undefined && { lease }) };
     }
-    const last = page.kvs?.at(-1);
-    if (last === undefined || page.more !== true) return;
-    const fitting = Math.floor((limit * pageBytes) / bytes);
-    limit = Math.min(Math.max(fitting, 1), limit * 2, keysMax);
-    const after = Buffer.concat([Buffer.from(last.key, "base64"), Buffer.alloc(1)]);
-    page = await readPage(ask, { ...range, key: after.toString("base64") }, limit);
+    const lastKeyValue = page.kvs?.at(-1);
+    if (lastKeyValue === undefined || page.more !== true) return;
+    const keysThatFit = Math.floor((limit * pageBytes) / bytes);
+    limit = Math.min(Math.max(keysThatFit, 1), limit * 2, keysMax);
+    const nextKey = Buffer.concat([Buffer.from(lastKeyValue.key, "base64"), Buffer.alloc(1)]);
+    page = await readPage(ask, { ...range, key: nextKey.toString("base64") }, limit);
   }
 }
 

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { appraiseQuote, type MemberQuote, type QuotePolicy } from "./evidence.ts";
 
-/** The evidence does not hold, and would not at another time. */
+/** The evidence is invalid, and a retry would not change that. */
 export class DisprovedError extends Error {
   readonly outcome = "definite";
 }
@@ -14,15 +14,15 @@ export class DisprovedError extends Error {
 export async function requireAttested(
   statement: string,
   quoted: MemberQuote,
-  standards: QuotePolicy,
+  policy: QuotePolicy,
 ): Promise<void> {
-  const { findings, reportData } = await appraiseQuote(quoted, standards);
-  const wrong = findings.find(({ result }) => result === "failed");
-  if (wrong !== undefined) {
-    const Kind = wrong.check === "collateral" ? Error : DisprovedError;
-    throw new Kind(`${wrong.check}: expected ${wrong.expected}, got ${wrong.actual}`);
+  const { findings, reportData } = await appraiseQuote(quoted, policy);
+  const failure = findings.find(({ result }) => result === "failed");
+  if (failure !== undefined) {
+    const ErrorClass = failure.check === "collateral" ? Error : DisprovedError;
+    throw new ErrorClass(`${failure.check}: expected ${failure.expected}, got ${failure.actual}`);
   }
-  const own = createHash("sha256").update(statement).digest("hex");
-  if (reportData !== `${own}${"00".repeat(32)}`)
+  const statementHash = createHash("sha256").update(statement).digest("hex");
+  if (reportData !== `${statementHash}${"00".repeat(32)}`)
     throw new DisprovedError("its quote is over another text");
 }

@@ -6,24 +6,27 @@ import { statementChecks } from "../../../node/src/tee/statement.ts";
 import type { AttestationPolicy, PresentedEvidence } from "./evidenceTypes.ts";
 import { type Finding, failed, ok, toFinding } from "./finding.ts";
 
-/** Half of the report data: the statement takes the first half, the nonce the second. */
-const halfDigits = 64;
+/**
+ * The number of hex digits in half of the report data. The statement takes the first half, and the nonce the second.
+ */
+const halfReportDataDigits = 64;
 
 /** @throws ChainError if the block cannot be looked up */
 export async function checkBinding(
   { proof, quote }: Evidence,
   { member, nonce }: Pick<PresentedEvidence, "member" | "nonce">,
-  standards: AttestationPolicy,
+  policy: AttestationPolicy,
 ): Promise<readonly Finding[]> {
-  const quotedNonce = quote.reportData.slice(halfDigits);
-  // Computed again, for the contract's wallet and the verifier's own chain and contract.
+  const quotedNonce = quote.reportData.slice(halfReportDataDigits);
+  // The statement is recomputed from the wallet that the contract lists, and from the verifier's own chain id and
+  // contract.
   const expected = { quote, proof: { ...proof, wallet: member.id } };
-  const statement = [...statementChecks(expected, standards.cluster, quotedNonce)];
+  const statement = [...statementChecks(expected, policy.cluster, quotedNonce)];
   return [
     toFinding("roster", check("wallet", member.id, proof.wallet)),
-    ...statement.map((one) => toFinding("roster", one)),
+    ...statement.map((statementCheck) => toFinding("roster", statementCheck)),
     toFinding("freshness", check("nonce", nonce, quotedNonce)),
-    ...(await checkBlock(proof, standards)),
+    ...(await checkBlock(proof, policy)),
   ];
 }
 
@@ -31,15 +34,15 @@ async function checkBlock(
   { blockNumber, blockHash }: Evidence["proof"],
   { head, blockAt, maxAgeMs }: AttestationPolicy,
 ): Promise<readonly Finding[]> {
-  const named = BigInt(blockNumber);
-  const block = await blockAt(named);
+  const quotedBlockNumber = BigInt(blockNumber);
+  const block = await blockAt(quotedBlockNumber);
   if (block?.hash !== blockHash) {
     const expected = `block ${blockNumber} ${block?.hash ?? "to be on the chain"}`;
     return [
       failed("freshness", "block", { expected, actual: `block ${blockNumber} ${blockHash}` }),
     ];
   }
-  const ageMs = await ageByChain(named, head, blockAt);
+  const ageMs = await ageByChain(quotedBlockNumber, head, blockAt);
   const actual = `block ${blockNumber}, ${ageMs === 0 ? "up to date" : `out of date for ${ageMs / 1_000} s`}`;
   if (ageMs <= maxAgeMs) return [ok("freshness", "block", actual)];
   const expected = `a block that was up to date ${maxAgeMs / 1_000} s ago`;

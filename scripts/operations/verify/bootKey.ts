@@ -1,9 +1,9 @@
 /**
- * Checks whether the boot key in a member's quote is the one that counts: the contract's, until an
- * entry of the log names another one for the member (protocol.md, 3.3).
+ * Checks whether the boot key in a member's quote is the member's current one. That is the key on the contract, until a
+ * log entry names another key for the member (protocol.md, 3.3).
  *
- * A receipt proves that an entry names the quoted key. Nothing can prove that no later entry names
- * another one, so the members are asked about that, and have to agree.
+ * A receipt proves that an entry names the quoted key. Nothing can prove that no later entry names another key, so the
+ * members are asked about that, and have to agree.
  */
 import type { BootKey, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
@@ -36,18 +36,18 @@ const name = "boot key";
 
 export async function checkBootKey(input: BootKeyCheck): Promise<Finding> {
   const { member, quoted, cluster, rosters } = input;
-  // Each member counts once, however many rows it gives. Pending ones have nothing to compare.
-  const named = rosters.flatMap((rows) => {
+  // Each responding member counts once, however many rows it returns. Rows of pending members have nothing to compare.
+  const reportedRows = rosters.flatMap((rows) => {
     const row = rows.find(({ wallet, role }) => wallet === member.id && role !== "pending");
     return row === undefined ? [] : [row];
   });
-  const agreeing = named.filter(({ bootKey }) => bootKey === quoted).length;
-  const agreement = `${agreeing} of ${named.length} members that answered say so`;
+  const agreeing = reportedRows.filter(({ bootKey }) => bootKey === quoted).length;
+  const agreement = `${agreeing} of ${reportedRows.length} members that answered say so`;
   if (agreeing < quorumSize(cluster.members.length)) {
-    const others = [...new Set(named.map(({ bootKey }) => bootKey))].filter(
+    const otherKeys = [...new Set(reportedRows.map(({ bootKey }) => bootKey))].filter(
       (key) => key !== quoted,
     );
-    const expected = others[0] ?? `one that ${quorumSize(cluster.members.length)} members name`;
+    const expected = otherKeys[0] ?? `one that ${quorumSize(cluster.members.length)} members name`;
     return failed("roster", name, { expected, actual: `${quoted}; ${agreement}` });
   }
   if (member.bootKey === quoted) return ok("roster", name, `the contract's; ${agreement}`);
@@ -73,15 +73,16 @@ async function proveRejoin(input: BootKeyCheck): Promise<RejoinProof | string> {
     return `the receipt of entry ${index} fails at ${failures.map(({ step }) => step).join(", ")}`;
   }
   const body = verdict.entry?.body;
-  const names = body?.kind === "rejoin" && body.member === member.id && body.bootKey === quoted;
-  if (!names || verdict.entry?.index !== index) return `entry ${index} names another boot`;
+  const matchesBoot =
+    body?.kind === "rejoin" && body.member === member.id && body.bootKey === quoted;
+  if (!matchesBoot || verdict.entry?.index !== index) return `entry ${index} names another boot`;
   return { index, signers: verdict.certified?.signatures.length ?? 0 };
 }
 
 const pageLength = 1_000;
 const pagesMax = 30;
 
-/** The log's records only hint at the place to look. The receipt is what counts. */
+/** The log entries that the node returns are only a hint at the index. The proof is the receipt. */
 async function findRejoinIndex(input: BootKeyCheck): Promise<number | string> {
   const { member, quoted, lastIndex, node } = input;
   let to = lastIndex;
@@ -90,8 +91,8 @@ async function findRejoinIndex(input: BootKeyCheck): Promise<number | string> {
     const response = await node.log(from, to - from + 1);
     if (response.kind === "none") return response.reason;
     const { entries, firstIndex } = response.value;
-    const found = entries.findLast((entry) => isRejoin(entry, member.id, quoted));
-    if (found !== undefined) return found.index;
+    const rejoinEntry = entries.findLast((entry) => isRejoin(entry, member.id, quoted));
+    if (rejoinEntry !== undefined) return rejoinEntry.index;
     if (from <= firstIndex) return `no entry from ${firstIndex} on names it`;
     to = from - 1;
   }

@@ -4,15 +4,15 @@ import type { TlsPeer } from "../../target/request.ts";
 import { type Finding, failed, ok, skipped } from "./finding.ts";
 
 /**
- * @param tlsKey from the member's proof; another finding says whether its quote holds it
+ * @param tlsKey from the member's proof; another finding says whether the member's quote attests it
  * @param peers the peer of every connection that delivered a response of this member
  */
 export function checkChannel(tlsKey: string, peers: readonly (TlsPeer | null)[]): Finding {
   if (tlsKey === noTlsKey)
     return skipped("channel", name, `not the enclave's own: ${describeTermination(peers)}`);
-  const other = peers.find((peer) => peer?.key !== tlsKey);
-  if (other === undefined) return ok("channel", name, formatPin(tlsKey));
-  const actual = other === null ? "plain HTTP" : formatPin(other.key);
+  const mismatchedPeer = peers.find((peer) => peer?.key !== tlsKey);
+  if (mismatchedPeer === undefined) return ok("channel", name, formatPin(tlsKey));
+  const actual = mismatchedPeer === null ? "plain HTTP" : formatPin(mismatchedPeer.key);
   return failed("channel", name, {
     expected: formatPin(tlsKey),
     actual: `${actual}: somebody ends TLS in between`,
@@ -21,17 +21,17 @@ export function checkChannel(tlsKey: string, peers: readonly (TlsPeer | null)[])
 
 const name = "TLS key";
 
-/** In the form that curl and others take. */
+/** Formats the key as a public key pin, as curl and other tools accept it. */
 export function formatPin(tlsKey: string): string {
   return `sha256//${Buffer.from(tlsKey, "hex").toString("base64")}`;
 }
 
 function describeTermination(peers: readonly (TlsPeer | null)[]): string {
-  const peer = peers.find((one) => one !== null);
+  const peer = peers.find((candidate) => candidate !== null);
   if (peer === undefined || peers.includes(null)) {
     return "over plain HTTP, whoever is in between can change answers";
   }
-  // If the name is empty, Node.js gives no subject, whatever its types say.
+  // If the certificate's subject is empty, Node.js returns undefined, although its types say otherwise.
   const { subject = "", subjectAltName } = peer.certificate;
   const holder = subjectAltName ?? subject.replaceAll("\n", ", ");
   const caveat = peer.isVouchedFor ? "" : ", for which no authority vouches,";

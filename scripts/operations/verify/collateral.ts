@@ -1,6 +1,7 @@
 /**
- * Chooses a verifier's source of collateral. All collateral is signed and dated, so it may come
- * from anyone. But a member could choose the oldest that is still valid, from before its platform was marked out of date. So the newest that any member serves counts for all of them.
+ * Chooses a verifier's source of collateral. All collateral is signed and dated, so it may come from anyone. But a
+ * member could serve the oldest collateral that is still valid, from before its platform was marked out of date. So the
+ * newest collateral that any member serves is used for all members.
  */
 
 import type { Collateral } from "../../../node/src/tee/collateral/collateral.ts";
@@ -17,7 +18,7 @@ import { describeError } from "../../lib/failure.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
 
 export type SourceOptions = {
-  /** Asked instead of the members; undefined: their collateral is used. */
+  /** The PCCS to query for collateral; undefined to use the collateral that the members serve. */
   readonly pccs?: string | undefined;
   readonly timeoutMs: number;
   readonly root: Certificate;
@@ -33,18 +34,19 @@ export function createCollateralSource(
 ): (served: readonly Collateral[]) => AttestationPolicy["collateralFor"] {
   const { pccs, timeoutMs, root, rootIsIntels } = options;
   const url = pccs ?? (rootIsIntels ? intelPcsUrl : null);
-  const fetched = new Map<string, Promise<Collateral>>();
+  const fetchesByModel = new Map<string, Promise<Collateral>>();
   return (served) => {
-    const known = pccs === undefined ? served.flatMap((one) => keepIfSignedBy(root, one)) : [];
+    const verifiedCollateral =
+      pccs === undefined ? served.flatMap((candidate) => keepIfSignedBy(root, candidate)) : [];
     return async (pck) => {
-      const newest = combineNewest(pck, known);
+      const newest = combineNewest(pck, verifiedCollateral);
       if (newest !== null) return newest;
       const model = formatModel(pck);
       if (url === null) {
         throw unverifiable(`no member serves any for ${model} that is signed; expected --pccs URL`);
       }
-      const fetching = fetched.get(model) ?? fetchCollateral(pck, { url, timeoutMs, root });
-      fetched.set(model, fetching);
+      const fetching = fetchesByModel.get(model) ?? fetchCollateral(pck, { url, timeoutMs, root });
+      fetchesByModel.set(model, fetching);
       return await fetching.catch((error: unknown) => {
         throw unverifiable(
           `there is no collateral for ${model} at ${new URL(url).host}: ${describeError(error)}`,
@@ -54,7 +56,10 @@ export function createCollateralSource(
   };
 }
 
-/** Empty if it was changed, or has another root. That says nothing about the server's own quote. */
+/**
+ * Returns an empty list if the collateral was tampered with, or has another root. That says nothing about the quote of
+ * the member that served it.
+ */
 function keepIfSignedBy(root: Certificate, served: Collateral): readonly KnownCollateral[] {
   try {
     return [knownCollateral(served, root)];

@@ -28,7 +28,7 @@ export type ClusterOnChain = ContractState & {
   readonly chainId: number;
   /** Lower-case 0x-hex. */
   readonly contract: string;
-  /** Its `VERSION`, under which members sign. */
+  /** The contract's `VERSION`, which is part of what members sign. */
   readonly contractVersion: number;
   /** keccak256 of the code at that address, 0x-hex. */
   readonly codeHash: string;
@@ -58,10 +58,12 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
 
   async function readFromEndpoint(endpoint: Endpoint): Promise<EndpointResult> {
     const [id, code] = await Promise.all([
-      endpoint.call("eth_chainId", []).then((one) => parseResult(hexNumber, one, "eth_chainId")),
+      endpoint
+        .call("eth_chainId", [])
+        .then((response) => parseResult(hexNumber, response, "eth_chainId")),
       endpoint
         .call("eth_getCode", [contract, "latest"])
-        .then((one) => parseResult(hexText, one, "eth_getCode")),
+        .then((response) => parseResult(hexText, response, "eth_getCode")),
     ]);
     const chainId = Number(id);
     if (code === "0x") return { kind: "other", text: `no code lies there, on chain ${chainId}` };

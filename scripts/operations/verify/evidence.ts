@@ -1,9 +1,9 @@
 /**
- * Appraises a member's response to `GET /attestation?nonce=`, by the node's own rules.
+ * Appraises a member's response to `GET /attestation?nonce=`, by the same rules that nodes use.
  *
  * Everything that the response claims is compared with the contract as read here, with the root and the policy that the
- * caller chose, and with the caller's nonce. If a member relays another's response, or an old one, the quote lacks its
- * wallet or this nonce.
+ * caller chose, and with the caller's nonce. If a member relays another member's response, or an old response, the
+ * quote lacks the member's wallet or this nonce.
  */
 import { hexToBytes } from "@noble/hashes/utils";
 import type { BootProof } from "../../../node/src/runtime/attestation.ts";
@@ -35,7 +35,7 @@ export type QuotePolicy = Omit<AttestationPolicy, "cluster" | "head" | "blockAt"
 
 export type Appraisal = {
   readonly findings: readonly Finding[];
-  /** null: it could not be read. */
+  /** null if the proof could not be parsed. */
   readonly proof: BootProof | null;
   /** Name of the root at the end of the quote's certificate chain; null: there are no certificates. */
   readonly ownRoot: string | null;
@@ -44,18 +44,22 @@ export type Appraisal = {
 /** @throws ChainError if the contract or a block cannot be read */
 export async function appraise(
   presented: PresentedEvidence,
-  standards: AttestationPolicy,
+  attestationPolicy: AttestationPolicy,
 ): Promise<Appraisal> {
   const evidence = tryParseEvidence(presented.answer);
   if (evidence instanceof QuoteError) return unreadable(evidence);
-  const trust = await checkChainOfTrust(evidence, standards);
+  const trust = await checkChainOfTrust(evidence, attestationPolicy);
   const findings = [
     ...trust.findings,
     ...toGroupedFindings(platformChecks(evidence)),
-    ...(await checkAdmission(evidence, trust.state, presented.member, standards, (reference) =>
-      admissionChecks(evidence, reference),
+    ...(await checkAdmission(
+      evidence,
+      trust.state,
+      presented.member,
+      attestationPolicy,
+      (reference) => admissionChecks(evidence, reference),
     )),
-    ...(await checkBinding(evidence, presented, standards)),
+    ...(await checkBinding(evidence, presented, attestationPolicy)),
   ];
   return { findings, proof: evidence.proof, ownRoot: findRootName(evidence.pck) };
 }
@@ -69,22 +73,25 @@ export type MemberQuote = {
 };
 
 /**
- * Appraises a quote alone: it must be from the machine that the contract lists for this member, which runs what the
- * contract allows.
+ * Appraises a quote without a boot proof. It must come from the machine that the contract lists for this member, and
+ * that machine must run what the contract allows.
  *
- * @throws QuoteError if something cannot be read; ChainError if the contract cannot be
+ * @throws QuoteError if the quote or event log cannot be parsed; ChainError if the contract cannot be read
  */
 export async function appraiseQuote(
   { member, quote: hex, eventLog }: MemberQuote,
-  standards: QuotePolicy,
+  attestationPolicy: QuotePolicy,
 ): Promise<{ readonly findings: readonly Finding[]; readonly reportData: string }> {
   const quote = parseQuote(hexToBytes(hex));
   const evidence = { quote, pck: readPck(quote), log: readEventLog(eventLog) };
-  const trust = await checkChainOfTrust({ proof: { quote: hex }, pck: evidence.pck }, standards);
+  const trust = await checkChainOfTrust(
+    { proof: { quote: hex }, pck: evidence.pck },
+    attestationPolicy,
+  );
   const findings = [
     ...trust.findings,
     ...toGroupedFindings(platformChecks(evidence)),
-    ...(await checkAdmission(evidence, trust.state, member, standards, (reference) =>
+    ...(await checkAdmission(evidence, trust.state, member, attestationPolicy, (reference) =>
       machineChecks(evidence, reference),
     )),
   ];
@@ -93,13 +100,13 @@ export async function appraiseQuote(
 
 /** The findings for a member without evidence: every check that would have been made. */
 export function missingEvidenceFindings(reason: string): readonly Finding[] {
-  const none = { expected: "an answer to GET /attestation", actual: reason };
-  return [failed(trustGroup, "attestation", none), ...skipEvidenceChecks(reason)];
+  const mismatch = { expected: "an answer to GET /attestation", actual: reason };
+  return [failed(trustGroup, "attestation", mismatch), ...skipEvidenceChecks(reason)];
 }
 
 function unreadable({ message }: QuoteError): Appraisal {
-  const found = { expected: "a proof with a TDX quote and its event log", actual: message };
-  const findings = [failed(trustGroup, "attestation", found), ...skipEvidenceChecks(message)];
+  const mismatch = { expected: "a proof with a TDX quote and its event log", actual: message };
+  const findings = [failed(trustGroup, "attestation", mismatch), ...skipEvidenceChecks(message)];
   return { findings, proof: null, ownRoot: null };
 }
 
@@ -127,7 +134,7 @@ async function checkChainOfTrust(
   { root, nowMs, collateralFor }: QuotePolicy,
 ): Promise<Trust> {
   try {
-    // This comes before the request for collateral, for which a forged quote could name any model.
+    // Check the certificate before requesting collateral, because a forged quote could name any processor model.
     expectPck(pck, root);
     const collateral = await collateralFor(pck);
     const request = { quote: proof.quote, collateral, root: root.x509.toString(), atMs: nowMs };
@@ -154,9 +161,9 @@ function untrusted({
   actual: string;
 }): Trust {
   const finding = failed(trustGroup, check, found);
-  const rest =
+  const skippedFindings =
     check === chainCheck ? [] : [skipped(trustGroup, chainCheck, `for want of ${check}`)];
-  return { findings: [finding, ...rest], state: null };
+  return { findings: [finding, ...skippedFindings], state: null };
 }
 
 async function checkAdmission(
@@ -164,13 +171,14 @@ async function checkAdmission(
   trust: TcbState | null,
   member: PresentedEvidence["member"],
   { readAdmission, policy, composeHashes }: QuotePolicy,
-  checksBy: (reference: Reference) => readonly Check[],
+  buildChecks: (reference: Reference) => readonly Check[],
 ): Promise<readonly Finding[]> {
   const { composeHash, osImageHash } = log.facts;
   const { deviceId } = pck;
-  // The contract never allows a hash of zeros. The missing event is reported by its name.
+  // If the compose hash event is missing, query a hash of zeros, which the contract never allows. The missing event is
+  // reported by its name.
   const request = { composeHash: composeHash ?? "00".repeat(32), deviceId, osImageHash };
-  const checks = checksBy({
+  const checks = buildChecks({
     trust: trust ?? { tcbStatus: "unknown", advisoryIds: [] },
     admission: await readAdmission(request),
     record: { instanceId: member.instanceId },
@@ -178,14 +186,14 @@ async function checkAdmission(
   });
   const expected = composeHashes.join(" or ");
   const isExpected = composeHashes.length === 0 || composeHashes.includes(composeHash ?? "");
-  const own = {
+  const callerCheck = {
     name: "compose hash, by caller",
     ok: isExpected,
     expected,
     actual: composeHash ?? "none",
   };
-  const all = composeHashes.length === 0 ? checks : [...checks, own];
-  return toGroupedFindings(all).map((finding) =>
+  const allChecks = composeHashes.length === 0 ? checks : [...checks, callerCheck];
+  return toGroupedFindings(allChecks).map((finding) =>
     trust === null && finding.check.startsWith("TCB status")
       ? skipped(finding.group, finding.check, "unknown without a chain of trust")
       : finding,

@@ -17,7 +17,7 @@ export type AttestationPolicy = {
   readonly policy: Policy;
   /** Lower-case hex; empty: any hash that the contract allows. */
   readonly composeHashes: readonly string[];
-  /** Maximum time since a quote's block was up to date. */
+  /** Maximum time since the block in a quote was the newest block. */
   readonly maxAgeMs: number;
   /** The time at which certificates and collateral must be valid, in milliseconds since the Unix epoch. */
   readonly nowMs: number;

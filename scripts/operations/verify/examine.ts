@@ -1,4 +1,4 @@
-/** Makes all checks of all members at one moment. */
+/** Runs one round of all checks on all members. */
 
 import { z } from "zod";
 import { createCheckpointSignerRecoverer } from "../../../node/src/chain/signed/checkpointTypedData.ts";
@@ -30,7 +30,7 @@ export type MemberVerdict = {
   readonly answers: boolean;
   readonly passes: boolean;
   readonly findings: readonly Finding[];
-  /** The key that clients may pin, as curl takes it; null: the member fails, or has none. */
+  /** The TLS key that clients may pin, in curl's format; null if the member fails verification or has no such key. */
   readonly pin: string | null;
   /** Name of the root at the end of the quote's certificate chain; null: nothing could be read. */
   readonly ownRoot: string | null;
@@ -50,7 +50,7 @@ export type Examination = {
   readonly standards: AttestationPolicy;
   readonly cluster: ClusterOnChain;
   readonly nodeUrl: string | null;
-  /** Signed checkpoints of earlier rounds. The call adds those of this one. */
+  /** The signed checkpoints that were collected in earlier rounds. `examine` appends the checkpoints of this round. */
   readonly words: MemberCheckpoint[];
 };
 
@@ -59,10 +59,10 @@ export async function examine(
   examination: Examination,
 ): Promise<Verdict> {
   const { cluster, words, nodeUrl } = examination;
-  const other = elsewhere?.kind === "member" ? [elsewhere.subject] : [];
-  const all = [...subjects, ...other];
-  const foreign = await Promise.all(
-    all.map((subject) => collectCheckpoints(subject, cluster, words)),
+  const unlisted = elsewhere?.kind === "member" ? [elsewhere.subject] : [];
+  const allResponses = [...subjects, ...unlisted];
+  const signatureFindings = await Promise.all(
+    allResponses.map((subject) => collectCheckpoints(subject, cluster, words)),
   );
   const responding = subjects.filter(({ attestation }) => attestation.kind === "answer");
   const logs = compareLogs(
@@ -71,17 +71,19 @@ export async function examine(
     cluster.view,
   );
   const verdicts = await Promise.all(
-    all.map(async (subject, at): Promise<MemberVerdict> => {
+    allResponses.map(async (subject, index): Promise<MemberVerdict> => {
       const { member, endpoint } = subject;
       const { findings, ownRoot } = await examineMember(subject, { subjects, examination, logs });
-      const signed = foreign[at] ?? [];
-      const every = [...findings, ...signed];
-      const passes = !hasFailed(every);
-      const key = every.find(({ group, result }) => group === "channel" && result === "ok");
-      const pin = passes ? (key?.actual ?? null) : null;
+      const memberSignatureFindings = signatureFindings[index] ?? [];
+      const allFindings = [...findings, ...memberSignatureFindings];
+      const passes = !hasFailed(allFindings);
+      const channelFinding = allFindings.find(
+        ({ group, result }) => group === "channel" && result === "ok",
+      );
+      const pin = passes ? (channelFinding?.actual ?? null) : null;
       const { slot, id: wallet } = member;
       const answers = subject.line.peers().length > 0;
-      return { slot, wallet, endpoint, answers, passes, findings: every, pin, ownRoot };
+      return { slot, wallet, endpoint, answers, passes, findings: allFindings, pin, ownRoot };
     }),
   );
   const members = verdicts.slice(0, subjects.length);
@@ -100,7 +102,10 @@ export async function examine(
   };
 }
 
-/** Adds the checkpoints that the member signed, and reports those that it did not. */
+/**
+ * Appends the checkpoints with a valid signature of the member to `words`, and returns a failed finding for each other
+ * checkpoint.
+ */
 async function collectCheckpoints(
   { member, attestation }: MemberResponses,
   cluster: ClusterOnChain,
@@ -108,14 +113,14 @@ async function collectCheckpoints(
 ): Promise<readonly Finding[]> {
   if (attestation.kind === "none") return [];
   const recover = createCheckpointSignerRecoverer(cluster);
-  const taken = await verifyCheckpointSignatures(
+  const verified = await verifyCheckpointSignatures(
     member.id,
     attestation.value.checkpoints ?? [],
     recover,
   );
-  words.push(...taken.words);
+  words.push(...verified.words);
   const expected = `checkpoints signed by ${member.id}`;
-  return taken.foreign.map((actual) =>
+  return verified.foreign.map((actual) =>
     failed("same log root", "checkpoint signature", { expected, actual }),
   );
 }
@@ -143,8 +148,8 @@ async function examineMember(
     return await examineResponse(subject, attestation.value, { subjects, examination, logs });
   } catch (error) {
     // A bad response fails only its own member.
-    const found = { expected: "answers that can be judged", actual: describeError(error) };
-    return { findings: [failed("chain of trust", "examination", found)], ownRoot: null };
+    const mismatch = { expected: "answers that can be judged", actual: describeError(error) };
+    return { findings: [failed("chain of trust", "examination", mismatch)], ownRoot: null };
   }
 }
 
@@ -157,17 +162,17 @@ async function examineResponse(
   const { standards, cluster } = examination;
   const appraised = await appraise({ member, nonce, answer: response }, standards);
   const { proof } = appraised;
-  const keys =
+  const keyFindings =
     proof === null
       ? []
       : [
           await examineBootKey(proof.bootKey, subject, { subjects, examination }),
-          // This comes last, because by now the member has been asked everything.
+          // This check comes last, so that it covers every connection that was made to the member.
           checkChannel(proof.tlsKey, subject.line.peers()),
         ];
   const findings = [
     ...appraised.findings,
-    ...keys,
+    ...keyFindings,
     ...checkRoster(member, subject, cluster),
     ...(logs.findings.get(member.id) ?? []),
   ];

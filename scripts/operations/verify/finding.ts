@@ -32,9 +32,9 @@ export function ok(group: Group, check: string, actual: string): Finding {
 export function failed(
   group: Group,
   check: string,
-  found: { readonly expected: string; readonly actual: string },
+  mismatch: { readonly expected: string; readonly actual: string },
 ): Finding {
-  return { group, check, result: "failed", expected: found.expected, actual: found.actual };
+  return { group, check, result: "failed", expected: mismatch.expected, actual: mismatch.actual };
 }
 
 export function skipped(group: Group, check: string, reason: string): Finding {

@@ -35,9 +35,9 @@ const isSameOrigin = (endpoint: string, url: string): boolean =>
 /**
  * For the client's option `oblivious: { check }`.
  *
- * @returns a check that resolves if the key is a member's. It rejects with DisprovedError if no member on the contract's
- * roster has signed it as its own, no machine that runs what the contract allows vouches for it, or it is the relay's;
- * and with another Error if that cannot be decided now
+ * @returns a check that resolves if the key belongs to a member. It rejects with DisprovedError if no member on the
+ * contract's roster has signed the key as its own, if the key is not attested by a machine that runs what the contract
+ * allows, or if it is the relay's key. It rejects with another Error if this cannot be decided now
  */
 export function checkKeysBy({
   rpc,
@@ -50,27 +50,27 @@ export function checkKeysBy({
   const rootIsIntels = pem === intelRoot;
   const collateralFor = createCollateralSource({ pccs, timeoutMs, root, rootIsIntels })([]);
   return async ({ member, config, signature, quote, eventLog }, relay) => {
-    const refuse = (why: string): never => {
-      throw new DisprovedError(`the key of ${member}: ${why}`);
+    const refuse = (reason: string): never => {
+      throw new DisprovedError(`the key of ${member}: ${reason}`);
     };
     const { chainId, contract: own, members, block } = await contract.read();
-    const listed = members.find(({ id, revoked }) => id === member && !revoked);
-    if (listed === undefined) return refuse("the contract lists no such member");
-    const relaying = members.find(({ endpoint }) => isSameOrigin(endpoint, relay));
-    // At another URL, the relay's host could pass itself off as another member, and have its own response accepted.
-    if (relaying === undefined) {
+    const listedMember = members.find(({ id, revoked }) => id === member && !revoked);
+    if (listedMember === undefined) return refuse("the contract lists no such member");
+    const relayMember = members.find(({ endpoint }) => isSameOrigin(endpoint, relay));
+    // If the relay's URL is not listed, its host could pose as another member, and get its own response accepted.
+    if (relayMember === undefined) {
       return refuse(
         `nobody can tell it from the relay's: the contract lists no member at ${relay}`,
       );
     }
-    if (relaying.id === member) refuse("it is the relay's");
+    if (relayMember.id === member) refuse("it is the relay's");
     const statement = memberWord(
       "privacy",
       keyStatementText({ chainId, contract: own, member, config }),
     );
     const signer = recoverTextSigner(statement, signature);
     if (signer !== member) refuse(`expected that member's signature, got ${signer}'s`);
-    const standards = {
+    const quotePolicy = {
       root,
       collateralFor,
       readAdmission: contract.readAdmission,
@@ -78,8 +78,8 @@ export function checkKeysBy({
       policy: { tcbStatusesAllowed: ["UpToDate", "SWHardeningNeeded"], osMeasurements: [] },
       nowMs: Math.max(Date.now(), block.timestampMs),
     } as const;
-    const quoted = { member: listed, quote, eventLog };
-    await requireAttested(statement, quoted, standards).catch((error: unknown) => {
+    const quoted = { member: listedMember, quote, eventLog };
+    await requireAttested(statement, quoted, quotePolicy).catch((error: unknown) => {
       if (error instanceof DisprovedError) return refuse(error.message);
       throw new Error(`the key of ${member}: ${describeError(error)}`, { cause: error });
     });

@@ -32,13 +32,16 @@ export type Fork = {
 export type LogComparison = {
   readonly findings: ReadonlyMap<MemberId, readonly Finding[]>;
   readonly forks: readonly Fork[];
-  /** The latest checkpoint that all members signed alike; null: there is none. */
+  /** The latest checkpoint that all members signed with the same hashes; null if there is none. */
   readonly common: Checkpoint | null;
-  /** Members whose newest checkpoint is older than another's, or than the anchor. */
+  /** Members whose newest checkpoint is older than another member's newest checkpoint, or older than the anchor. */
   readonly laggards: readonly MemberId[];
 };
 
-/** Keeps the checkpoints that the member signed, and reports the others. */
+/**
+ * Returns the checkpoints that the member signed (`words`), and a description of each checkpoint with another signer
+ * (`foreign`).
+ */
 export async function verifyCheckpointSignatures(
   wallet: MemberId,
   signed: readonly { readonly checkpoint: unknown; readonly signature: string }[],
@@ -56,8 +59,8 @@ export async function verifyCheckpointSignatures(
 }
 
 /**
- * @param roster.members the members that answered, of `rosterSize`
- * @param words the members' statements, in any order; duplicates are ignored
+ * @param roster.members the members that responded, out of `rosterSize`
+ * @param words the members' signed checkpoints, in any order; duplicates are ignored
  */
 export function compareLogs(
   roster: { readonly members: readonly MemberId[]; readonly rosterSize: number },
@@ -67,25 +70,25 @@ export function compareLogs(
   const { members } = roster;
   const isLater = createIsLater(beginnings);
   const newest = createFindNewest(isLater);
-  const places = groupByPosition(words);
-  const forks = [...places.values()].filter(isFork).map(toFork);
+  const groupsByPosition = groupByPosition(words);
+  const forks = [...groupsByPosition.values()].filter(isFork).map(toFork);
   const common = newest(
-    [...places.values()].filter(
+    [...groupsByPosition.values()].filter(
       (group) => !isFork(group) && members.every((id) => signedBy(group, id)),
     ),
   );
   const findNewestSigned = (id: MemberId) =>
-    newest([...places.values()].filter((at) => signedBy(at, id)));
-  const latest = newest([...places.values()]);
-  const anchored =
+    newest([...groupsByPosition.values()].filter((group) => signedBy(group, id)));
+  const latest = newest([...groupsByPosition.values()]);
+  const newestKnown =
     anchor !== null && (latest === null || isLater(anchor, latest)) ? anchor : latest;
   const laggards = members.filter((id) => {
-    const own = findNewestSigned(id);
-    return own !== null && anchored !== null && isLater(anchored, own);
+    const newestSigned = findNewestSigned(id);
+    return newestSigned !== null && newestKnown !== null && isLater(newestKnown, newestSigned);
   });
   const findings = members.map((id) => {
-    const own = findNewestSigned(id);
-    const all = { ...roster, places, anchor, common, own, newest };
+    const newestSigned = findNewestSigned(id);
+    const all = { ...roster, places: groupsByPosition, anchor, common, own: newestSigned, newest };
     return [id, [checkLogRoot(id, all), ...checkAnchor(id, all)]] as const;
   });
   return { findings: new Map(findings), forks, common, laggards };
@@ -96,9 +99,11 @@ type CheckpointGroups = ReadonlyMap<string, CheckpointGroup>;
 type ComparisonContext = {
   readonly members: readonly MemberId[];
   readonly rosterSize: number;
+  /** All signed checkpoints, grouped by their beginning and log index. */
   readonly places: CheckpointGroups;
   readonly anchor: Anchor | null;
   readonly common: Checkpoint | null;
+  /** The newest checkpoint that this member signed. */
   readonly own: Checkpoint | null;
   readonly newest: FindNewest;
 };
@@ -106,26 +111,29 @@ type FindNewest = (places: readonly CheckpointGroup[]) => Checkpoint | null;
 
 const check = "log root";
 
-function checkLogRoot(id: MemberId, compared: ComparisonContext): Finding {
-  const { members, rosterSize, places, common, own, newest } = compared;
+function checkLogRoot(id: MemberId, context: ComparisonContext): Finding {
+  const { members, rosterSize, places, common, own, newest } = context;
   const fork = [...places.values()].find(
-    (group) => isFork(group) && dissents(group, id, rosterSize),
+    (group) => isFork(group) && isOutvoted(group, id, rosterSize),
   );
   if (fork !== undefined) return forkFinding(fork, id);
-  if (own === null) return uncomparedFinding(id, compared, "no checkpoint that it signed");
+  if (own === null) return uncomparedFinding(id, context, "no checkpoint that it signed");
   if (common !== null && members.length > 1) {
-    return sameRootFinding(`${describe(common)}, as all ${members.length} that answered signed it`);
+    return sameRootFinding(
+      `${describeCheckpoint(common)}, as all ${members.length} that answered signed it`,
+    );
   }
   const shared = [...places.values()].filter((group) => findAgreeing(group, id).length > 1);
-  const best = newest(shared.map((group) => group.filter(({ wallet }) => wallet === id)));
-  if (best === null) return uncomparedFinding(id, compared, `its newest is at index ${own.index}`);
-  const others = findAgreeing(places.get(positionKey(best)) ?? [], id).length - 1;
+  const newestSoFar = newest(shared.map((group) => group.filter(({ wallet }) => wallet === id)));
+  if (newestSoFar === null)
+    return uncomparedFinding(id, context, `its newest is at index ${own.index}`);
+  const otherSignerCount = findAgreeing(places.get(positionKey(newestSoFar)) ?? [], id).length - 1;
   return sameRootFinding(
-    `${describe(best)}, as ${others} other of ${members.length} that answered signed it`,
+    `${describeCheckpoint(newestSoFar)}, as ${otherSignerCount} other of ${members.length} that answered signed it`,
   );
 }
 
-/** The member cannot be compared, so finding no fault does not mean that there is none. */
+/** The finding for a member whose log cannot be compared with any other. The absence of a fork proves nothing then. */
 function uncomparedFinding(
   id: MemberId,
   { rosterSize, places, anchor, own }: ComparisonContext,
@@ -137,12 +145,13 @@ function uncomparedFinding(
     anchor !== null &&
     positionKey(own) === positionKey(anchor) &&
     own.logRoot === anchor.logRoot;
-  if (isAnchored) return sameRootFinding(`${describe(own)}, as the contract's anchor has it`);
-  const others = [...places.values()].flat().filter(({ wallet }) => wallet !== id);
-  const indexes = others.map(({ checkpoint }) => checkpoint.index);
-  const span =
+  if (isAnchored)
+    return sameRootFinding(`${describeCheckpoint(own)}, as the contract's anchor has it`);
+  const otherMembersCheckpoints = [...places.values()].flat().filter(({ wallet }) => wallet !== id);
+  const indexes = otherMembersCheckpoints.map(({ checkpoint }) => checkpoint.index);
+  const indexRange =
     indexes.length === 0 ? "none yet" : `from ${Math.min(...indexes)} to ${Math.max(...indexes)}`;
-  const expected = `a signed checkpoint at an index that another member signed (${span})`;
+  const expected = `a signed checkpoint at an index that another member signed (${indexRange})`;
   return failed("same log root", check, { expected, actual });
 }
 
@@ -172,11 +181,8 @@ function checkAnchor(id: MemberId, { places, anchor }: ComparisonContext): reado
   return [failed("same log root", name, { expected: expected ?? "", actual: actual ?? "" })];
 }
 
-/**
- * Whether a member's checkpoints at a fork do not count: it contradicts itself, or no quorum says
- * the same as it does.
- */
-function dissents(group: CheckpointGroup, id: MemberId, rosterSize: number): boolean {
+/** Whether a member is on the losing side of a fork: it signed conflicting checkpoints, or no quorum agrees with it. */
+function isOutvoted(group: CheckpointGroup, id: MemberId, rosterSize: number): boolean {
   const own = group.filter(({ wallet }) => wallet === id);
   const [first] = own;
   if (first === undefined) return false;
@@ -185,19 +191,19 @@ function dissents(group: CheckpointGroup, id: MemberId, rosterSize: number): boo
 }
 
 function groupByPosition(words: readonly MemberCheckpoint[]): CheckpointGroups {
-  const places = new Map<string, MemberCheckpoint[]>();
+  const groupsByPosition = new Map<string, MemberCheckpoint[]>();
   for (const entry of words) {
-    const group = places.get(positionKey(entry.checkpoint)) ?? [];
+    const group = groupsByPosition.get(positionKey(entry.checkpoint)) ?? [];
     const isKnown = group.some((known) => known.wallet === entry.wallet && !differ(known, entry));
-    if (!isKnown) places.set(positionKey(entry.checkpoint), [...group, entry]);
+    if (!isKnown) groupsByPosition.set(positionKey(entry.checkpoint), [...group, entry]);
   }
-  return places;
+  return groupsByPosition;
 }
 
-/** Includes the beginning: after a cold start, other entries may stand at an index. */
+/** The key includes the beginning, because after a cold start the same index may hold another entry. */
 const positionKey = ({ beginning, index }: Position) => `${beginning} ${index}`;
 
-/** The members that agree with this member's first checkpoint there, itself included. */
+/** The members that agree with this member's first checkpoint in the group, including the member itself. */
 function findAgreeing(group: CheckpointGroup, id: MemberId): readonly MemberId[] {
   const own = group.find(({ wallet }) => wallet === id);
   return own === undefined ? [] : listSigners(group.filter((entry) => !differ(entry, own)));
@@ -222,7 +228,8 @@ function createFindNewest(isLater: IsLater): FindNewest {
       entry === undefined ? [] : [entry.checkpoint],
     );
     return checkpoints.reduce<Checkpoint | null>(
-      (best, one) => (best === null || isLater(one, best) ? one : best),
+      (newestSoFar, candidate) =>
+        newestSoFar === null || isLater(candidate, newestSoFar) ? candidate : newestSoFar,
       null,
     );
   };
@@ -242,5 +249,6 @@ function formatHashes({ checkpoint: { logRoot, stateHash } }: MemberCheckpoint):
   return `root ${logRoot}, state ${stateHash}`;
 }
 
-const describe = ({ index, logRoot }: Checkpoint): string => `root ${logRoot} at index ${index}`;
+const describeCheckpoint = ({ index, logRoot }: Checkpoint): string =>
+  `root ${logRoot} at index ${index}`;
 const sameRootFinding = (actual: string): Finding => ok("same log root", check, actual);

@@ -24,7 +24,7 @@ const checkpoint = z.object({
 /** The fields that `GET /attestation` adds to a boot proof, which is read elsewhere. */
 export const attestationSchema = z.looseObject({
   wallet: address,
-  /** null: the node has none, because it never had to judge a quote. */
+  /** null if the node has no collateral, because it has never had to verify a quote. */
   collateral: collateralSchema.nullish(),
   /** The latest few checkpoints that the member signed itself. */
   checkpoints: z
@@ -75,16 +75,16 @@ export type NodeClient = {
     schema: Schema,
     path: string,
   ) => Promise<Fetched<z.infer<Schema>>>;
-  /** The other end of each connection that brought an answer; null: plain HTTP. */
+  /** The TLS peer of each connection that delivered a response; null for plain HTTP. */
   readonly peers: () => readonly (TlsPeer | null)[];
 };
 
 /**
  * @param origin the node's endpoint, http or https
- * @param timeoutMs for each answer; all answers together get three times as long
+ * @param timeoutMs the timeout for each response; all requests together may take three times as long
  */
 export function createNodeClient(origin: string, timeoutMs: number): NodeClient {
-  const untilMs = performance.now() + 3 * timeoutMs;
+  const deadlineMs = performance.now() + 3 * timeoutMs;
   const peers: (TlsPeer | null)[] = [];
   const base = URL.parse(origin);
   return {
@@ -95,8 +95,8 @@ export function createNodeClient(origin: string, timeoutMs: number): NodeClient 
       }
       const url = new URL(path, base.origin);
       try {
-        const leftMs = Math.max(0, Math.round(untilMs - performance.now()));
-        const response = await get(url, Math.min(timeoutMs, leftMs));
+        const remainingMs = Math.max(0, Math.round(deadlineMs - performance.now()));
+        const response = await get(url, Math.min(timeoutMs, remainingMs));
         peers.push(response.peer);
         return parseResponse(schema, url, response);
       } catch (error) {
@@ -115,8 +115,8 @@ function parseResponse<Schema extends z.ZodType>(
   const parsed = schema.safeParse(JSON.parse(text));
   if (parsed.success) return { kind: "answer", value: parsed.data };
   const [issue] = parsed.error.issues;
-  const place = issue?.path.join(".") || "its top";
-  return none(`${pathname}: its answer cannot be used, at ${place}: ${issue?.message}`);
+  const fieldPath = issue?.path.join(".") || "its top";
+  return none(`${pathname}: its answer cannot be used, at ${fieldPath}: ${issue?.message}`);
 }
 
 const problemSchema = z.object({ detail: z.string() });

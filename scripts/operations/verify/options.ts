@@ -16,7 +16,7 @@ export type VerifyOptions = LocalOptions & {
   readonly contract?: string;
   /** A file, or `dev`; absent: Intel's root. */
   readonly root?: string;
-  /** The URL for collateral; absent: the newest that any member serves is checked and used. */
+  /** The URL of a PCCS. If absent, the newest collateral that any member serves is checked and used. */
   readonly pccs?: string;
   readonly tcbPolicy: readonly TcbStatus[];
   readonly measurements?: string;

@@ -1,4 +1,4 @@
-/** Finds the cluster that is meant, and the root that its verifier trusts, from the options and a local cluster. */
+/** Finds the cluster to verify and the root certificate to trust, from the options and from a local cluster. */
 import { readFileSync } from "node:fs";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/osMeasurements.ts";
@@ -19,7 +19,7 @@ import type { VerifyOptions } from "./options.ts";
 export type VerifyTarget = {
   readonly endpoints: readonly Endpoint[];
   readonly contract: string;
-  /** Whether the caller gave the contract's address, and not the node that was asked. */
+  /** True if the contract's address came from the caller, and false if it came from the node that is being verified. */
   readonly pinned: boolean;
   /** The URL of the given node, if there is one. */
   readonly nodeUrl: string | null;
@@ -29,13 +29,13 @@ export type VerifyTarget = {
 
 export type Trust = {
   readonly root: Certificate;
-  /** Whether the root is Intel's. Only its owner can vouch for one from a file. */
+  /** Whether the root is Intel's. A root from a file is only as trustworthy as the file's source. */
   readonly rootIsIntels: boolean;
   readonly osMeasurements: readonly OsMeasurements[];
 };
 
 /** What the check needs from a cluster of `docker compose up`. */
-type Composed = {
+type ComposeTarget = {
   readonly endpoint: Endpoint;
   readonly contract: string;
   readonly root: Buffer;
@@ -49,10 +49,10 @@ export async function resolveTarget(options: VerifyOptions): Promise<VerifyOptio
 }
 
 /** @returns `null` unless the options mean a cluster of `docker compose up` */
-export async function findComposeTarget(options: VerifyOptions): Promise<Composed | null> {
+export async function findComposeTarget(options: VerifyOptions): Promise<ComposeTarget | null> {
   const { rpc, root, dataDir, compose, target, timeoutMs } = options;
   if (compose === undefined && rpc.length > 0 && root !== "dev") return null;
-  // A check changes nothing, so a data directory without a cluster does not rule out Compose.
+  // Verification changes nothing, so it may fall back to Compose if the given data directory has no cluster.
   const allowsCompose =
     dataDir === defaultDataDir || readRecord(createLayout(dataDir).record) === null;
   const cluster = await findComposeCluster({ dataDir, compose, allowsCompose }, target);
@@ -68,35 +68,41 @@ export async function findComposeTarget(options: VerifyOptions): Promise<Compose
  */
 export async function resolveVerifyTarget(
   options: VerifyOptions,
-  composed: Composed | null,
+  composeTarget: ComposeTarget | null,
 ): Promise<VerifyTarget> {
   const { target, rpc, timeoutMs } = options;
   const nodeUrl = target === undefined || target.startsWith("0x") ? null : target;
-  if (composed !== null) {
-    const { endpoint, contract } = composed;
+  if (composeTarget !== null) {
+    const { endpoint, contract } = composeTarget;
     const pinned = options.contract ?? contract;
     return {
       endpoints:
-        rpc.length === 0 ? [endpoint] : rpc.map((url, at) => createRpcEndpoint(url, at, timeoutMs)),
+        rpc.length === 0
+          ? [endpoint]
+          : rpc.map((url, index) => createRpcEndpoint(url, index, timeoutMs)),
       contract: pinned,
       pinned: true,
       nodeUrl,
       nodeNames: new Map(),
     };
   }
-  const given = nodeUrl === null ? target : options.contract;
-  const local = rpc.length > 0 && given !== undefined ? null : findRecord(options, target);
-  const rpcUrls = rpc.length > 0 || local === null ? rpc : [runningChain(options)];
-  if (rpcUrls.length === 0) throw new UsageError(missingChain(options));
-  const endpoints = rpcUrls.map((url, at) => createRpcEndpoint(url, at, timeoutMs));
-  const pinned = given ?? local?.deployment?.contract;
-  const place = { endpoints, nodeUrl, nodeNames: namesIn(local) };
-  if (pinned !== undefined) return { ...place, contract: pinned, pinned: true };
-  if (nodeUrl === null) throw new UsageError(missingChain(options));
-  return { ...place, contract: await contractNamedBy(nodeUrl, timeoutMs), pinned: false };
+  const givenContract = nodeUrl === null ? target : options.contract;
+  const local = rpc.length > 0 && givenContract !== undefined ? null : findRecord(options, target);
+  const rpcUrls = rpc.length > 0 || local === null ? rpc : [requireLocalRpcUrl(options)];
+  if (rpcUrls.length === 0) throw new UsageError(missingChainMessage(options));
+  const endpoints = rpcUrls.map((url, index) => createRpcEndpoint(url, index, timeoutMs));
+  const pinned = givenContract ?? local?.deployment?.contract;
+  const partialTarget = { endpoints, nodeUrl, nodeNames: readNodeNames(local) };
+  if (pinned !== undefined) return { ...partialTarget, contract: pinned, pinned: true };
+  if (nodeUrl === null) throw new UsageError(missingChainMessage(options));
+  return {
+    ...partialTarget,
+    contract: await fetchContractFromNode(nodeUrl, timeoutMs),
+    pinned: false,
+  };
 }
 
-function namesIn(local: ClusterRecord | null): VerifyTarget["nodeNames"] {
+function readNodeNames(local: ClusterRecord | null): VerifyTarget["nodeNames"] {
   const nodes = local?.nodes ?? [];
   return new Map(
     nodes.flatMap(({ number, wallet }) =>
@@ -108,22 +114,24 @@ function namesIn(local: ClusterRecord | null): VerifyTarget["nodeNames"] {
 /** @throws UsageError if a file cannot be used */
 export function loadTrust(
   { root, measurements, dataDir }: VerifyOptions,
-  composed: Composed | null,
+  composeTarget: ComposeTarget | null,
 ): Trust {
   const read = () => {
     if (root === undefined) return readRoot(Buffer.from(intelRoot));
-    if (root !== "dev") return rootIn(root);
-    return composed === null ? rootIn(developmentRoot(dataDir)) : readRoot(composed.root);
+    if (root !== "dev") return readRootFile(root);
+    return composeTarget === null
+      ? readRootFile(developmentRoot(dataDir))
+      : readRoot(composeTarget.root);
   };
   return {
-    root: usable(read),
+    root: orUsageError(read),
     rootIsIntels: root === undefined,
     osMeasurements:
-      measurements === undefined ? [] : usable(() => readOsMeasurements(measurements)),
+      measurements === undefined ? [] : orUsageError(() => readOsMeasurements(measurements)),
   };
 }
 
-function rootIn(file: string): Certificate {
+function readRootFile(file: string): Certificate {
   const bytes = readFileSync(file);
   try {
     return readRoot(bytes);
@@ -134,11 +142,11 @@ function rootIn(file: string): Certificate {
 }
 
 /** @throws ChangeError that says how to start the local cluster */
-function runningChain({ dataDir }: VerifyOptions): string {
+function requireLocalRpcUrl({ dataDir }: VerifyOptions): string {
   return localRpcUrl(requireRunningRecord(createLayout(dataDir)).basePort);
 }
 
-function missingChain({ target, dataDir }: VerifyOptions): string {
+function missingChainMessage({ target, dataDir }: VerifyOptions): string {
   if (target !== undefined) {
     return `expected --rpc URL, the chain of ${target}: no local cluster in ${dataDir} has it`;
   }
@@ -153,7 +161,7 @@ function developmentRoot(dataDir: string): string {
   );
 }
 
-async function contractNamedBy(nodeUrl: string, timeoutMs: number): Promise<string> {
+async function fetchContractFromNode(nodeUrl: string, timeoutMs: number): Promise<string> {
   const status = await createNodeClient(nodeUrl, timeoutMs).fetchJson(statusSchema, "/status");
   if (status.kind === "none")
     throw new Error(`${nodeUrl} does not name its contract: ${status.reason}`);
@@ -162,7 +170,7 @@ async function contractNamedBy(nodeUrl: string, timeoutMs: number): Promise<stri
   throw new Error(`${nodeUrl} does not know its contract yet; expected one, or --contract ADDRESS`);
 }
 
-function usable<Value>(read: () => Value): Value {
+function orUsageError<Value>(read: () => Value): Value {
   try {
     return read();
   } catch (error) {

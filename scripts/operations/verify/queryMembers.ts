@@ -20,6 +20,7 @@ export type MemberResponses = {
   readonly endpoint: string;
   /** Random, and used only for this request: 32 bytes, hex. */
   readonly nonce: string;
+  /** The client that sends requests to this member. */
   readonly line: NodeClient;
   readonly attestation: Fetched<AttestationResponse>;
   readonly status: Fetched<StatusResponse>;
@@ -32,8 +33,12 @@ export type UnlistedNode =
   | { readonly kind: "nobody"; readonly reason: string };
 
 export type ClusterResponses = {
+  /** The responses of each member that the contract lists. */
   readonly subjects: readonly MemberResponses[];
-  /** null: the given node is one of the subjects, or none was given. */
+  /**
+   * The response of the given node if the contract does not list its URL; null if the URL is listed, or no node was
+   * given.
+   */
   readonly elsewhere: UnlistedNode | null;
 };
 

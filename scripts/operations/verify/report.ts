@@ -1,4 +1,4 @@
-/** Formats a verdict for people, and for programs. */
+/** Formats a verdict as text and as JSON. */
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { formatCertificateName } from "../../../node/src/tee/quote/certificates.ts";
 import { columns } from "../../lib/columns.ts";
@@ -9,6 +9,7 @@ import type { Trust, VerifyTarget } from "./place.ts";
 
 export type Report = {
   readonly verdict: Verdict;
+  /** The cluster that was verified. */
   readonly place: VerifyTarget;
   readonly trust: Trust;
   /** Whether a quorum of passing members is enough for the caller. */
@@ -17,16 +18,16 @@ export type Report = {
   readonly isVerbose: boolean;
 };
 
-/** Whether the cluster is sound, and the one that the caller means. */
+/** Whether the cluster passes verification, and is the cluster that the caller means. */
 export function isAccepted(report: Report): boolean {
-  // Any cluster passes with a contract that it names itself.
+  // The caller must name the contract, because any cluster would pass against a contract that it names itself.
   return report.place.pinned && isSound(report);
 }
 
-/** Whether the cluster is what its contract says, as far as the caller asked. */
+/** Whether the cluster matches its contract: all members pass, or a quorum does if that is enough for the caller. */
 function isSound({ verdict, quorumIsEnough }: Report): boolean {
   const { cluster, members, given, logs, passing, quorum } = verdict;
-  // Two roots at one index end all trust in the log, whichever member is to blame.
+  // A fork (two log roots at one index) makes the whole log untrustworthy, whichever member is to blame.
   if (cluster.view.mandate === 0 || members.length === 0 || logs.forks.length > 0) return false;
   if (given !== null && !("passes" in given && given.passes)) return false;
   return quorumIsEnough ? passing >= quorum : passing === members.length;
@@ -81,8 +82,8 @@ function formatRoot({ root, rootIsIntels }: Trust): string {
 function formatMember(member: MemberVerdict, report: Report): readonly string[] {
   const { verdict, isVerbose } = report;
   const { wallet, endpoint, answers, passes, findings } = member;
-  const leads = verdict.cluster.view.leader === wallet ? ", leader" : "";
-  const title = `${memberName(wallet, report)}${leads}: ${wallet} at ${endpoint}: ${passes ? "ok" : "FAIL"}`;
+  const leaderSuffix = verdict.cluster.view.leader === wallet ? ", leader" : "";
+  const title = `${memberName(wallet, report)}${leaderSuffix}: ${wallet} at ${endpoint}: ${passes ? "ok" : "FAIL"}`;
   const failures = findings.filter(({ result }) => result === "failed");
   if (!answers && !isVerbose) {
     const reasons = failures.map(({ actual }) => actual).join("; ");
@@ -108,22 +109,22 @@ function toRows(findings: readonly Finding[]): readonly (readonly string[])[] {
   return groups.flatMap((group) =>
     findings
       .filter((finding) => finding.group === group)
-      .map((finding, at) => [
-        at === 0 ? group : "",
+      .map((finding, index) => [
+        index === 0 ? group : "",
         // Some groups have the name of their first check, which is not repeated.
-        at === 0 && finding.check === group ? "" : finding.check,
+        index === 0 && finding.check === group ? "" : finding.check,
         finding.result === "failed" ? "FAIL" : finding.result,
         formatDetail(finding),
       ]),
   );
 }
 
-/** Registers and report data are of no use to people while they are as expected. */
-const long = /^(?:MRTD .*|[0-9a-f]{65,})$/;
+/** Matches measurement registers and report data, which are shown only if they differ from the expected values. */
+const longValuePattern = /^(?:MRTD .*|[0-9a-f]{65,})$/;
 
 function formatDetail({ result, expected, actual }: Finding): string {
   if (result === "failed") return `expected ${expected}, got ${actual}`;
-  return long.test(actual) ? "" : actual;
+  return longValuePattern.test(actual) ? "" : actual;
 }
 
 function formatFork({ beginning, index, words }: Fork): readonly string[] {
@@ -143,11 +144,11 @@ export function formatRefusal(report: Report): string {
 
 function formatHints(report: Report): readonly string[] {
   const { members, logs } = report.verdict;
-  const behind = members.filter(({ wallet }) => logs.laggards.includes(wallet));
-  const names = behind.map((member) => memberName(member.wallet, report)).join(", ");
+  const laggingMembers = members.filter(({ wallet }) => logs.laggards.includes(wallet));
+  const names = laggingMembers.map((member) => memberName(member.wallet, report)).join(", ");
   return [
     ...formatRootHints(report),
-    ...(behind.length === 0 ? [] : [`Behind the others' checkpoints: ${names}.`]),
+    ...(laggingMembers.length === 0 ? [] : [`Behind the others' checkpoints: ${names}.`]),
     // Nobody should rely on the key of a member that is not verified.
     ...(isAccepted(report) ? formatPinningHint(members) : []),
   ];
@@ -155,13 +156,13 @@ function formatHints(report: Report): readonly string[] {
 
 /** Hints for quotes that lead to another root than the trusted one. */
 function formatRootHints({ verdict, trust }: Report): readonly string[] {
-  const own = formatCertificateName(trust.root);
-  const others = new Set(
+  const trustedRootName = formatCertificateName(trust.root);
+  const otherRoots = new Set(
     verdict.members.flatMap(({ ownRoot }) =>
-      ownRoot === null || `"${ownRoot}"` === own ? [] : [ownRoot],
+      ownRoot === null || `"${ownRoot}"` === trustedRootName ? [] : [ownRoot],
     ),
   );
-  return [...others].map(
+  return [...otherRoots].map(
     (name) =>
       `Quotes lead to the root "${name}". If you mean to trust it, name its certificate: ` +
       "--root FILE; --root dev for the simulator of a local cluster, which proves no hardware.",
@@ -183,7 +184,7 @@ function formatPinningHint(members: readonly MemberVerdict[]): readonly string[]
 export function formatSummary(report: Report): string {
   const { verdict } = report;
   const { members, given, logs, passing, cluster, quorum } = verdict;
-  const all = members.length;
+  const memberCount = members.length;
   const failures = members
     .filter(({ passes }) => !passes)
     .map((member) => `${memberName(member.wallet, report)} ${describeFailure(member)}`);
@@ -193,18 +194,21 @@ export function formatSummary(report: Report): string {
     ...(given === null || ("passes" in given && given.passes) ? [] : [`given: ${given.endpoint}`]),
     ...(logs.forks.length === 0 ? [] : ["two logs were signed"]),
   ];
-  const count = `${passing} of ${all} members pass`;
-  const why = reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
+  const count = `${passing} of ${memberCount} members pass`;
+  const reasonsText = reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
   if (isSound(report)) {
     const { pinned, nodeUrl } = report.place;
-    const sound = passing === all ? `all ${all} members pass` : `${count}${why}`;
+    const passText =
+      passing === memberCount ? `all ${memberCount} members pass` : `${count}${reasonsText}`;
     if (!pinned) {
       const pin = `--contract ${cluster.contract}`;
-      return `NOT verified: ${sound}, for the contract that ${nodeUrl} names. If you mean it: ${pin}`;
+      return `NOT verified: ${passText}, for the contract that ${nodeUrl} names. If you mean it: ${pin}`;
     }
-    return passing === all ? `Verified: ${sound}.` : `Verified by a quorum of ${quorum}: ${sound}.`;
+    return passing === memberCount
+      ? `Verified: ${passText}.`
+      : `Verified by a quorum of ${quorum}: ${passText}.`;
   }
-  return `NOT verified: ${count}${why}.`;
+  return `NOT verified: ${count}${reasonsText}.`;
 }
 
 /** The text after the member's name. */
@@ -238,7 +242,7 @@ export function reportToJson(report: Report): object {
     },
     mandate: view.mandate,
     coldMandate: view.coldMandate,
-    // The first release's names of these two.
+    // `term` and `coldTerm` are the first release's names for `mandate` and `coldMandate`.
     term: view.mandate,
     coldTerm: view.coldMandate,
     beginnings: view.beginnings,

@@ -52,7 +52,7 @@ function checkStatus(
       expected === undefined ? "none" : formatLeader(expected.slot, expected.id),
       leader === null ? "none known" : formatLeader(leader.slot, leader.wallet),
     ),
-  ].map((one) => toFinding("roster", one));
+  ].map((statusCheck) => toFinding("roster", statusCheck));
 }
 
 const formatLeader = (slot: number, wallet: string): string => `${wallet} (slot ${slot})`;
@@ -67,11 +67,16 @@ function checkMemberList(response: Fetched<MembersResponse>, { members }: Cluste
     formatRow({ slot, tokenId: tokenId.toString(), wallet: id, instanceId, endpoint }),
   );
   const actual = rows.map(formatRow);
-  const differing =
-    expected.length === actual.length ? expected.findIndex((row, at) => row !== actual[at]) : -1;
-  if (differing >= 0) {
-    const found = { expected: expected[differing] ?? "", actual: actual[differing] ?? "" };
-    return failed("roster", name, found);
+  const firstMismatchIndex =
+    expected.length === actual.length
+      ? expected.findIndex((row, index) => row !== actual[index])
+      : -1;
+  if (firstMismatchIndex >= 0) {
+    const mismatch = {
+      expected: expected[firstMismatchIndex] ?? "",
+      actual: actual[firstMismatchIndex] ?? "",
+    };
+    return failed("roster", name, mismatch);
   }
   return toFinding("roster", check(name, formatCount(expected), formatCount(actual)));
 }

@@ -18,61 +18,66 @@ const retryMs = 500;
  */
 export async function verifyCluster(
   options: VerifyOptions,
-  place: VerifyTarget,
+  target: VerifyTarget,
   trust: Trust,
 ): Promise<Verdict> {
-  const contract = openContract(place.endpoints, place.contract);
+  const contract = openContract(target.endpoints, target.contract);
   const collateralFrom = createCollateralSource({ ...options, ...trust });
   const sources = { options, trust, contract, collateralFrom };
-  const words: MemberCheckpoint[] = [];
-  const untilMs = performance.now() + options.timeoutMs;
+  const signedCheckpoints: MemberCheckpoint[] = [];
+  const deadlineMs = performance.now() + options.timeoutMs;
   for (;;) {
-    const isLast = performance.now() + retryMs > untilMs;
+    const isLastRound = performance.now() + retryMs > deadlineMs;
     try {
-      const verdict = await verifyOnce(sources, place.nodeUrl, words);
-      if (isLast || !isWorthRetrying(verdict)) return verdict;
+      const verdict = await verifyOnce(sources, target.nodeUrl, signedCheckpoints);
+      if (isLastRound || !isWorthRetrying(verdict)) return verdict;
     } catch (error) {
       // Endpoints that are a block apart agree a moment later.
       const isDisputed = error instanceof ChainError && error.fault.code === "chain.disputed";
-      if (isLast || !isDisputed) throw error;
+      if (isLastRound || !isDisputed) throw error;
     }
     await pause(retryMs);
   }
 }
 
 /**
- * The policy for the members' quotes, including quotes over other things than their boots.
+ * Loads the policy for the members' quotes, including quotes that attest something other than a boot.
  *
  * @throws ChainError if the contract cannot be read
  */
 export async function loadAttestationPolicy(
   options: VerifyOptions,
-  place: VerifyTarget,
+  target: VerifyTarget,
   trust: Trust,
 ): Promise<{ readonly cluster: ClusterOnChain; readonly standards: AttestationPolicy }> {
-  const contract = openContract(place.endpoints, place.contract);
+  const contract = openContract(target.endpoints, target.contract);
   const collateralFrom = createCollateralSource({ ...options, ...trust });
   const cluster = await contract.read();
   const { timeoutMs } = options;
   // The members serve the collateral.
-  const gathered = await queryMembers(cluster, { nodeUrl: null, timeoutMs });
+  const responses = await queryMembers(cluster, { nodeUrl: null, timeoutMs });
   const sources = { options, trust, contract, collateralFrom };
-  return { cluster, standards: buildAttestationPolicy(sources, cluster, gathered) };
+  return { cluster, standards: buildAttestationPolicy(sources, cluster, responses) };
 }
 
 async function verifyOnce(
   sources: Sources,
   nodeUrl: string | null,
-  words: MemberCheckpoint[],
+  signedCheckpoints: MemberCheckpoint[],
 ): Promise<Verdict> {
   const { timeoutMs } = sources.options;
   const cluster = await sources.contract.read();
-  const gathered = await queryMembers(cluster, { nodeUrl, timeoutMs });
-  const standards = buildAttestationPolicy(sources, cluster, gathered);
-  return examine(gathered, { standards, cluster, nodeUrl, words });
+  const responses = await queryMembers(cluster, { nodeUrl, timeoutMs });
+  const attestationPolicy = buildAttestationPolicy(sources, cluster, responses);
+  return examine(responses, {
+    standards: attestationPolicy,
+    cluster,
+    nodeUrl,
+    words: signedCheckpoints,
+  });
 }
 
-/** May fail for a moment: mandates begin and checkpoints come after the contract was asked. */
+/** Checks that may fail temporarily, because a new mandate or checkpoint can appear after the contract was read. */
 const transientChecks = new Set([
   "cluster",
   "mandate",
@@ -86,8 +91,8 @@ const transientChecks = new Set([
 
 function isWorthRetrying({ members, given, logs }: Verdict): boolean {
   if (logs.forks.length > 0) return false;
-  const others = given !== null && "findings" in given ? [given] : [];
-  return [...members, ...others].some(mayPassSoon);
+  const unlistedNodes = given !== null && "findings" in given ? [given] : [];
+  return [...members, ...unlistedNodes].some(mayPassSoon);
 }
 
 /** Whether a member fails only at checks that may fail for a moment. */
@@ -108,8 +113,8 @@ function buildAttestationPolicy(
   cluster: ClusterOnChain,
   { subjects, elsewhere }: ClusterResponses,
 ): AttestationPolicy {
-  const all = elsewhere?.kind === "member" ? [...subjects, elsewhere.subject] : subjects;
-  const served = all.flatMap(({ attestation }) =>
+  const allResponses = elsewhere?.kind === "member" ? [...subjects, elsewhere.subject] : subjects;
+  const served = allResponses.flatMap(({ attestation }) =>
     attestation.kind === "answer" ? (attestation.value.collateral ?? []) : [],
   );
   const { tcbPolicy, composeHash, maxAgeMs } = options;
@@ -122,7 +127,7 @@ function buildAttestationPolicy(
     policy: { tcbStatusesAllowed: tcbPolicy, osMeasurements: trust.osMeasurements },
     composeHashes: composeHash,
     maxAgeMs,
-    // Nodes do the same: a clock that was turned back must not revive what has expired.
+    // Nodes do the same, so that turning the clock back cannot make expired certificates or collateral valid again.
     nowMs: Math.max(Date.now(), cluster.block.timestampMs),
     collateralFor: collateralFrom(served),
   };

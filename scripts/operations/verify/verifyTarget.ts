@@ -9,7 +9,8 @@ import type { Report } from "./report.ts";
 import { verifyCluster } from "./verify.ts";
 
 /**
- * For commands that mention members only when they refuse a cluster.
+ * Verifies the cluster, and looks up the members' names only if a member fails. This is for commands that mention
+ * members only when they refuse a cluster.
  *
  * @throws UsageError; Error if the chain cannot be read
  */
@@ -31,17 +32,17 @@ export async function withMemberNames(report: Report): Promise<Report> {
 export async function examineCluster(requested: VerifyOptions): Promise<Report> {
   try {
     const options = await resolveTarget(requested);
-    const composed = await findComposeTarget(options);
-    const trust = loadTrust(options, composed);
-    const place = await resolveVerifyTarget(options, composed);
+    const composeTarget = await findComposeTarget(options);
+    const trust = loadTrust(options, composeTarget);
+    const place = await resolveVerifyTarget(options, composeTarget);
     const verdict = await verifyCluster(options, place, trust);
     const { quorum: quorumIsEnough, verbose: isVerbose } = options;
     return { verdict, place, trust, quorumIsEnough, isVerbose };
   } catch (error) {
-    // On one line, because much of it comes from nodes and endpoints.
+    // Escape the message so that it stays on one line, because much of it comes from nodes and endpoints.
     const reason = printable(describeError(error));
     // An unreadable data directory counts as a wrong option too.
-    const isMisused = error instanceof UsageError || error instanceof StartError;
-    throw new (isMisused ? UsageError : Error)(reason, { cause: error });
+    const isUsageError = error instanceof UsageError || error instanceof StartError;
+    throw new (isUsageError ? UsageError : Error)(reason, { cause: error });
   }
 }

@@ -1,4 +1,4 @@
-/** One job at this worker, from the claim until it is completed, failed, or given back. */
+/** One attempt at a job on this worker, from the claim until the job is completed, failed or released. */
 import { randomUUID } from "node:crypto";
 import { link, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -23,9 +23,9 @@ export type Attempt = {
   readonly job: string;
   /** Never rejects. */
   readonly ended: Promise<Outcome>;
-  /** Ends the job's program and gives the job back. */
+  /** Stops the job's program and releases the job. */
   giveBack(): void;
-  /** Suspends or resumes the job, as this machine's owner needs. The claim stands meanwhile. */
+  /** Suspends or resumes the job, as this machine's owner needs. The worker keeps its claim meanwhile. */
   suspend(isSuspended: boolean): void;
   /** Processors that the job may be using now. */
   cpu(): number;
@@ -84,16 +84,21 @@ async function runAttempt(
   const { ending, resting } = control;
   const claimed = await market.signedCall<ClaimedJob>(route("claim"), {}, { id });
   const { fence, job: description } = claimed;
-  const report = (action: string, more: object = {}) =>
-    market.signedCall(route(action), { fence, ...more }, { id });
+  const report = (action: string, extraFields: object = {}) =>
+    market.signedCall(route(action), { fence, ...extraFields }, { id });
   const { remove, ...folders } = await openFolders(workerId(market));
   const name = `dstack-cluster-${id}-${randomUUID().slice(0, 8)}`;
   const lease = keepLease({ market, id, claimed, ...control });
-  // Failed work is not paid. So a program could print its result, or name a folder after it, and then fail on purpose.
+  // Failed work is not paid. So a malicious program could print its result, or name a folder after it, and then fail on
+  // purpose to get the result for free.
   const hidesOutput = description.reward !== "0" && !shareFailures;
-  const isFollowed = (description.reward === "0" || shareOutput) && description.replication === 1;
-  const log = isFollowed ? createLogSender((piece) => report("log", piece)) : null;
-  /** Once the program runs, this is all that is reported of a failure if the output is hidden. */
+  const streamsOutput =
+    (description.reward === "0" || shareOutput) && description.replication === 1;
+  const log = streamsOutput ? createLogSender((piece) => report("log", piece)) : null;
+  /**
+   * If the output is hidden, this summary is the only thing that is reported about a failure after the program has
+   * started.
+   */
   let summary: string | null = null;
   try {
     const program = programs[description.kind];
@@ -115,20 +120,20 @@ async function runAttempt(
       throw new Error(`${summary}: ${output.trim().slice(-1_000)}`);
     }
     const result: string[] = [];
-    const written = await readOutput(task.output);
-    for (const { bytes } of written.files) result.push(await content.keep(bytes));
-    const submission = { result, output: appendFileList(output, written, result), exitCode };
-    const paths = written.files.map(({ path }) => path);
+    const outputFiles = await readOutput(task.output);
+    for (const { bytes } of outputFiles.files) result.push(await content.keep(bytes));
+    const submission = { result, output: appendFileList(output, outputFiles, result), exitCode };
+    const paths = outputFiles.files.map(({ path }) => path);
     await submitWithNames((names) => report("complete", { ...submission, names }), paths);
     say(`${id}: completed${result.length > 0 ? `, with ${result.join(", ")}` : ""}`);
     return "completed";
   } catch (error) {
     if (lease.isLost() || (error instanceof RefusedError && !ending.signal.aborted)) throw error;
-    const isGivenBack = ending.signal.aborted;
+    const isReleased = ending.signal.aborted;
     const reason = (hidesOutput ? summary : null) ?? describeError(error);
-    await (isGivenBack ? report("release") : report("fail", { error: reason }));
-    say(isGivenBack ? `${id}: given back` : `${id}: failed: ${describeError(error)}`);
-    return isGivenBack ? "released" : "failed";
+    await (isReleased ? report("release") : report("fail", { error: reason }));
+    say(isReleased ? `${id}: given back` : `${id}: failed: ${describeError(error)}`);
+    return isReleased ? "released" : "failed";
   } finally {
     log?.end();
     lease.end();
@@ -157,7 +162,10 @@ async function fetchInputs(
   }
 }
 
-/** A result is worth more than its names, which members of earlier releases refuse. */
+/**
+ * Submits the result with its file names, or without them if they are refused, as they are by members of earlier
+ * releases.
+ */
 async function submitWithNames(
   submit: (names?: readonly string[]) => Promise<unknown>,
   paths: readonly string[],
@@ -211,7 +219,7 @@ function keepLease({
     ending.abort(reason);
   }
 
-  const renewing = setInterval(renew, leaseMs / 3);
+  const renewTimer = setInterval(renew, leaseMs / 3);
   const stop = () => void running?.stop();
   ending.signal.addEventListener("abort", stop);
   return {
@@ -221,14 +229,14 @@ function keepLease({
       else void renew();
     },
     isLost: () => isLost,
-    end: () => clearInterval(renewing),
+    end: () => clearInterval(renewTimer),
   };
 }
 
 /**
- * The variables of a claimed job. A member opens them for this worker alone.
+ * Fetches the variables of a claimed job. A member decrypts them and re-encrypts them for this worker only.
  *
- * Rejects with Error if the creator sealed them for nobody; RefusedError once the claim is over
+ * Rejects with Error if the creator did not seal them correctly; RefusedError once the claim has ended
  */
 async function fetchEnv(market: Market, { fence, job }: ClaimedJob): Promise<Env> {
   const { id, creator } = job;

@@ -13,8 +13,8 @@ export type JobProcess = {
 };
 
 /**
- * @param env without the job's variables: programs take orders from their environment
- * @param onOutput gets all output as it comes
+ * @param env must not include the job's variables, because variables can change the behaviour of the launched program
+ * @param onOutput receives all output as it arrives
  */
 export function spawnJobProcess(
   program: string,
@@ -22,16 +22,16 @@ export function spawnJobProcess(
   env: NodeJS.ProcessEnv,
   onOutput?: (text: string) => void,
 ): JobProcess {
-  // Detached from this terminal: its Ctrl-C is for the worker, which may finish its jobs.
+  // Detached from this terminal, so that Ctrl-C reaches only the worker, which may still finish its jobs.
   const child = spawn(program, args, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
   let output = Buffer.alloc(0);
-  const keep = (chunk: Buffer) => {
+  const appendOutput = (chunk: Buffer) => {
     output = Buffer.concat([output, chunk]).subarray(-outputBytesMax);
   };
   for (const stream of [child.stdout, child.stderr]) {
     const decoder = new TextDecoder();
     stream.on("data", (chunk: Buffer) => {
-      keep(chunk);
+      appendOutput(chunk);
       onOutput?.(decoder.decode(chunk, { stream: true }));
     });
   }

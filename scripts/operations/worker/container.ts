@@ -1,9 +1,9 @@
 /**
  * Runs jobs as containers, with the `docker` of this machine.
  *
- * Safety assumes: Docker and the kernel keep a container to its bounds. It gets no network unless the job asks for one,
- * no capabilities and no disk, and its memory, processors and processes are limited; files that it writes count as its
- * memory. Only containers with this worker's own label are touched.
+ * Safety assumes: Docker and the kernel enforce a container's limits. A container gets no network unless the job asks
+ * for one, no capabilities and no disk, and its memory, processors and processes are limited. Files that it writes
+ * count towards its memory. Only containers with this worker's own label are touched.
  */
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -24,13 +24,16 @@ const processesMax = 256;
 const retryMs = 200;
 const killedExitCode = 137;
 
-/** @param owner from `ownerOf` @param lendsNetwork whether jobs may use this machine's network */
+/**
+ * @param owner from `workerId`
+ * @param lendsNetwork whether jobs may use this machine's network
+ */
 export function createContainerProgram(owner: string, lendsNetwork = false): Program {
   return {
     async start(task, signal) {
       const { image, requirements } = task.description;
       if (image === undefined) throw new Error("the job names no image");
-      // The cluster knows this, but its response may come from a dishonest host.
+      // The cluster checks this too, but its response may come from a dishonest host.
       if (requirements.network && !lendsNetwork) throw new Error("this worker lends no network");
       const volumes = await pullImage(image, signal);
       return startContainer(task, { image, volumes, label: ownerLabel(owner) });
@@ -41,41 +44,47 @@ export function createContainerProgram(owner: string, lendsNetwork = false): Pro
 const versionSchema = z.object({
   Server: z.object({ Components: z.array(z.object({ Name: z.string() })) }),
 });
-const boundsSchema = z.object({ MemoryLimit: z.literal(true), PidsLimit: z.literal(true) });
+const limitsSchema = z.object({ MemoryLimit: z.literal(true), PidsLimit: z.literal(true) });
 
 /**
- * Other engines also run as `docker`, Podman above all, and ignore options that they lack. So does Docker where
- * the kernel lets it set no limits. Jobs come from strangers, so such engines are refused.
+ * Other engines, mainly Podman, can also run as `docker`, and ignore options that they do not support. Docker itself
+ * ignores limits that the kernel does not let it set. Jobs are untrusted, so such engines are refused.
  *
  * @throws Error
  */
 export async function requireDocker(): Promise<void> {
-  const query = async (what: string): Promise<unknown> => {
+  const query = async (subcommand: string): Promise<unknown> => {
     try {
-      return JSON.parse(await docker([what, "--format", "{{json .}}"]));
+      return JSON.parse(await docker([subcommand, "--format", "{{json .}}"]));
     } catch (error) {
       throw new Error(`--docker: ${describeError(error)}`, { cause: error });
     }
   };
   const components = versionSchema.safeParse(await query("version")).data?.Server.Components ?? [];
   if (!components.some(({ Name }) => Name === "Engine")) {
-    const found = components[0]?.Name ?? "another engine, such as Podman";
+    const engineName = components[0]?.Name ?? "another engine, such as Podman";
     throw new Error(
-      `--docker: \`docker\` leads to ${found}: expected Docker, which is known to confine jobs; or use --wasm`,
+      `--docker: \`docker\` leads to ${engineName}: expected Docker, which is known to confine jobs; or use --wasm`,
     );
   }
-  if (!boundsSchema.safeParse(await query("info")).success) {
+  if (!limitsSchema.safeParse(await query("info")).success) {
     throw new Error(
       "--docker: this Docker cannot limit a job's memory and processes: expected cgroups that it may use; or use --wasm",
     );
   }
 }
 
-/** Removes containers of an earlier run of this worker: nobody waits for them. */
+/** Removes the containers that an earlier run of this worker left behind. */
 export async function removeLeftContainers(owner: string): Promise<void> {
   try {
-    const left = await docker(["ps", "--all", "--quiet", "--filter", `label=${ownerLabel(owner)}`]);
-    if (left !== "") await docker(["rm", "--force", ...left.split("\n")]);
+    const leftoverIds = await docker([
+      "ps",
+      "--all",
+      "--quiet",
+      "--filter",
+      `label=${ownerLabel(owner)}`,
+    ]);
+    if (leftoverIds !== "") await docker(["rm", "--force", ...leftoverIds.split("\n")]);
   } catch (error) {
     throw new Error(`--docker: ${describeError(error)}`, { cause: error });
   }
@@ -107,12 +116,12 @@ function startContainer(task: Task, { image, volumes, label }: Image): RunningPr
   const { name, description, env, folder, output } = task;
   const { command, requirements } = description;
   const { cpu, memoryMb, gpuModel, network } = requirements;
-  const bounds = [
+  const limitArguments = [
     ...["--memory", `${memoryMb}m`, "--memory-swap", `${memoryMb}m`, "--cpus", String(cpu)],
     ...["--pids-limit", String(processesMax), "--network", network ? "bridge" : "none"],
     ...["--read-only", "--cap-drop", "ALL", "--security-opt", "no-new-privileges"],
     // The output is read here. With a log driver, Docker would keep all of it on the disk.
-    ...["--user", user(), "--log-driver", "none"],
+    ...["--user", containerUser(), "--log-driver", "none"],
     ...(gpuModel === null ? [] : ["--gpus", "all"]),
   ];
   const files = [
@@ -121,13 +130,23 @@ function startContainer(task: Task, { image, volumes, label }: Image): RunningPr
     "--volume",
     `${output}:/output`,
   ];
-  const variables = join(folder, "variables");
-  writeFileSync(variables, formatEnvFile(env), { mode: 0o600 });
-  const named = ["run", "--rm", "--pull", "never", "--name", name, "--label", label, "--init"];
-  const mounts = [...files, ...tmpfsArguments(volumes), "--env-file", variables];
+  const envFile = join(folder, "variables");
+  writeFileSync(envFile, formatEnvFile(env), { mode: 0o600 });
+  const runArguments = [
+    "run",
+    "--rm",
+    "--pull",
+    "never",
+    "--name",
+    name,
+    "--label",
+    label,
+    "--init",
+  ];
+  const mounts = [...files, ...tmpfsArguments(volumes), "--env-file", envFile];
   const { ended, progress } = spawnJobProcess(
     "docker",
-    [...named, ...bounds, ...mounts, image, ...command],
+    [...runArguments, ...limitArguments, ...mounts, image, ...command],
     process.env,
     task.onOutput,
   );
@@ -138,45 +157,53 @@ function startContainer(task: Task, { image, volumes, label }: Image): RunningPr
       await docker([isPaused ? "pause" : "unpause", name]).catch(() => undefined);
     },
     async stop() {
-      // Until docker's client has ended, and once more then: it may have yet to make the container, or leave it.
-      for (let isOver = false; !isOver; ) {
-        isOver = await Promise.race([ended.then(() => true), pause(retryMs, false)]);
+      // Keep removing the container until the docker client has exited, and once more after that: the client may not
+      // have created the container yet, or may leave it behind.
+      for (let hasClientExited = false; !hasClientExited; ) {
+        hasClientExited = await Promise.race([ended.then(() => true), pause(retryMs, false)]);
         await docker(["rm", "--force", name]).catch(() => undefined);
       }
     },
   };
 }
 
-/** The user that owns the job's files: this one, who has to remove them. Root can do so anyway. */
-function user(): string {
+/**
+ * The user that the container runs as. It is this process's user, who has to remove the job's files. Root can remove
+ * them anyway, so root uses `nobody`.
+ */
+function containerUser(): string {
   const [uid = 0, gid = 0] = [process.getuid?.(), process.getgid?.()];
   return uid === 0 ? "65534:65534" : `${uid}:${gid}`;
 }
 
 /**
- * Mounts `/tmp`, and every other folder that it could write to except its output, in memory. Programs in `/tmp` may
- * run: many unpack a library there and load it.
+ * Mounts `/tmp`, and every other writable folder of the container except its output, as tmpfs. Files in `/tmp` are
+ * executable, because many programs unpack a library there and load it.
  */
 function tmpfsArguments(volumes: readonly string[]): readonly string[] {
   const folders = new Set(volumes.map((path) => posix.resolve("/", path)));
   for (const mounted of ["/inputs", "/output", "/tmp"]) folders.delete(mounted);
   // The options are fields of CSV: a path may have commas and quotes.
-  const field = (path: string) => `"destination=${path.replaceAll('"', '""')}"`;
-  const others = [...folders].flatMap((path) => ["--mount", `type=tmpfs,${field(path)}`]);
-  return ["--tmpfs", "/tmp:exec,mode=1777", ...others];
+  const destinationField = (path: string) => `"destination=${path.replaceAll('"', '""')}"`;
+  const volumeMounts = [...folders].flatMap((path) => [
+    "--mount",
+    `type=tmpfs,${destinationField(path)}`,
+  ]);
+  return ["--tmpfs", "/tmp:exec,mode=1777", ...volumeMounts];
 }
 
 function explainKill({ exitCode, output }: ProgramExit, memoryMb: number): ProgramExit {
   if (exitCode !== killedExitCode) return { exitCode, output };
-  const why = `it was killed, as one is that takes more than ${memoryMb} MB, what it writes included`;
-  return { exitCode, output: `${output}\n${why}` };
+  const explanation = `it was killed, as one is that takes more than ${memoryMb} MB, what it writes included`;
+  return { exitCode, output: `${output}\n${explanation}` };
 }
 
 /**
- * The text for `--env-file`. A job's variables must not be in the environment of the program `docker`, and everybody on
- * this machine can read its command line.
+ * The text for `--env-file`. A job's variables must not be in the environment of the `docker` process, and not on its
+ * command line, which everybody on this machine can read.
  *
- * @throws Error for what such a file can't hold. A line without a value would hand over this process's own.
+ * @throws Error for a variable that such a file cannot hold. A line without a value would leak this process's own value
+ * of that variable.
  */
 function formatEnvFile(env: Env): string {
   const lines = Object.entries(env).map(([name, value]) => {

@@ -5,7 +5,10 @@ import type { Market } from "./market.ts";
 export type Content = {
   /** @throws Error if no member has the file, or its content is something else */
   fetch(cid: string, signal: AbortSignal): Promise<Uint8Array>;
-  /** @returns the file's CID */
+  /**
+   * Uploads a file.
+   * @returns the file's CID
+   */
   keep(bytes: Uint8Array): Promise<string>;
 };
 
@@ -13,9 +16,9 @@ export function createContentClient(market: Pick<Market, "raw" | "signUpload">):
   return {
     async fetch(cid, signal) {
       const bytes = await market.raw("GET", `/ipfs/${cid}`, { signal });
-      const found = await computeCid(bytes);
-      if (found === cid) return bytes;
-      throw new Error(`the cluster answered with ${found} in place of ${cid}`);
+      const actualCid = await computeCid(bytes);
+      if (actualCid === cid) return bytes;
+      throw new Error(`the cluster answered with ${actualCid} in place of ${cid}`);
     },
     async keep(bytes) {
       const cid = await computeCid(bytes);

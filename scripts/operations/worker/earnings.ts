@@ -1,6 +1,6 @@
 /**
- * Collects a worker's earnings. Nobody has to settle a job, and after a month its creator can have the reward back. So
- * the worker submits the members' proof to the contract itself, as soon as there is one.
+ * Collects a worker's earnings. Nobody is obliged to settle a job, and after a month its creator can reclaim the
+ * reward. So the worker itself submits the members' proof to the contract as soon as the proof exists.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import * as Value from "ox/Value";
@@ -14,7 +14,10 @@ import type { Market } from "./market.ts";
 
 export type EarningsContext = {
   readonly market: Market;
-  /** Pays for the transactions: the worker's own account, or another one beside a member. */
+  /**
+   * Pays for the transactions. It is the worker's own account, or a separate account if the worker runs beside a
+   * member.
+   */
   readonly account: Account;
   /** The cluster's chain. */
   readonly rpc: Endpoint;
@@ -36,7 +39,10 @@ const jobsMax = 200;
 /** Gas limit of the whole transaction that settles a job, with a fee for stakes. */
 const settleGas = 250_000n;
 
-/** Settles until `ending` is aborted, and once more. Never rejects: a failure is logged once, and retried. */
+/**
+ * Settles jobs until `ending` is aborted, and once more after that. Never rejects: each failure is logged once, and
+ * retried.
+ */
 export async function settleEarnings(
   earnings: EarningsContext,
   ending: AbortSignal,

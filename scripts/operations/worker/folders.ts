@@ -18,11 +18,11 @@ import type { Task } from "./program.ts";
 const run = promisify(execFile);
 
 // On Linux, files that a container writes here count towards its memory limit, even files without a name.
-const memory = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
+const tmpfsRoot = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
 
 export type Folders = Pick<Task, "folder" | "output"> & { remove(): Promise<void> };
 
-/** Names one worker of one cluster: others on this machine are left alone. */
+/** Identifies one worker of one cluster, so that other workers on this machine are left alone. */
 export function workerId({ address, contract }: Pick<Market, "address" | "contract">): string {
   return `${address}-${contract}`;
 }
@@ -32,54 +32,62 @@ const folderPrefix = (owner: string): string => `dstack-cluster-work-${owner}-`;
 export async function openFolders(owner: string): Promise<Folders> {
   const folder = await mkdtemp(join(tmpdir(), folderPrefix(owner)));
   await mkdir(join(folder, "inputs"));
-  const outputParent = memory === tmpdir() ? folder : join(memory, basename(folder));
+  const outputParent = tmpfsRoot === tmpdir() ? folder : join(tmpfsRoot, basename(folder));
   if (outputParent !== folder) await mkdir(outputParent, { mode: 0o700 });
   const output = join(outputParent, "output");
   await mkdir(output);
-  // The job may run as any user; the folder around this one is closed to all but the worker's.
+  // The job may run as any user. The parent folder is accessible only to the worker's user.
   await chmod(output, 0o777);
   return { folder, output, remove: () => removeAll([folder, outputParent]) };
 }
 
 const processFile = "process.json";
 
-/** Anyone may put a file under these names, and so have this user's processes killed. */
-const isOwn = (path: string): boolean => lstatSync(path).uid === (process.getuid?.() ?? 0);
+/** Any user could create a file with one of these names, and so get this user's processes killed. */
+const isOwnedByThisUser = (path: string): boolean =>
+  lstatSync(path).uid === (process.getuid?.() ?? 0);
 
-/** Notes the process for the next run of this worker: a suspended process can't see that its worker is gone. */
+/**
+ * Records the process so that the next run of this worker can kill it. A suspended process cannot notice that its
+ * worker has exited.
+ */
 export function recordProcess({ folder }: Pick<Task, "folder">, pid: number | undefined): void {
   const identity = pid === undefined ? null : identifyProcess(pid);
   if (identity !== null) writeFileSync(join(folder, processFile), JSON.stringify(identity));
 }
 
-/** Removes the remains of this worker's earlier run: files, and modules that run or are suspended. */
+/** Removes what an earlier run of this worker left behind: files, and running or suspended module processes. */
 export async function removeLeftFolders(owner: string): Promise<void> {
-  for (const root of new Set([tmpdir(), memory])) {
-    const named = (await readdir(root)).filter((name) => name.startsWith(folderPrefix(owner)));
-    const left = named.filter((name) => isOwn(join(root, name)));
-    for (const name of left) {
+  for (const root of new Set([tmpdir(), tmpfsRoot])) {
+    const matchingNames = (await readdir(root)).filter((name) =>
+      name.startsWith(folderPrefix(owner)),
+    );
+    const leftoverFolders = matchingNames.filter((name) => isOwnedByThisUser(join(root, name)));
+    for (const name of leftoverFolders) {
       const text = await readFile(join(root, name, processFile), "utf8").catch(() => null);
       if (text !== null) signalVerified(JSON.parse(text) as ProcessIdentity, "SIGKILL");
     }
-    await removeAll(left.map((name) => join(root, name)));
+    await removeAll(leftoverFolders.map((name) => join(root, name)));
   }
 }
 
 /**
- * Two workers with one key would take each other's jobs for remains of an earlier run.
+ * Two workers with the same key would mistake each other's jobs for leftovers of an earlier run.
  *
- * @throws UsageError while another process of this machine works for the same owner
+ * @throws UsageError while another process on this machine works for the same owner
  */
 export function requireSingleWorker(owner: string): void {
   const file = join(tmpdir(), `dstack-cluster-work-${owner}.json`);
-  if (existsSync(file) && !isOwn(file)) {
+  if (existsSync(file) && !isOwnedByThisUser(file)) {
     throw new UsageError(`${file} is another user's: expected it to be removed`);
   }
-  const other = existsSync(file)
+  const otherWorker = existsSync(file)
     ? (JSON.parse(readFileSync(file, "utf8")) as ProcessIdentity)
     : null;
-  if (other !== null && other.pid !== process.pid && isRunning(other)) {
-    throw new UsageError(`process ${other.pid} is at work with this key: expected another --key`);
+  if (otherWorker !== null && otherWorker.pid !== process.pid && isRunning(otherWorker)) {
+    throw new UsageError(
+      `process ${otherWorker.pid} is at work with this key: expected another --key`,
+    );
   }
   writeFileSync(file, JSON.stringify(identifyProcess(process.pid)), { mode: 0o600 });
 }

@@ -1,4 +1,6 @@
-/** Sends a running job's output to the cluster. The job never waits for that: what comes too fast is left out. */
+/**
+ * Sends a running job's output to the cluster. The job never waits for this: output that arrives too fast is dropped.
+ */
 import { RefusedError } from "../../../node/client/index.ts";
 import { pieceLengthMax } from "../../../node/src/services/jobs/schema.ts";
 
@@ -6,27 +8,30 @@ export type Piece = { readonly offset: number; readonly text: string };
 
 export type Log = {
   add(text: string): void;
-  /** Sends what is left, as far as the cluster takes it now. Never rejects. */
+  /** Sends the remaining output, as far as the cluster accepts it now. Never rejects. */
   flush(): Promise<void>;
   end(): void;
 };
 
-const everyMs = 1_000;
-const waitingMax = 3 * pieceLengthMax;
+const sendIntervalMs = 1_000;
+const bufferedLengthMax = 3 * pieceLengthMax;
 
 export function createLogSender(send: (piece: Piece) => Promise<unknown>): Log {
-  let waiting = "";
-  let leftOut = 0;
-  /** It is sent again unchanged until it is acknowledged, because the cluster may have it already. */
+  let bufferedText = "";
+  let droppedLength = 0;
+  /** The current piece is resent unchanged until it is acknowledged, because the cluster may have it already. */
   let piece: Piece = { offset: 0, text: "" };
   let sending: Promise<void> | null = null;
   let isRefused = false;
 
   function takeNextText(): string {
-    const note = leftOut === 0 ? "" : `\n[${leftOut} characters came too fast, and are left out]\n`;
-    const text = waiting.slice(0, pieceLengthMax - note.length);
-    waiting = waiting.slice(text.length);
-    leftOut = 0;
+    const note =
+      droppedLength === 0
+        ? ""
+        : `\n[${droppedLength} characters came too fast, and are left out]\n`;
+    const text = bufferedText.slice(0, pieceLengthMax - note.length);
+    bufferedText = bufferedText.slice(text.length);
+    droppedLength = 0;
     return note + text;
   }
 
@@ -37,7 +42,7 @@ export function createLogSender(send: (piece: Piece) => Promise<unknown>): Log {
       await send(piece);
       piece = { offset: piece.offset + piece.text.length, text: "" };
     } catch (error) {
-      // The job is no longer this worker's, or the member is of a release without logs.
+      // A refusal means that this worker no longer has the job, or that the member's release does not support job logs.
       isRefused = error instanceof RefusedError && error.status < 429;
     }
   }
@@ -49,15 +54,15 @@ export function createLogSender(send: (piece: Piece) => Promise<unknown>): Log {
     return sending;
   }
 
-  const timer = setInterval(sendSoon, everyMs);
+  const timer = setInterval(sendSoon, sendIntervalMs);
   return {
     add(text) {
-      leftOut += Math.max(0, waiting.length + text.length - waitingMax);
-      waiting = (waiting + text).slice(-waitingMax);
+      droppedLength += Math.max(0, bufferedText.length + text.length - bufferedLengthMax);
+      bufferedText = (bufferedText + text).slice(-bufferedLengthMax);
     },
     async flush() {
       do await sendSoon();
-      while (waiting !== "" && piece.text === "");
+      while (bufferedText !== "" && piece.text === "");
     },
     end: () => clearInterval(timer),
   };

@@ -1,4 +1,7 @@
-/** The cluster's job market for a worker. Calls have the worker's signature, and go one after another. */
+/**
+ * A worker's client for the cluster's job market. Signed calls carry the worker's signature, and are sent one at a
+ * time.
+ */
 import type { Account } from "../../../node/client/index.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { type Signer, signCall, signerAddress } from "../../../node/src/services/signed.ts";
@@ -31,7 +34,10 @@ export type MarketOptions = {
   /** URLs of members. */
   readonly members: readonly string[];
   readonly signer: Signer;
-  /** The only cluster for which it signs; null: the one that responds. */
+  /**
+   * The membership contract of the only cluster for which calls are signed; null to sign for whichever cluster
+   * responds.
+   */
   readonly contract: string | null;
   /** From `login`; sent with every call. */
   readonly token?: string | undefined;

@@ -21,7 +21,7 @@ export async function openMemberWallet(
   }
 }
 
-/** A worker makes no new secret if the file is missing: that would be another wallet's. */
+/** A worker does not generate a secret if the file is missing, because a new secret would give another wallet. */
 function readWalletSecret(file: string): string {
   const text = readText(file).trim();
   if (/^[0-9a-f]{64}$/.test(text)) return text;

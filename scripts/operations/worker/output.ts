@@ -15,15 +15,15 @@ export type Output = {
   readonly leftOut: number;
 };
 
-// Follows no link, and waits for no pipe.
-const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
-/** So the lines of all files fit into a job's text. */
+// Do not follow symbolic links, and do not block on a pipe.
+const openFlags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+/** Paths are shortened to this length, so that the list of all files fits into a job's output text. */
 const pathLengthMax = 150;
 
 /**
- * Reads the plain files, also those in folders. Call this once the job has ended.
+ * Reads the regular files, including those in subfolders. Call this once the job has ended.
  *
- * @throws Error if they are more than a job may hand in
+ * @throws Error if the files exceed the limits for a job's result
  */
 export async function readOutput(folder: string): Promise<Output> {
   const { paths, leftOut } = await listPaths(folder);
@@ -41,21 +41,21 @@ export async function readOutput(folder: string): Promise<Output> {
 }
 
 /**
- * The job's text for its creator. A result is only a list of CIDs, so the text ends with the path of each if there are
- * several, and says what was left out.
+ * Builds the job's output text for its creator. A result is only a list of CIDs, so if there are several files, the
+ * text ends with the path of each. It also says how many entries were left out.
  *
- * @param cids those of the files, in their order
+ * @param cids the files' CIDs, in the same order as the files
  */
 export function appendFileList(
   printed: string,
   { files, leftOut }: Output,
   cids: readonly string[],
 ): string {
-  const named = files.map(
-    ({ path }, at) => `${cids[at]}  ${printable(path).slice(-pathLengthMax)}\n`,
+  const fileLines = files.map(
+    ({ path }, index) => `${cids[index]}  ${printable(path).slice(-pathLengthMax)}\n`,
   );
   const lines = [
-    ...(files.length > 1 ? ["The worker handed in these files of /output:\n", ...named] : []),
+    ...(files.length > 1 ? ["The worker handed in these files of /output:\n", ...fileLines] : []),
     ...(leftOut > 0
       ? [`The worker left out what is no plain file, such as links: ${leftOut}\n`]
       : []),
@@ -85,7 +85,7 @@ async function listPaths(root: string): Promise<{ paths: string[]; leftOut: numb
 }
 
 async function readRegularFile(path: string, bytesMax: number): Promise<Uint8Array> {
-  const file = await open(path, flags);
+  const file = await open(path, openFlags);
   try {
     const stats = await file.stat();
     if (!stats.isFile()) throw new Error(`${path} is not a regular file`);

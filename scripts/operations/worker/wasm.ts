@@ -1,8 +1,9 @@
 /**
- * Runs jobs as WebAssembly modules with WASI, each in a process of its own.
+ * Runs jobs as WebAssembly modules with WASI, each in its own process.
  *
- * Safety assumes: V8 keeps a module to the functions that it is given. These reach only files in memory, and no
- * network. Node.js's permissions bound the process around them, and no job can change their settings.
+ * Safety assumes: V8 lets a module call only the functions that it is given. These functions reach only in-memory
+ * files, and no network. Node.js's permission model restricts the surrounding process, and no job can change those
+ * permissions.
  */
 import { writeFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
@@ -14,11 +15,11 @@ import { recordProcess } from "./folders.ts";
 import { outputMax } from "./output.ts";
 import type { Program, ProgramExit, RunningProgram, Task } from "./program.ts";
 
-const main = fileURLToPath(new URL("./wasmMain.js", import.meta.url));
+const mainScript = fileURLToPath(new URL("./wasmMain.js", import.meta.url));
 const library = fileURLToPath(new URL("..", import.meta.resolve("@bjorn3/browser_wasi_shim")));
 const watchMs = 200;
 /** Memory that Node.js itself needs. */
-const ownMb = 128;
+const nodeOverheadMb = 128;
 
 export function createWasmProgram(content: Content): Program {
   return {
@@ -34,23 +35,23 @@ export function createWasmProgram(content: Content): Program {
 function startModule({ description, env, folder, output, onOutput }: Task): RunningProgram {
   const { command, requirements } = description;
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
-  const run = { args: command, env: variables, outputMax };
-  writeFileSync(join(folder, "task.json"), JSON.stringify(run), { mode: 0o600 });
-  const readable = [folder, main, library].map((path) => `--allow-fs-read=${path}`);
-  const allowed = [...readable, `--allow-fs-write=${output}`];
+  const taskSettings = { args: command, env: variables, outputMax };
+  writeFileSync(join(folder, "task.json"), JSON.stringify(taskSettings), { mode: 0o600 });
+  const readFlags = [folder, mainScript, library].map((path) => `--allow-fs-read=${path}`);
+  const permissionFlags = [...readFlags, `--allow-fs-write=${output}`];
   const args = [
     "--permission",
     "--allow-worker",
-    ...allowed,
+    ...permissionFlags,
     "--no-warnings",
-    main,
+    mainScript,
     folder,
     output,
     `${process.pid}`,
   ];
   const child = spawnJobProcess(process.execPath, args, {}, onOutput);
   recordProcess({ folder }, child.pid);
-  const mbMax = requirements.memoryMb + ownMb;
+  const mbMax = requirements.memoryMb + nodeOverheadMb;
   const watch = watchMemory(child, mbMax);
   return {
     ended: waitForExit(child, watch, mbMax),
@@ -65,7 +66,7 @@ function startModule({ description, env, folder, output, onOutput }: Task): Runn
 
 type MemoryWatch = { readonly timer: NodeJS.Timeout; isOverLimit: boolean };
 
-/** Node.js can limit its heap, but a module's memory is not in it. */
+/** Polls the process's memory. Node.js can limit its heap, but a module's memory is outside the heap. */
 function watchMemory(child: JobProcess, mbMax: number): MemoryWatch {
   const poll = async () => {
     const mb = await residentMb(child.pid).catch(() => 0);
@@ -88,7 +89,7 @@ async function waitForExit(
   return { exitCode: 137, output: `${ended.output}\nit took more than ${mbMax} MB of memory` };
 }
 
-/** 0 if the system does not report it as Linux does. */
+/** The resident memory of a process in MB, or 0 if the system does not report it as Linux does. */
 async function residentMb(pid: number | undefined): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, "utf8");
   return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) / 1_024;

@@ -19,11 +19,12 @@ import {
 /** @import { Inode } from "@bjorn3/browser_wasi_shim" */
 
 const [folder = "", outputFolder = "", worker = ""] = process.argv.slice(2);
-// Without its worker, nobody would bound this process. A running module blocks this thread, so another one looks.
+// Exit if the parent worker dies, because nothing else enforces this process's limits. The module blocks this thread,
+// so a second thread checks.
 const end = `process.ppid === ${Number(worker)} || process.kill(process.pid, "SIGKILL")`;
 new Worker(`setInterval(() => ${end}, 1_000)`, { eval: true }).unref();
 const { args, env, outputMax } = JSON.parse(await readFile(join(folder, "task.json"), "utf8"));
-/** By inode, so that a file with two names is in memory once. */
+/** Loaded files by inode, so that a file with two names is in memory only once. */
 const loaded = new Map();
 const inputs = await entriesOf(join(folder, "inputs"));
 
@@ -91,7 +92,7 @@ for (const { path } of results) {
   for (let up = dirname(path); up !== "." && !withResults.has(up); up = dirname(up))
     withResults.add(up);
 }
-// A folder's name is shorter than those below it, so each is made before its children.
+// A folder's path is shorter than the paths below it, so sorting by length creates each folder before its children.
 for (const path of [...withResults].sort((a, b) => a.length - b.length))
   await mkdir(join(outputFolder, path));
 for (const { path, data } of results) await writeFile(join(outputFolder, path), data);

@@ -13,13 +13,13 @@ export type WorkerOptions = AttemptOptions & {
   readonly contact: string | null;
   /** Minimum reward of a job, in wei. */
   readonly minReward: bigint;
-  /** When it may work, if somebody else needs the machine; null: always. */
+  /** Decides when the worker may work, on a machine that its owner also uses; null to always work. */
   readonly policy: Policy | null;
-  /** Ends after this many jobs; null: never by itself. */
+  /** The worker exits after this many jobs; null for no limit. */
   readonly jobsMax: number | null;
-  /** Takes no more jobs, and finishes the present ones. */
+  /** Once aborted, the worker accepts no more jobs, and finishes its current jobs. */
   readonly finishing: AbortSignal;
-  /** Gives the present jobs back. */
+  /** Once aborted, the worker releases its current jobs. */
   readonly leaving: AbortSignal;
 };
 
@@ -34,8 +34,8 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
   const { market, capabilities, contact, minReward, policy, say, finishing, leaving, jobsMax } =
     options;
   const whenIdle = policy !== null;
-  const paid = { minReward: minReward.toString(), ...(contact && { contact }) };
-  const registration = { capabilities, whenIdle, ...paid };
+  const terms = { minReward: minReward.toString(), ...(contact && { contact }) };
+  const registration = { capabilities, whenIdle, ...terms };
   const register = () => market.signedCall("POST /api/v1/workers/register", registration);
   await register();
   say(`registered as ${market.address}`);
@@ -50,19 +50,19 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
       if (error instanceof RefusedError) register().catch(() => undefined);
     });
   const heartbeatTimer = setInterval(sendHeartbeat, heartbeatMs);
-  const watched = { say, attempts: () => attempts.values(), onChange: sendHeartbeat };
-  const device = policy === null ? null : watchDevice({ policy, ...watched });
+  const watchOptions = { say, attempts: () => attempts.values(), onChange: sendHeartbeat };
+  const device = policy === null ? null : watchDevice({ policy, ...watchOptions });
   leaving.addEventListener("abort", () => {
-    for (const each of attempts.values()) each.giveBack();
+    for (const attempt of attempts.values()) attempt.giveBack();
   });
 
   while (acceptsJobs()) {
     if (isFree()) {
       for (const { id } of await fetchOffers(options)) {
         if (attempts.has(id) || !acceptsJobs()) continue;
-        const started = startAttempt(id, options);
-        attempts.set(id, started);
-        void started.ended.then((outcome) => {
+        const newAttempt = startAttempt(id, options);
+        attempts.set(id, newAttempt);
+        void newAttempt.ended.then((outcome) => {
           attempts.delete(id);
           outcomes.push(outcome);
         });
@@ -71,7 +71,7 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
     if (acceptsJobs())
       await pause(pollIntervalMs, undefined, { signal: finishing }).catch(() => undefined);
   }
-  // From now on it reports no free room: a job that is offered to it would wait in vain.
+  // Report that there is no free capacity from now on, so that no job is offered to this worker in vain.
   const lastHeartbeat = Promise.race([sendHeartbeat(), pause(lastHeartbeatTimeoutMs)]);
   await Promise.all([lastHeartbeat, ...[...attempts.values()].map(({ ended }) => ended)]);
   clearInterval(heartbeatTimer);

@@ -1,4 +1,4 @@
-/** Reads how containers were made, so that others like them can be made. */
+/** Reads the configuration of containers, so that similar containers can be created. */
 import { z } from "zod";
 import { docker } from "./docker.ts";
 import { type ContainerState, parseInspected } from "./inspect.ts";
@@ -9,13 +9,16 @@ export type ContainerDescription = ContainerState & {
   readonly command: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   readonly environment: ReadonlyMap<string, string>;
-  /** By mount point. */
+  /** The container's volumes, keyed by mount point. */
   readonly volumes: ReadonlyMap<string, Volume>;
-  /** The container whose networks it shares, if it has none of its own. `addresses` are then the holder's. */
+  /**
+   * The container whose network namespace this container shares, if it has none of its own. `addresses` then lists that
+   * container's addresses.
+   */
   readonly holder?: string;
 };
 
-/** @property name of a volume, or path of a folder or file on the host */
+/** @property name the name of a volume, or the path of a folder or file on the host */
 export type Volume = { readonly name: string; readonly writable: boolean };
 
 const describedSchema = z.array(
@@ -48,23 +51,23 @@ const describedSchema = z.array(
  */
 export async function describeAll(filter: string): Promise<readonly ContainerDescription[]> {
   const ids = await docker(["ps", "--all", "--quiet", "--filter", filter]);
-  const found = ids.split("\n").filter((id) => id !== "");
-  if (found.length === 0) return [];
-  const described = parseDescribed(await docker(["container", "inspect", ...found]));
+  const containerIds = ids.split("\n").filter((id) => id !== "");
+  if (containerIds.length === 0) return [];
+  const described = parseDescribed(await docker(["container", "inspect", ...containerIds]));
   return described.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** @param text the output of `docker container inspect` */
 export function parseDescribed(text: string): readonly ContainerDescription[] {
   const states = parseInspected(text);
-  const all = describedSchema.parse(JSON.parse(text));
-  function sharedBy(networkMode: string) {
-    const holder = states[all.findIndex(({ Id }) => networkMode === `container:${Id}`)];
+  const inspected = describedSchema.parse(JSON.parse(text));
+  function findSharedNetwork(networkMode: string) {
+    const holder = states[inspected.findIndex(({ Id }) => networkMode === `container:${Id}`)];
     return holder && { holder: holder.name, addresses: holder.addresses };
   }
-  return all.map(({ Config, HostConfig, Mounts }, at) => ({
-    ...(states[at] as ContainerState),
-    ...sharedBy(HostConfig.NetworkMode),
+  return inspected.map(({ Config, HostConfig, Mounts }, index) => ({
+    ...(states[index] as ContainerState),
+    ...findSharedNetwork(HostConfig.NetworkMode),
     image: Config.Image,
     user: Config.User,
     command: Config.Cmd ?? [],
@@ -80,6 +83,6 @@ export function parseDescribed(text: string): readonly ContainerDescription[] {
 }
 
 function parseAssignment(text: string): readonly [string, string] {
-  const at = text.indexOf("=");
-  return [text.slice(0, at), text.slice(at + 1)];
+  const equalsIndex = text.indexOf("=");
+  return [text.slice(0, equalsIndex), text.slice(equalsIndex + 1)];
 }

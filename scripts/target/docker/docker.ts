@@ -10,7 +10,7 @@ export type DockerOptions = {
   /** Variables in addition to this process's own environment. */
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
-  /** Ends the command by SIGTERM. Then it fails. */
+  /** Aborting this signal sends SIGTERM to the command, and the call then fails. */
   readonly signal?: AbortSignal;
 };
 
@@ -30,7 +30,8 @@ export async function docker(
 }
 
 /**
- * Returns both outputs, as for logs: docker keeps a container's two apart.
+ * Returns both standard output and standard error. Logs need both, because docker keeps a container's two streams
+ * separate.
  *
  * @throws DockerError
  */
@@ -41,8 +42,8 @@ export function dockerWithStderr(
   const child = spawn("docker", args, {
     env: { ...process.env, ...env },
     stdio: ["ignore", "pipe", "pipe"],
-    // The command has its own process group. So Ctrl-C in a terminal reaches this process alone,
-    // which then ends everything in order.
+    // The command has its own process group, so Ctrl-C in a terminal reaches only this process, which then stops
+    // everything in order.
     detached: true,
     ...(cwd === undefined ? {} : { cwd }),
     ...(signal === undefined ? {} : { signal }),
@@ -54,9 +55,10 @@ export function dockerWithStderr(
   }) as [() => string, () => string];
   return new Promise((resolve, reject) => {
     child.once("error", (error: NodeJS.ErrnoException) => reject(spawnError(args, error)));
-    child.once("close", (code, by) => {
+    child.once("close", (code, exitSignal) => {
       if (code === 0) resolve({ stdout: stdout(), stderr: stderr() });
-      else reject(new DockerError(describeFailure(args, stderr(), by ?? `exit code ${code}`)));
+      else
+        reject(new DockerError(describeFailure(args, stderr(), exitSignal ?? `exit code ${code}`)));
     });
   });
 }
@@ -66,12 +68,16 @@ function spawnError(args: readonly string[], error: NodeJS.ErrnoException): Dock
   return new DockerError(`cannot run docker ${args[0]}: ${reason}`, { cause: error });
 }
 
-/** @param ending used if the command printed no error */
-export function describeFailure(args: readonly string[], stderr: string, ending: string): string {
+/** @param exitReason the exit code or signal, which is shown if the command printed no error */
+export function describeFailure(
+  args: readonly string[],
+  stderr: string,
+  exitReason: string,
+): string {
   const lines = stderr
     .trimEnd()
     .split("\n")
     .filter((line) => line.trim() !== "");
   const errorOutput = lines.slice(-errorLinesMax).join("\n");
-  return `docker ${args.join(" ")} failed: ${errorOutput === "" ? ending : errorOutput}`;
+  return `docker ${args.join(" ")} failed: ${errorOutput === "" ? exitReason : errorOutput}`;
 }

@@ -3,9 +3,12 @@ import { z } from "zod";
 export type ContainerState = {
   readonly name: string;
   readonly status: "created" | "running" | "paused" | "restarting" | "removing" | "exited" | "dead";
-  /** Exit code of the last end; 0 if it never ended. */
+  /** The exit code of the container's last exit; 0 if it has never exited. */
   readonly exitCode: number;
-  /** The container's address on each network, by docker's name; empty while it does not run. */
+  /**
+   * The container's address on each network, keyed by Docker's name for the network. Empty while the container is not
+   * running.
+   */
   readonly addresses: ReadonlyMap<string, string>;
 };
 
@@ -28,7 +31,10 @@ export function parseInspected(text: string): readonly ContainerState[] {
     status: State.Status,
     exitCode: State.ExitCode,
     addresses: new Map(
-      Object.entries(NetworkSettings.Networks).map(([network, at]) => [network, at.IPAddress]),
+      Object.entries(NetworkSettings.Networks).map(([network, endpoint]) => [
+        network,
+        endpoint.IPAddress,
+      ]),
     ),
   }));
 }

@@ -1,4 +1,4 @@
-/** Finds the containers of a compose project that is a cluster, by compose's labels. */
+/** Finds the containers of a Compose cluster by the labels that Compose sets. */
 
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../addresses.ts";
@@ -39,30 +39,37 @@ export async function findContainers(project: string): Promise<ClusterContainers
 
 /** @throws ChangeError if containers are missing that a cluster needs */
 export function classifyContainers(
-  all: readonly ContainerDescription[],
+  containers: readonly ContainerDescription[],
   project: string,
 ): ClusterContainers {
   const isClone = (container: ContainerDescription) => container.labels[labels.clone] !== undefined;
-  // Other containers inherit project and service from an image that compose has built, but never a number.
-  const numbered = all.filter((container) => container.labels[labels.number] !== undefined);
-  const [clones, own] = [all.filter(isClone), numbered.filter((container) => !isClone(container))];
-  const service = (name: string) => {
-    const found = own.find((container) => container.labels[labels.service] === name);
-    if (found !== undefined) return found;
+  // Containers that Compose did not start can inherit the project and service labels from an image that Compose built,
+  // but never the number label.
+  const numbered = containers.filter((container) => container.labels[labels.number] !== undefined);
+  const [clones, originals] = [
+    containers.filter(isClone),
+    numbered.filter((container) => !isClone(container)),
+  ];
+  const findService = (name: string) => {
+    const match = originals.find((container) => container.labels[labels.service] === name);
+    if (match !== undefined) return match;
     throw new ChangeError(
       `the compose project ${project} has no container of ${name}; \`docker compose ls\` shows ` +
         "what runs, `docker compose up --wait` starts a cluster",
     );
   };
   return {
-    nodes: selectNodes(own),
+    nodes: selectNodes(originals),
     clones: selectNodes(clones),
-    chain: service("chain"),
-    simulator: service("simulator"),
+    chain: findService("chain"),
+    simulator: findService("simulator"),
   };
 }
 
-/** Names of this folder's projects that have a running container. COMPOSE_PROJECT_NAME picks one, as for Compose. */
+/**
+ * The names of this folder's projects that have a running container. As in Compose, COMPOSE_PROJECT_NAME selects one
+ * project.
+ */
 export async function listProjects(folder: string): Promise<readonly string[]> {
   const filter = `label=${labels.folder}=${folder}`;
   const format = `{{.Label "${labels.project}"}}`;
@@ -80,7 +87,7 @@ export function findNodeContainer({ nodes }: ClusterContainers, number: number):
   throw new ChangeError(`${nodeName(number)} is unknown; expected one of ${names}`);
 }
 
-/** The name by which other members find the node. */
+/** The host name at which other members reach the node. */
 export function meshName({ environment }: NodeContainer): string {
   return environment.get("PEER_ENDPOINT")?.split(":")[0] ?? "";
 }

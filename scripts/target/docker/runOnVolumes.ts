@@ -2,8 +2,8 @@ import { docker } from "./docker.ts";
 import { labels, type NodeContainer } from "./parts.ts";
 
 /**
- * A node with an engine's socket runs as root, on volumes that the image's own user owns. For any other user these
- * capabilities have no effect.
+ * A node that has a container engine's socket runs as root, on volumes that belong to the image's default user, so it
+ * needs these capabilities. They have no effect for any user other than root.
  */
 export const fileAccessCapabilities = ["CHOWN", "DAC_OVERRIDE", "FOWNER"].flatMap((name) => [
   "--cap-add",
@@ -11,21 +11,30 @@ export const fileAccessCapabilities = ["CHOWN", "DAC_OVERRIDE", "FOWNER"].flatMa
 ]);
 
 /**
- * @param steps shell commands, each run only if those before it succeeded
- * @returns their output
+ * @param steps shell commands; each runs only if the previous commands succeeded
+ * @returns the output of the commands
  * @throws DockerError
  */
 export function runOnVolumes(node: NodeContainer, steps: readonly string[]): Promise<string> {
   const mounts = toVolumeArgs(node);
-  const confined = ["--network", "none", "--read-only", "--cap-drop", "ALL", "--user", node.user];
+  const isolationArgs = [
+    "--network",
+    "none",
+    "--read-only",
+    "--cap-drop",
+    "ALL",
+    "--user",
+    node.user,
+  ];
   const script = steps.join(" && ");
-  // The image carries its project's label. With it, `docker compose up` would report this container in its output.
-  const outsideProject = ["--label", `${labels.project}=`];
-  const options = [...confined, ...fileAccessCapabilities, ...mounts, ...outsideProject];
+  // Clear the project label that the image carries. Otherwise `docker compose up` would report this container in its
+  // output.
+  const clearProjectLabel = ["--label", `${labels.project}=`];
+  const options = [...isolationArgs, ...fileAccessCapabilities, ...mounts, ...clearProjectLabel];
   return docker(["run", "--rm", ...options, node.image, "sh", "-c", script]);
 }
 
-/** All of the node's volumes, at the same mount points. */
+/** The `docker run` arguments that mount all of the node's volumes at the same mount points. */
 export function toVolumeArgs({ volumes }: NodeContainer): readonly string[] {
   return [...volumes].flatMap(([path, { name, writable }]) => [
     "--volume",

@@ -1,4 +1,4 @@
-/** The two certificates above every leaf: the key management service's root and the app's own. */
+/** The two CA certificates above every leaf certificate: the key management service's root CA and the app's CA. */
 import "reflect-metadata";
 import {
   AuthorityKeyIdentifierExtension,
@@ -17,16 +17,16 @@ export type AppAuthority = {
   readonly appId: Uint8Array;
   readonly name: string;
   readonly keys: P256KeyPair;
-  /** PEM: the app's authority, then the root. A leaf goes before them. */
+  /** PEM certificates: the app's CA, then the root CA. In a chain, the leaf certificate comes before them. */
   readonly issuers: readonly string[];
 };
 
 export const certificateSignature = { name: "ECDSA", hash: "SHA-256" };
 const validFrom = new Date("1975-01-01T00:00:00Z");
-/** RFC 5280, 4.1.2.5: the date of a certificate without a well-defined end. */
+/** RFC 5280, 4.1.2.5: the expiry date for a certificate that has no well-defined expiry. */
 const validUntil = new Date("9999-12-31T23:59:59Z");
 
-/** Keys and names follow from the arguments; serial numbers and signatures are new each time. */
+/** Keys and names are derived from the arguments. Serial numbers and signatures differ on each call. */
 export async function createAppAuthority(
   kms: Kms,
   appKeys: AppKeys,

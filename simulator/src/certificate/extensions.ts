@@ -1,14 +1,14 @@
 /**
- * The certificate extensions of dstack: none is critical, and each value is a DER OCTET STRING
- * inside the extension's own.
+ * dstack's certificate extensions. None of them is critical. Each value is a DER OCTET STRING, nested in the OCTET
+ * STRING that wraps every extension value.
  */
 import "reflect-metadata";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { Extension } from "@peculiar/x509";
 import { octetString } from "./der.ts";
 
-const arc = "1.3.6.1.4.1.62397.1";
-/** Most items that MessagePack's shortest form of an array can have. */
+const baseOid = "1.3.6.1.4.1.62397.1";
+/** The maximum number of items in a MessagePack fixarray, the shortest array form. */
 const fixedArrayMax = 15;
 
 /** Present in certificates that the key management service issues. */
@@ -16,7 +16,7 @@ export function appIdExtension(appId: Uint8Array): Extension {
   return extension(3, appId);
 }
 
-/** `app:custom` for a key of an app's own, `app:ca` for the app's authority. */
+/** The usage is `app:custom` for an app's own key, and `app:ca` for the app's certificate authority. */
 export function usageExtension(usage: "app:custom" | "app:ca"): Extension {
   return extension(4, utf8ToBytes(usage));
 }
@@ -32,7 +32,7 @@ export function appInfoExtension(fields: readonly Uint8Array[]): Extension {
 }
 
 function extension(number: number, content: Uint8Array): Extension {
-  return new Extension(`${arc}.${number}`, false, Uint8Array.from(octetString(content)));
+  return new Extension(`${baseOid}.${number}`, false, Uint8Array.from(octetString(content)));
 }
 
 /**

@@ -36,7 +36,7 @@ export type LeafRequest = {
 export type Certificate = {
   /** PEM, PKCS#8. */
   readonly key: string;
-  /** PEM: the leaf, the app's authority, the root. */
+  /** PEM certificates: the leaf, the app's CA, and the root CA. */
   readonly chain: readonly string[];
 };
 

@@ -6,7 +6,8 @@ const bodyBytesMax = 10 * 1024 * 1024;
 /**
  * Reads a request to its end, and keeps at most 10 MiB of it.
  *
- * A larger body is still read, since a client that is cut off while it sends never sees why.
+ * A larger body is still read to the end, because a client that is disconnected while it is sending never sees the
+ * error response.
  *
  * @throws RefusedRequest payload too large
  */

@@ -13,7 +13,7 @@ export type Fields = {
   /** Hex in either case. Leading `0x` prefixes are dropped, however many there are. */
   readonly bytes: (name: string) => Uint8Array;
   readonly texts: (name: string) => readonly string[];
-  /** A whole number of seconds that may be left out or null. */
+  /** A whole number of seconds. The field may be missing or null. */
   readonly seconds: (name: string) => number | undefined;
 };
 
@@ -34,15 +34,16 @@ export function queryFields(query: URLSearchParams): Fields {
   const scalars = new Map<string, string>();
   const lists = new Map<string, string[]>();
   for (const [key, value] of query) {
-    const list = /^(.+)\[\d*\]$/.exec(key)?.[1];
-    if (list === undefined) scalars.set(key, value);
-    else lists.set(list, [...(lists.get(list) ?? []), value]);
+    const listName = /^(.+)\[\d*\]$/.exec(key)?.[1];
+    if (listName === undefined) scalars.set(key, value);
+    else lists.set(listName, [...(lists.get(listName) ?? []), value]);
   }
-  const typed = createFields((name) => scalars.get(name) ?? lists.get(name));
+  const stringFields = createFields((name) => scalars.get(name) ?? lists.get(name));
   return {
-    ...typed,
-    flag: (name) => createFields((n) => parseBoolean(scalars.get(n))).flag(name),
-    seconds: (name) => createFields((n) => parseNumber(scalars.get(n))).seconds(name),
+    ...stringFields,
+    flag: (name) => createFields((fieldName) => parseBoolean(scalars.get(fieldName))).flag(name),
+    seconds: (name) =>
+      createFields((fieldName) => parseNumber(scalars.get(fieldName))).seconds(name),
   };
 }
 

@@ -12,12 +12,12 @@ export function sendResult(response: ServerResponse, result: unknown): void {
   send(response, 200, JSON.stringify(result));
 }
 
-/** Every refusal has status 400 and this one shape, pretty-printed. */
+/** Every refusal has status 400 and the same pretty-printed JSON shape. */
 export function sendRefusal(response: ServerResponse, message: string): void {
   send(response, 400, errorBody(message));
 }
 
-/** The response for a path without a service, worded as by the agent's web framework. */
+/** The response for a path without a service, with the same wording as the real agent's web framework. */
 export function sendNotFound(response: ServerResponse): void {
   const description = "The requested resource could not be found.";
   send(response, 404, JSON.stringify({ error: { code: 404, reason: "Not Found", description } }));
@@ -50,7 +50,7 @@ function send(response: ServerResponse, status: number, json: string): void {
   response.end(body);
 }
 
-/** The same JSON value in ASCII. Other characters occur only in strings, so escapes will do. */
+/** The same JSON value in ASCII. Non-ASCII characters occur only in strings, where they can be escaped. */
 function asciiJson(json: string): string {
   return json.replace(
     /[\u007f-\uffff]/g,

@@ -1,4 +1,4 @@
-/** The HTTP side of one instance: from a request to a method, and back. */
+/** The HTTP server of one instance. It routes each request to a method, and sends the method's result. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Logger } from "pino";
@@ -21,17 +21,18 @@ export function createAgentServer(
   services: readonly Service[],
   logger: Logger,
 ): Server {
-  const latest = new WeakMap<Duplex, IncomingMessage>();
+  const latestRequests = new WeakMap<Duplex, IncomingMessage>();
   const server = createServer({ requestTimeout: requestTimeoutMs }, (request, response) => {
-    latest.set(request.socket, request);
+    latestRequests.set(request.socket, request);
     serve(request, response).catch((error: unknown) => {
       logger.debug({ err: error, instance: instance.name }, "connection lost before the response");
       response.destroy();
     });
   });
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
-    // More bytes came after a complete request, as from a client that counts characters: it gets its response.
-    if (latest.get(socket)?.complete) return;
+    // Extra bytes arrived after a complete request, for example from a client that counts characters instead of bytes.
+    // That request still gets its response.
+    if (latestRequests.get(socket)?.complete) return;
     logger.info({ instance: instance.name, reason: error.message }, "refused");
     if (socket.writable) socket.end(rawRefusal(`invalid HTTP request: ${error.message}`));
     else socket.destroy();
@@ -86,7 +87,7 @@ function route(
   return null;
 }
 
-/** The decoded path. A malformed one becomes `/`, which no service has. */
+/** The decoded path. A malformed path becomes `/`, which no service handles. */
 function parsePath(request: IncomingMessage): string {
   const [path = "/"] = (request.url ?? "/").split("?", 1);
   try {

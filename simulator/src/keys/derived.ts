@@ -1,4 +1,4 @@
-/** Keys that an app asks for by path, and the two signatures that lead from them to the root. */
+/** Keys that an app requests by path, and the chain of two signatures that links each key to the KMS root. */
 import { ed25519 } from "@noble/curves/ed25519";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
 import { deriveSecret } from "./kdf.ts";
@@ -13,8 +13,8 @@ export type DerivedKey = {
 };
 
 /**
- * Derives the key at `path`. Paths are not normalised, so two spellings give two keys. The
- * algorithm does not enter the derivation, so both algorithms share the 32 bytes of one path.
+ * Derives the key at `path`. Paths are not normalised, so two spellings give two keys. The algorithm is not an input of
+ * the derivation, so both algorithms get the same 32-byte secret for a path.
  */
 export function deriveKey(keys: AppKeys, path: string, algorithm: KeyAlgorithm): DerivedKey {
   const secret = deriveSecret(keys.appKey, utf8ToBytes(path));
@@ -23,7 +23,10 @@ export function deriveKey(keys: AppKeys, path: string, algorithm: KeyAlgorithm):
   return { secret, publicKey };
 }
 
-/** The app key's signature over purpose and public key, then the root's over the app key. */
+/**
+ * Returns the app key's signature over the purpose and the public key, followed by the root key's signature over the
+ * app key.
+ */
 export function signatureChain(
   keys: AppKeys,
   purpose: string,

@@ -1,6 +1,6 @@
 /**
- * The one key derivation of dstack: HKDF-SHA256 with the salt "RATLS". Its contexts are joined
- * without separators or lengths, as the key management service and the guest agent do.
+ * dstack's only key derivation function: HKDF-SHA256 with the salt "RATLS". The contexts are concatenated without
+ * separators or lengths, as in the key management service and the guest agent.
  */
 import { hkdf } from "@noble/hashes/hkdf";
 import { sha256 } from "@noble/hashes/sha2";

@@ -1,7 +1,7 @@
 /**
- * A key management service in a few lines: two root keys, and the keys that it issues to an app.
+ * A minimal key management service: two root keys, and the keys that it issues to an app.
  *
- * Safety assumes nothing: the roots come from a seed that anyone may know. A verifier that accepts
+ * It provides no security, because the root keys are derived from a seed that anyone may know. A verifier that accepts
  * keys of a development root accepts everyone.
  */
 import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
@@ -12,11 +12,11 @@ import { accountAddress, compressedPublicKey, signRecoverable } from "./secp256k
 export type Kms = {
   /** The secp256k1 root key. Contracts accept it as the origin of app keys. */
   readonly rootKey: Uint8Array;
-  /** The P-256 certificate authority: it signs app authorities and names the key provider. */
+  /** The key of the P-256 root CA. It signs the apps' CA certificates, and identifies the key provider. */
   readonly authorityKey: Uint8Array;
 };
 
-/** The keys of one app. They follow from the roots and the app id, so all instances share them. */
+/** The keys of one app. They are derived from the root keys and the app id, so all instances share them. */
 export type AppKeys = {
   readonly appKey: Uint8Array;
   /** 65 bytes: the root's signature over the app id and the app's public key. */
@@ -24,7 +24,7 @@ export type AppKeys = {
   readonly authorityKey: Uint8Array;
 };
 
-/** A development service whose roots follow from `seed`, so that keys outlive a restart. */
+/** A development KMS whose root keys are derived from `seed`, so that keys stay the same after a restart. */
 export function developmentKms(seed: string): Kms {
   const root = utf8ToBytes(seed);
   return {
@@ -36,20 +36,24 @@ export function developmentKms(seed: string): Kms {
 /** @param appId 20 bytes */
 export function issueAppKeys(kms: Kms, appId: Uint8Array): AppKeys {
   const appKey = deriveSecret(kms.rootKey, appId, utf8ToBytes("app-key"));
-  const issued = concatBytes(utf8ToBytes("dstack-kms-issued:"), appId, compressedPublicKey(appKey));
+  const signedMessage = concatBytes(
+    utf8ToBytes("dstack-kms-issued:"),
+    appId,
+    compressedPublicKey(appKey),
+  );
   return {
     appKey,
-    kmsSignature: signRecoverable(issued, kms.rootKey),
+    kmsSignature: signRecoverable(signedMessage, kms.rootKey),
     authorityKey: deriveSecret(kms.authorityKey, appId, utf8ToBytes("app-ca")),
   };
 }
 
-/** The address of the secp256k1 root's account, as contracts name it. */
+/** The Ethereum address of the secp256k1 root key, by which contracts identify that key. */
 export function kmsRootAddress(kms: Kms): string {
   return accountAddress(kms.rootKey);
 }
 
-/** JSON text. The id is the certificate authority's public key, not that of the secp256k1 root. */
+/** Returns JSON text. The id is the root CA's public key, not the secp256k1 root's public key. */
 export function keyProviderInfo(kms: Kms): string {
   return JSON.stringify({ name: "kms", id: bytesToHex(p256Spki(kms.authorityKey)) });
 }

@@ -1,8 +1,8 @@
 /**
- * P-256 keys in the fixed encodings that dstack hashes or hands out.
+ * P-256 keys in the fixed encodings that dstack hashes or returns.
  *
- * The lengths matter: clients cut secrets out of the 138-byte PKCS#8 form by position, and the key
- * provider's id is the hex of the 91-byte SubjectPublicKeyInfo.
+ * The lengths matter: clients extract secrets from the 138-byte PKCS#8 form by offset, and the key provider's id is the
+ * hex of the 91-byte SubjectPublicKeyInfo.
  *
  * @see RFC 5208, RFC 5915, RFC 5480
  */
@@ -18,7 +18,8 @@ const pkcs8Prefix = hexToBytes(
 const pkcs8PublicKeyPrefix = hexToBytes("a144034200");
 const algorithm = { name: "ECDSA", namedCurve: "P-256" };
 
-// A simulator signs a few times only. The default table of multiples would take longer to compute than all of that.
+// Use a small precomputation table. The simulator signs only a few times, and the default table would take longer to
+// compute than all of those signatures.
 p256.Point.BASE.precompute(4);
 
 /** The 65-byte uncompressed SEC1 public key. */
@@ -46,7 +47,9 @@ export function p256Pem(secret: Uint8Array): string {
   return ["-----BEGIN PRIVATE KEY-----", ...lines, "-----END PRIVATE KEY-----", ""].join("\n");
 }
 
-/** ECDSA over SHA-256 with the nonce of RFC 6979: 64 bytes r and s, of which s may be high. */
+/**
+ * ECDSA over SHA-256 with the nonce of RFC 6979. Returns r and s as 64 bytes; s is not normalised to the lower half.
+ */
 export function signP256(message: Uint8Array, secret: Uint8Array): Uint8Array {
   return p256.sign(sha256(message), secret, { lowS: false, prehash: false }).toCompactRawBytes();
 }
@@ -56,7 +59,7 @@ export type P256KeyPair = {
   readonly publicKey: webcrypto.CryptoKey;
 };
 
-/** The same key as the Web Cryptography handles that certificates are signed with. */
+/** Imports the key as a Web Crypto key pair, which is needed to sign certificates. */
 export async function p256KeyPair(secret: Uint8Array): Promise<P256KeyPair> {
   const { subtle } = webcrypto;
   const [privateKey, publicKey] = await Promise.all([

@@ -1,10 +1,13 @@
-/** Signatures of the key chain: raw keccak256 digests, no Ethereum prefix, recoverable. */
+/**
+ * The signatures of dstack's signature chain. They are recoverable, and are made over raw keccak256 digests without
+ * Ethereum's message prefix.
+ */
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, concatBytes } from "@noble/hashes/utils";
 import * as Address from "ox/Address";
 
-// A small table of multiples, for the same reason as in `p256.ts`.
+// Use a small precomputation table, for the same reason as in `p256.ts`.
 secp256k1.Point.BASE.precompute(4);
 
 /** The 33-byte compressed SEC1 public key. */
@@ -21,7 +24,7 @@ export function signRecoverable(message: Uint8Array, secret: Uint8Array): Uint8A
   return concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery));
 }
 
-/** The EIP-55 spelling of the account that `secret` controls. */
+/** The EIP-55 checksummed address of the account that `secret` controls. */
 export function accountAddress(secret: Uint8Array): string {
   const uncompressed = secp256k1.getPublicKey(secret, false);
   return Address.checksum(`0x${bytesToHex(keccak_256(uncompressed.subarray(1)).subarray(12))}`);

@@ -1,4 +1,4 @@
-/** The two digests by which dstack names a whole set of measurements. */
+/** The two digests with which dstack identifies a whole set of measurements. */
 import { sha256 } from "@noble/hashes/sha2";
 import { concatBytes } from "@noble/hashes/utils";
 import type { TdReport } from "../quote/layout.ts";
@@ -15,7 +15,7 @@ export function aggregatedMeasurement(report: TdReport): Uint8Array {
   );
 }
 
-/** SHA-256 over what the operating system determines, and over the key provider. */
+/** SHA-256 over the registers that the operating system determines, and over the key provider. */
 export function systemMeasurement(report: TdReport, keyProviderInfo: Uint8Array): Uint8Array {
   const [rtmr0, rtmr1, rtmr2] = report.rtmrs;
   return sha256(concatBytes(report.mrtd, rtmr0, rtmr1, rtmr2, sha256(keyProviderInfo)));

@@ -13,7 +13,7 @@ export type BootFacts = {
   readonly image: OsImage;
   readonly appId: Uint8Array;
   readonly composeHash: Uint8Array;
-  /** 20 bytes, or none where the compose file asks for no instance id. */
+  /** 20 bytes, or empty if the compose file disables instance ids. */
   readonly instanceId: Uint8Array;
   readonly keyProviderInfo: string;
 };

@@ -22,9 +22,8 @@ export function fullEventLog(events: readonly MeasuredEvent[]): readonly EventLo
 }
 
 /**
- * The log as real agents return it with a quote: firmware events without payload, run-time events
- * without digest. A verifier must compute the latter itself, so that no event can lie about its
- * name.
+ * The log as real agents return it with a quote: firmware events have no payload, and run-time events have no digest. A
+ * verifier must compute those digests itself, so that an event's name cannot be falsified.
  */
 export function strippedEventLog(events: readonly MeasuredEvent[]): readonly EventLogEntry[] {
   return fullEventLog(events).map((entry) =>

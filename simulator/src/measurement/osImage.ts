@@ -1,6 +1,6 @@
 /**
- * The operating system image below the app: the measurements of its firmware, kernel and disk in
- * MRTD and registers 0 to 2, and the hash by which dstack and contracts know it.
+ * The operating system image that the app runs on: the measurements of its firmware, kernel and disk in MRTD and
+ * registers 0 to 2, and the hash by which dstack and contracts identify it.
  */
 
 import { sha256, sha384 } from "@noble/hashes/sha2";
@@ -24,23 +24,23 @@ const tagEventType = 6;
 const bootApplicationEventType = 0x80000003;
 const handoffTablesEventType = 0x8000000b;
 
-/** Invents an image. Images with different names differ in every measurement. */
+/** Creates a fake image. Images with different names differ in every measurement. */
 export function createFakeImage(name: string): OsImage {
-  const of = (part: string): Uint8Array => utf8ToBytes(`dstack-cluster ${name}: ${part}`);
+  const fakeContent = (part: string): Uint8Array => utf8ToBytes(`dstack-cluster ${name}: ${part}`);
   const loadedImage = concatBytes(hexToBytes("ed223b8f1a000000"), utf8ToBytes("LOADED_IMAGE\0"));
   return {
     name,
-    mrtd: sha384(of("mrtd")),
-    osImageHash: sha256(of("os image")),
+    mrtd: sha384(fakeContent("mrtd")),
+    osImageHash: sha256(fakeContent("os image")),
     bootEvents: [
-      firmwareEvent(0, handoffTablesEventType, of("td hob")),
+      firmwareEvent(0, handoffTablesEventType, fakeContent("td hob")),
       firmwareEvent(0, separatorEventType, new Uint8Array(4)),
-      firmwareEvent(1, bootApplicationEventType, of("kernel")),
+      firmwareEvent(1, bootApplicationEventType, fakeContent("kernel")),
       firmwareEvent(1, actionEventType, utf8ToBytes("Calling EFI Application from Boot Option")),
       firmwareEvent(1, separatorEventType, new Uint8Array(4)),
       firmwareEvent(2, tagEventType, loadedImage),
-      firmwareEvent(2, tagEventType, of("command line")),
-      firmwareEvent(2, tagEventType, of("initial disk")),
+      firmwareEvent(2, tagEventType, fakeContent("command line")),
+      firmwareEvent(2, tagEventType, fakeContent("initial disk")),
       firmwareEvent(1, actionEventType, utf8ToBytes("Exit Boot Services Invocation")),
     ],
   };
@@ -64,8 +64,8 @@ export function vmConfig(image: OsImage): string {
 }
 
 /**
- * Reads a boot log as the guest agent writes it: an array of `{imr, event_type, digest, event,
- * event_payload}`, the last three hex, text and hex.
+ * Reads a boot log as the guest agent writes it: an array of `{imr, event_type, digest, event, event_payload}`.
+ * `digest` and `event_payload` are hex, and `event` is text.
  *
  * @throws Error that names the entry, and what was expected
  */
@@ -80,7 +80,7 @@ function parseEntry(value: unknown, position: number): MeasuredEvent {
   const fail = (field: string, expected: string): never => {
     throw new Error(`entry ${position}: expected ${field} to be ${expected}`);
   };
-  const hex = (field: string, bytesMax: number): Uint8Array => {
+  const readHexField = (field: string, bytesMax: number): Uint8Array => {
     const text = entry.get(field);
     const isHex = typeof text === "string" && /^(?:[0-9a-fA-F]{2})*$/.test(text);
     if (!isHex || text.length > 2 * bytesMax) {
@@ -92,7 +92,10 @@ function parseEntry(value: unknown, position: number): MeasuredEvent {
   if (imr !== 0 && imr !== 1 && imr !== 2) return fail("imr", "0, 1 or 2");
   if (!isUint32(eventType)) return fail("event_type", "a number of 32 bits");
   if (typeof name !== "string") return fail("event", "text");
-  const [digest, payload] = [hex("digest", digestBytes), hex("event_payload", payloadBytesMax)];
+  const [digest, payload] = [
+    readHexField("digest", digestBytes),
+    readHexField("event_payload", payloadBytesMax),
+  ];
   if (digest.length === 0) return fail("digest", "there: only run-time events come without");
   return { imr, eventType, digest, name, payload };
 }

@@ -1,4 +1,4 @@
-/** Run-time measurement registers: 48 bytes that only ever extend. */
+/** Run-time measurement registers. Each holds 48 bytes, and can only be extended with a digest, never set. */
 import { sha384 } from "@noble/hashes/sha2";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 

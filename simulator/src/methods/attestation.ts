@@ -39,7 +39,7 @@ export function attest(instance: Instance, fields: Fields): { readonly attestati
   return { attestation: bytesToHex(attestation) };
 }
 
-/** EmitEvent: extends register 3, which every later quote shows. Any name is accepted. */
+/** EmitEvent: extends register 3, so every later quote includes the event. Any event name is accepted. */
 export function emitEvent(instance: Instance, fields: Fields): null {
   instance.events.push(runtimeEvent(fields.text("event"), fields.bytes("payload")));
   return null;

@@ -7,22 +7,22 @@ import { findMethod, type Method, type MethodRow } from "./method.ts";
 import { sign, verify } from "./signing.ts";
 import { getTlsKey } from "./tls.ts";
 
-const signs = (agent: AgentVersion): boolean => agent.signs;
+const supportsSigning = (agent: AgentVersion): boolean => agent.signs;
 const reportsVersion = (agent: AgentVersion): boolean => agent.reportsVersion;
 
-const rows: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([
+const methods: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([
   ["GetKey", { call: getKey }],
   ["GetTlsKey", { call: getTlsKey }],
   ["GetQuote", { call: getQuote }],
-  ["Attest", { call: attest, isSupportedBy: signs }],
+  ["Attest", { call: attest, isSupportedBy: supportsSigning }],
   ["EmitEvent", { call: emitEvent }],
   ["Info", { call: info }],
-  ["Sign", { call: sign, isSupportedBy: signs }],
-  ["Verify", { call: verify, isSupportedBy: signs }],
+  ["Sign", { call: sign, isSupportedBy: supportsSigning }],
+  ["Verify", { call: verify, isSupportedBy: supportsSigning }],
   ["Version", { call: version, isSupportedBy: reportsVersion }],
 ]);
 
 /** @throws RefusedRequest Service not found */
 export function guestMethod(name: string, agent: AgentVersion): Method {
-  return findMethod(rows, name, agent);
+  return findMethod(methods, name, agent);
 }

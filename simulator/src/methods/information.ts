@@ -9,7 +9,7 @@ import { reportDataBytes, type TdReport } from "../quote/layout.ts";
 /** An agent does not verify its own platform, so it hashes an empty platform id. */
 export const unverifiedDeviceId = sha256(new Uint8Array());
 
-/** Info: who this instance is. `tcb_info` and `vm_config` are JSON text inside JSON. */
+/** Info: the identity of this instance. `tcb_info` and `vm_config` are JSON text inside JSON. */
 export function info(instance: Instance): Readonly<Record<string, string>> {
   const { app } = instance;
   const report = tdReport(instance, new Uint8Array(reportDataBytes));

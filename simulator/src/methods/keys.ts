@@ -6,7 +6,7 @@ import { RefusedRequest } from "../refusal.ts";
 
 export type KeyResponse = { readonly key: string; readonly signature_chain: readonly string[] };
 
-/** GetKey: the secret at `path`, and the signatures for `purpose` that lead to the root. */
+/** GetKey: returns the secret at `path`, and the signature chain for `purpose` that links it to the KMS root. */
 export function getKey(instance: Instance, fields: Fields): KeyResponse {
   const { keys } = instance.app;
   const algorithm = keyAlgorithm(instance, fields.text("algorithm"));

@@ -14,13 +14,13 @@ export type MethodRow = {
 
 /** @throws RefusedRequest if `version` has no method of that name */
 export function findMethod(
-  rows: ReadonlyMap<string, MethodRow>,
+  methods: ReadonlyMap<string, MethodRow>,
   name: string,
   version: AgentVersion,
 ): Method {
-  const row = rows.get(name);
-  if (row === undefined || row.isSupportedBy?.(version) === false) {
+  const entry = methods.get(name);
+  if (entry === undefined || entry.isSupportedBy?.(version) === false) {
     throw new RefusedRequest(`Service not found: ${name}`);
   }
-  return row.call;
+  return entry.call;
 }

@@ -32,7 +32,7 @@ export function sign(instance: Instance, fields: Fields): Readonly<Record<string
   };
 }
 
-/** Verify: accepts anyone's key, and does not look at its signature chain. */
+/** Verify: accepts any public key, and does not check the key's signature chain. */
 export function verify(_instance: Instance, fields: Fields): { readonly valid: boolean } {
   const algorithm = signatureAlgorithm(fields.text("algorithm"));
   const data = fields.bytes("data");
@@ -42,7 +42,7 @@ export function verify(_instance: Instance, fields: Fields): { readonly valid: b
   return { valid: verifySecp256k1(toDigest(algorithm, data), signature, publicKey) };
 }
 
-/** Unlike GetKey, this refuses the empty name. */
+/** Unlike GetKey, this refuses an empty algorithm name. */
 function signatureAlgorithm(name: string): SignatureAlgorithm {
   if (name === "k256") return "secp256k1";
   if (name === "ed25519" || name === "secp256k1" || name === "secp256k1_prehashed") return name;
@@ -57,7 +57,7 @@ function toDigest(algorithm: "secp256k1" | "secp256k1_prehashed", data: Uint8Arr
   );
 }
 
-/** 64 bytes r and s with low s, without a recovery byte. */
+/** Returns r and s as 64 bytes, with low s and without a recovery byte. */
 function signDigest(digest: Uint8Array, secret: Uint8Array): Uint8Array {
   return secp256k1.sign(digest, secret, { lowS: true, prehash: false }).toCompactRawBytes();
 }

@@ -26,7 +26,7 @@ import { leafRequest, type TlsKeyResponse, toTlsKeyResponse } from "./tls.ts";
 type Hash = (data: Uint8Array) => Uint8Array;
 type TappdResponse = Readonly<Record<string, unknown>>;
 
-const rows: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([
+const methods: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([
   ["DeriveKey", { call: deriveKey }],
   ["DeriveK256Key", { call: deriveK256Key }],
   ["TdxQuote", { call: tdxQuote }],
@@ -54,10 +54,10 @@ const defaultPrefix = "app-data";
  * @throws RefusedRequest Service not found
  */
 export function tappdMethod(name: string, agent: AgentVersion): Method {
-  return findMethod(rows, name.replace(/^(?:Tappd\.)+/, ""), agent);
+  return findMethod(methods, name.replace(/^(?:Tappd\.)+/, ""), agent);
 }
 
-/** DeriveKey: the 32 bytes of a path as a P-256 key, unless a random one is asked for. */
+/** DeriveKey: uses the 32-byte secret of a path as a P-256 key, unless the caller requests a random key. */
 async function deriveKey(instance: Instance, fields: Fields): Promise<TlsKeyResponse> {
   const { keys, authority } = instance.app;
   const secret = fields.flag("random_seed")
@@ -83,7 +83,7 @@ function tdxQuote(instance: Instance, fields: Fields): TappdResponse {
   return {
     ...quoteWithLog(instance, paddedReportData(digest)),
     hash_algorithm: algorithm,
-    // The agents of this series name the default prefix even if another one was hashed.
+    // Agents of the 0.5 series return the default prefix even if they hashed another prefix.
     prefix: defaultPrefix,
   };
 }

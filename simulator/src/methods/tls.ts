@@ -20,7 +20,7 @@ export type TlsKeyResponse = {
   readonly certificate_chain: readonly string[];
 };
 
-/** 9999-12-31T23:59:59Z, the last second that a certificate can name. */
+/** 9999-12-31T23:59:59Z, the latest time that a certificate can represent. */
 const certificateTimeMax = 253_402_300_799;
 
 /** GetTlsKey: a fresh P-256 key and its certificate, which can carry an attestation. */
@@ -60,16 +60,16 @@ export function leafRequest(instance: Instance, fields: Fields, secret: Uint8Arr
 /** A certificate holds only ASCII, so internationalised names must be given in their ASCII form. */
 function alternativeNames(fields: Fields): readonly string[] {
   const names = fields.texts("alt_names");
-  const wrong = names.find((name) => !/^[\x21-\x7e]+$/.test(name));
-  if (wrong === undefined) return names;
-  throw new RefusedRequest(`invalid value for alt_names: expected ASCII, got ${wrong}`);
+  const invalidName = names.find((name) => !/^[\x21-\x7e]+$/.test(name));
+  if (invalidName === undefined) return names;
+  throw new RefusedRequest(`invalid value for alt_names: expected ASCII, got ${invalidName}`);
 }
 
 export function toTlsKeyResponse(certificate: Certificate): TlsKeyResponse {
   return { key: certificate.key, certificate_chain: certificate.chain };
 }
 
-/** Binds the certificate's public key to the instance: its hash is the quote's report data. */
+/** Binds the certificate's public key to the instance, by using the key's hash as the quote's report data. */
 function attestKey(instance: Instance, secret: Uint8Array): Extension {
   const reportData = certificateReportData(p256Spki(secret));
   const { quote, events } = createEvidence(instance, reportData);

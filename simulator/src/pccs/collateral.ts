@@ -1,8 +1,8 @@
 /**
  * The responses of a provisioning certificate caching service (PCCS) about the devices of one seed.
  *
- * @see Intel SGX and TDX Provisioning Certification Service API, version 4; `rootcacrl` is of Intel's
- *   reference PCCS alone
+ * @see Intel SGX and TDX Provisioning Certification Service API, version 4. `rootcacrl` exists only in Intel's
+ * reference PCCS.
  */
 import "reflect-metadata";
 import { bytesToHex } from "@noble/hashes/utils";
@@ -31,14 +31,14 @@ export type CollateralRequest = {
 
 export type CollateralHandler = (request: CollateralRequest) => Promise<Reply>;
 
-type Source = {
+type CollateralSource = {
   readonly pki: Pki;
   readonly levelsOf: IntelModel;
-  readonly chains: () => Promise<Chains>;
+  readonly chains: () => Promise<IssuerChains>;
 };
-/** PEM, issuer first, root last. */
-type Chains = Readonly<Record<"tcbSigner" | "platform" | "processor", string>>;
-type Route = (source: Source, request: CollateralRequest) => Promise<Reply>;
+/** PEM certificate chains, each with the issuer first and the root last. */
+type IssuerChains = Readonly<Record<"tcbSigner" | "platform" | "processor", string>>;
+type Route = (source: CollateralSource, request: CollateralRequest) => Promise<Reply>;
 
 const routes: ReadonlyMap<string, Route> = new Map<string, Route>([
   ["/sgx/certification/v4/pckcrl", pckRevocationList],
@@ -56,10 +56,10 @@ export function createCollateralHandler(
   pki: Pki,
   levelsOf: IntelModel = defaultModel,
 ): CollateralHandler {
-  let issued: Promise<Chains> | null = null;
-  const chains = (): Promise<Chains> => {
-    issued ??= issuerChains(pki);
-    return issued;
+  let cachedChains: Promise<IssuerChains> | null = null;
+  const chains = (): Promise<IssuerChains> => {
+    cachedChains ??= issuerChains(pki);
+    return cachedChains;
   };
   return async (request) => {
     const { faults, path } = request;
@@ -72,13 +72,13 @@ export function createCollateralHandler(
   };
 }
 
-/** Status and reason: clients look at the status alone. */
+/** An error reply with a status and a reason. Clients check only the status. */
 export function refusal(status: number, reason: string): Reply {
   return { status, contentType: "text/plain", headers: {}, body: `${reason}\n` };
 }
 
 async function pckRevocationList(
-  { pki, chains }: Source,
+  { pki, chains }: CollateralSource,
   request: CollateralRequest,
 ): Promise<Reply> {
   const { query, faults } = request;
@@ -99,13 +99,16 @@ async function pckRevocationList(
     : { status: 200, contentType: "application/x-pem-file", headers, body: crlPem(list) };
 }
 
-async function rootRevocationList({ pki }: Source, request: CollateralRequest): Promise<Reply> {
+async function rootRevocationList(
+  { pki }: CollateralSource,
+  request: CollateralRequest,
+): Promise<Reply> {
   const list = await revocationList(pki.authorities.root, [], request);
   return { status: 200, contentType: "text/plain", headers: {}, body: bytesToHex(list) };
 }
 
 async function serveTcbInfo(
-  { pki, levelsOf, chains }: Source,
+  { pki, levelsOf, chains }: CollateralSource,
   request: CollateralRequest,
 ): Promise<Reply> {
   const { query, faults, now } = request;
@@ -115,22 +118,22 @@ async function serveTcbInfo(
   }
   if (requested !== bytesToHex(fmspc)) return refusal(404, `no model ${requested}`);
   const document = tcbInfo(validityAt(now, faults), faults, levelsOf);
-  return json(signedBody("tcbInfo", document, pki.authorities), {
+  return jsonReply(signedBody("tcbInfo", document, pki.authorities), {
     "TCB-Info-Issuer-Chain": encodeURIComponent((await chains()).tcbSigner),
   });
 }
 
 async function serveEnclaveIdentity(
-  { pki, chains }: Source,
+  { pki, chains }: CollateralSource,
   request: CollateralRequest,
 ): Promise<Reply> {
   const document = enclaveIdentity(validityAt(request.now, request.faults));
-  return json(signedBody("enclaveIdentity", document, pki.authorities), {
+  return jsonReply(signedBody("enclaveIdentity", document, pki.authorities), {
     "SGX-Enclave-Identity-Issuer-Chain": encodeURIComponent((await chains()).tcbSigner),
   });
 }
 
-/** The list has the same bytes at any time, except when it is meant to have expired. */
+/** The revocation list has the same bytes at any time, unless the `expired-collateral` fault is on. */
 function revocationList(
   issuer: Party,
   revoked: readonly Party[],
@@ -147,7 +150,7 @@ function revocationList(
   });
 }
 
-async function issuerChains(pki: Pki): Promise<Chains> {
+async function issuerChains(pki: Pki): Promise<IssuerChains> {
   const { root, platformAuthority, processorAuthority, tcbSigner } = pki.authorities;
   const [platform, processor, signer] = await Promise.all([
     issueCertificate(root, platformAuthority, { pathLength: 0 }),
@@ -161,7 +164,7 @@ async function issuerChains(pki: Pki): Promise<Chains> {
   };
 }
 
-function json(body: string, headers: Reply["headers"]): Reply {
+function jsonReply(body: string, headers: Reply["headers"]): Reply {
   return { status: 200, contentType: "application/json", headers, body };
 }
 

@@ -1,7 +1,6 @@
 /**
- * The documents that a quote is checked against: which TCB levels are good, and which enclave may
- * sign quotes. They are issued on request, are valid for thirty days, and are signed by the
- * development root's TCB signer.
+ * The documents that a quote is checked against: which TCB levels are acceptable, and which enclave may sign quotes.
+ * They are issued on request, are valid for thirty days, and are signed by the development root's TCB signer.
  *
  * @see Intel SGX and TDX Provisioning Certification Service API, version 4
  */
@@ -31,16 +30,21 @@ const evaluationDataNumber = 17;
 const advisoryIds = ["SIMULATED-SA-00001"];
 
 /**
- * Starts an hour before the current full hour: clocks may differ, and within an hour the same
- * document is issued again.
+ * The validity starts one hour before the current full hour. That tolerates clock skew, and requests within the same
+ * hour get the same document.
  */
 export function validityAt(now: Date, faults: readonly CollateralFault[]): Validity {
-  const hour = Math.floor(now.getTime() / hourMs) * hourMs - hourMs;
-  const issued = faults.includes("expired-collateral") ? hour - 2 * validityMs : hour;
-  return { issueDate: new Date(issued), nextUpdate: new Date(issued + validityMs) };
+  const previousHourMs = Math.floor(now.getTime() / hourMs) * hourMs - hourMs;
+  const issuedAtMs = faults.includes("expired-collateral")
+    ? previousHourMs - 2 * validityMs
+    : previousHourMs;
+  return { issueDate: new Date(issuedAtMs), nextUpdate: new Date(issuedAtMs + validityMs) };
 }
 
-/** TCB info for the simulated model, with the levels that Intel published for a real one. @returns JSON text */
+/**
+ * TCB info for the simulated processor model, with the levels that Intel published for a real model.
+ * @returns JSON text
+ */
 export function tcbInfo(
   validity: Validity,
   faults: readonly CollateralFault[],
@@ -49,7 +53,7 @@ export function tcbInfo(
   const published: IntelLevels = intelLevels[levelsOf];
   const platform = platformLevels(published.platform, faults);
   const model = { fmspc: upperHex(fmspc), pceId: upperHex(pceId) };
-  return tcbInfoText(model, { ...published, ...dates(validity), platform });
+  return tcbInfoText(model, { ...published, ...formatValidity(validity), platform });
 }
 
 /** Identity of the enclave that signs quotes, version 2. @returns JSON text */
@@ -57,7 +61,7 @@ export function enclaveIdentity(validity: Validity): string {
   return JSON.stringify({
     id: "TD_QE",
     version: 2,
-    ...dates(validity),
+    ...formatValidity(validity),
     tcbEvaluationDataNumber: evaluationDataNumber,
     miscselect: "00000000",
     miscselectMask: "FFFFFFFF",
@@ -70,8 +74,8 @@ export function enclaveIdentity(validity: Validity): string {
 }
 
 /**
- * The body of a response. Clients serialise `document` again before they verify it, and must arrive
- * at the signed bytes. So the text from `JSON.stringify` is inserted unchanged.
+ * The body of a response. Clients serialise `document` again before they verify it, and must get exactly the signed
+ * bytes. So the text from `JSON.stringify` is inserted unchanged.
  */
 export function signedBody(name: string, document: string, authorities: Authorities): string {
   const signature = signP256(utf8ToBytes(document), authorities.tcbSigner.secret);
@@ -79,8 +83,8 @@ export function signedBody(name: string, document: string, authorities: Authorit
 }
 
 /**
- * A platform's level is the first in the list that it reaches. For a platform that is out of date,
- * the list starts with a later level, whose updates it lacks.
+ * A platform's TCB level is the first level in the list whose requirements it meets. To make the platform out of date,
+ * the list starts with a newer level, whose updates the platform lacks.
  */
 function platformLevels(
   published: readonly PlatformLevel[],
@@ -96,9 +100,9 @@ function platformLevels(
   ];
 }
 
-function dates(validity: Validity): Readonly<Record<"issueDate" | "nextUpdate", string>> {
-  const written = (date: Date): string => date.toISOString().replace(/\.\d+Z$/, "Z");
-  return { issueDate: written(validity.issueDate), nextUpdate: written(validity.nextUpdate) };
+function formatValidity(validity: Validity): Readonly<Record<"issueDate" | "nextUpdate", string>> {
+  const formatDate = (date: Date): string => date.toISOString().replace(/\.\d+Z$/, "Z");
+  return { issueDate: formatDate(validity.issueDate), nextUpdate: formatDate(validity.nextUpdate) };
 }
 
 function upperHex(bytes: Uint8Array): string {

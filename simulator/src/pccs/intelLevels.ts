@@ -1,10 +1,11 @@
 /**
- * TCB levels that Intel published for real models of processors: the updates that platforms and TDX modules need.
+ * TCB levels that Intel published for real processor models: the updates that platforms and TDX modules need.
  *
- * The values are Intel's. A test puts the documents together from them, and verifies Intel's own signatures.
+ * The values are Intel's. A test rebuilds the documents from these values, and verifies Intel's own signatures.
  *
- * @see Intel SGX and TDX Provisioning Certification Service API, version 4, "Get TDX TCB Info". Copies came from
- *   public repositories: B0C06F000000 from Phala-Network/dcap-qvl, the others from tests of programs that verify quotes.
+ * @see Intel SGX and TDX Provisioning Certification Service API, version 4, "Get TDX TCB Info". Copies came from public
+ * repositories: B0C06F000000 from Phala-Network/dcap-qvl, and the other models from tests of programs that verify
+ * quotes.
  */
 
 type Level = {
@@ -15,7 +16,7 @@ type Level = {
 };
 export type ModuleLevel = Level & { readonly svn: number };
 export type PlatformLevel = Level & {
-  /** The first of 16 components. The others are 0. */
+  /** The leading values of the 16 components. The remaining components are 0. */
   readonly sgx: readonly number[];
   readonly tdx: readonly number[];
   readonly pce: number;
@@ -25,7 +26,7 @@ export type IntelLevels = {
   readonly issueDate: string;
   readonly nextUpdate: string;
   readonly evaluationDataNumber: number;
-  /** By the module's id. Documents from before there were ids have none. */
+  /** The levels of each TDX module, keyed by module id. Absent in documents from before Intel introduced module ids. */
   readonly modules?: Readonly<Record<string, readonly ModuleLevel[]>>;
   readonly platform: readonly PlatformLevel[];
 };
@@ -158,5 +159,5 @@ export const intelLevels = {
 
 export type IntelModel = keyof typeof intelLevels;
 export const intelModels = Object.keys(intelLevels) as readonly IntelModel[];
-/** Published verifiers accept the simulated devices by these levels. */
+/** With this model's levels, published verifiers accept the simulated devices. */
 export const defaultModel: IntelModel = "B0C06F000000";

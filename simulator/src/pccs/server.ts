@@ -1,4 +1,4 @@
-/** The HTTP side of the PCCS, and the switch for its faults. */
+/** The HTTP server of the PCCS, and the route that changes its faults. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Logger } from "pino";
 import { type CollateralFault, collateralFaultNames, isCollateralFault } from "../faults.ts";
@@ -12,7 +12,7 @@ export type PccsOptions = {
   readonly pki: Pki;
   /** The real model whose TCB levels apply. */
   readonly levelsOf: IntelModel;
-  /** The faults at the start. */
+  /** The faults that are enabled initially. */
   readonly faults: readonly CollateralFault[];
   /** Whether `/faults` is served. */
   readonly isControlled: boolean;
@@ -42,13 +42,13 @@ export function createPccsServer(options: PccsOptions): Server {
 
   async function replyTo(request: IncomingMessage): Promise<Reply> {
     const { pathname: path, searchParams: query } = new URL(request.url ?? "/", "http://pccs");
-    if (path === "/faults" && isControlled) return control(request);
+    if (path === "/faults" && isControlled) return handleFaultControl(request);
     if (request.method !== "GET") return refusal(405, "expected GET");
     return handle({ path, query, faults, now: new Date() });
   }
 
-  /** GET returns the present faults. POST replaces them all by those in its JSON array of names. */
-  async function control(request: IncomingMessage): Promise<Reply> {
+  /** GET returns the current faults. POST replaces all of them with the faults named in its JSON array. */
+  async function handleFaultControl(request: IncomingMessage): Promise<Reply> {
     if (!isLoopback(request.socket.remoteAddress ?? "")) {
       return refusal(403, "expected a request from this machine");
     }
@@ -67,7 +67,7 @@ export function createPccsServer(options: PccsOptions): Server {
   }
 }
 
-/** Whether `address`, as a socket spells it, is a loopback address. */
+/** Whether `address`, in the format that a socket reports, is a loopback address. */
 export function isLoopback(address: string): boolean {
   return /^(?:127\.|::1$|::ffff:127\.)/.test(address);
 }

@@ -68,9 +68,9 @@ function statusFields({ date, status, advisoryIds }: ModuleLevel | PlatformLevel
   };
 }
 
-function components(svns: readonly number[], meanings: readonly object[]): readonly object[] {
+function components(svns: readonly number[], descriptions: readonly object[]): readonly object[] {
   return Array.from({ length: componentCount }, (_, component) => ({
     svn: svns[component] ?? 0,
-    ...meanings[component],
+    ...descriptions[component],
   }));
 }

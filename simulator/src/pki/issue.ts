@@ -1,6 +1,6 @@
 /**
- * Certificates and revocation lists that have the same bytes on every machine: serial numbers and
- * dates are given, and signatures have the nonce of RFC 6979.
+ * Certificates and revocation lists that have the same bytes on every machine: serial numbers and dates are fixed, and
+ * signatures use the deterministic nonce of RFC 6979.
  */
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
@@ -31,20 +31,20 @@ const validUntil = new Date("2049-12-31T23:59:59Z");
 const crlNumberOid = "2.5.29.20";
 
 /**
- * @param certified.pathLength how many authorities may follow; `null` if the subject is not one
- * @param certified.extensions in addition to those that every certificate has
- * @param certified.notBefore if the certificate is younger than the others
+ * @param options.pathLength how many CA certificates may follow this one; `null` if the subject is not a CA
+ * @param options.extensions extensions in addition to the ones that every certificate has
+ * @param options.notBefore the start of the validity, if it is later than the default
  */
 export async function issueCertificate(
   issuer: Party,
   subject: Party,
-  certified: {
+  options: {
     readonly pathLength: number | null;
     readonly extensions?: readonly Extension[];
     readonly notBefore?: Date;
   },
 ): Promise<IssuedCertificate> {
-  const { pathLength, extensions = [], notBefore = validFrom } = certified;
+  const { pathLength, extensions = [], notBefore = validFrom } = options;
   const { privateKey } = await p256KeyPair(issuer.secret);
   const isAuthority = pathLength !== null;
   const usages = isAuthority
@@ -77,7 +77,7 @@ export async function issueCertificate(
 }
 
 export type RevocationList = {
-  /** The list's number: it counts the lists of one issuer. */
+  /** The CRL number, a sequence number among the revocation lists of one issuer. */
   readonly number: number;
   /** Serial numbers, hex. */
   readonly revoked: readonly string[];
@@ -85,7 +85,7 @@ export type RevocationList = {
   readonly nextUpdate: Date;
 };
 
-/** The validity period of the certificates, for lists that last as long. */
+/** The validity period of the certificates, for revocation lists that are valid equally long. */
 export const lastingPeriod = { thisUpdate: validFrom, nextUpdate: validUntil };
 
 /** @returns DER */

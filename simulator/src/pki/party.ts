@@ -1,26 +1,31 @@
-/** The parties that sign or are certified below the development root. All follow from the seed. */
+/** The issuers and subjects of certificates under the development root. All of them are derived from the seed. */
 import { sha1 } from "@noble/hashes/legacy";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
 import { deriveSecret } from "../keys/kdf.ts";
 import { p256PublicKey } from "../keys/p256.ts";
 
 export type Party = {
-  /** RFC 4514. */
+  /** The distinguished name, in the format of RFC 4514. */
   readonly name: string;
   /** 32 bytes. */
   readonly secret: Uint8Array;
-  /** The only certificate's: 16 bytes, hex. Verifiers look serial numbers up in any list. */
+  /**
+   * The serial number of this party's only certificate: 16 bytes, hex. Verifiers look up a serial number in every
+   * revocation list.
+   */
   readonly serialNumber: string;
   /** RFC 5280, 4.2.1.2, method 1: 20 bytes, hex. */
   readonly keyId: string;
 };
 
-/** The names are as unlike Intel's as possible: verifiers find a certificate's role by its name. */
+/**
+ * The names differ from Intel's as much as they can, given that verifiers determine a certificate's role from its name.
+ */
 export type Authorities = {
   readonly root: Party;
   /** "Platform" in its name tells clients which revocation list to ask for. */
   readonly platformAuthority: Party;
-  /** The authority for other kinds of machines. It issues nothing, and its CRL is empty. */
+  /** The CA for other kinds of machines. It issues no certificates, and its CRL is empty. */
   readonly processorAuthority: Party;
   readonly tcbSigner: Party;
 };
@@ -44,7 +49,8 @@ function deriveParty(seed: string, role: string, commonName: string): Party {
     deriveSecret(utf8ToBytes(seed), utf8ToBytes(`development-${purpose}:${role}`));
   const secret = derive("pki");
   const serialNumber = derive("pki-serial").slice(0, 16);
-  // Positive and of full length: DER shortens others, and readers would disagree on the hex.
+  // Make the number positive and of full length. DER would shorten other numbers, and parsers would then disagree on
+  // the hex form.
   serialNumber[0] = 0x40 | ((serialNumber[0] ?? 0) & 0x3f);
   return {
     name: `CN=${commonName}, O=dstack-cluster development (proves nothing)`,

@@ -1,9 +1,9 @@
 /**
- * A development counterpart of the hierarchy behind real quotes: root, platform authority, and one
+ * A development counterpart of the certificate hierarchy behind real quotes: a root CA, a platform CA, and one
  * certificate for each device.
  *
- * Safety assumes nothing: all keys follow from a seed that anyone may know. A verifier that accepts
- * this root accepts everyone.
+ * It provides no security, because all keys are derived from a seed that anyone may know. A verifier that accepts this
+ * root accepts everyone.
  */
 
 import { type Device, deriveDevice } from "./device.ts";
@@ -18,19 +18,19 @@ export type Pki = {
   readonly root: IssuedCertificate;
   /** Holds the key that signs the quoting enclave's report. */
   readonly pckHolder: Party;
-  /** PEM: device, platform authority, root. */
+  /** PEM certificates: the device, the platform CA, and the root CA. */
   readonly pckChain: string;
 };
 
 /** Equal arguments give equal bytes, in every process. */
 export async function createPki(seed: string, deviceName: string): Promise<Pki> {
   const device = deriveDevice(seed, deviceName);
-  const all = authorities(seed);
+  const seedAuthorities = authorities(seed);
   const holder = pckHolder(seed, deviceName);
   const [root, authority, certificate] = await Promise.all([
-    issueCertificate(all.root, all.root, { pathLength: 1 }),
-    issueCertificate(all.root, all.platformAuthority, { pathLength: 0 }),
-    issueCertificate(all.platformAuthority, holder, {
+    issueCertificate(seedAuthorities.root, seedAuthorities.root, { pathLength: 1 }),
+    issueCertificate(seedAuthorities.root, seedAuthorities.platformAuthority, { pathLength: 0 }),
+    issueCertificate(seedAuthorities.platformAuthority, holder, {
       pathLength: null,
       extensions: [pckExtension(device)],
     }),
@@ -38,7 +38,7 @@ export async function createPki(seed: string, deviceName: string): Promise<Pki> 
   return {
     seed,
     device,
-    authorities: all,
+    authorities: seedAuthorities,
     root,
     pckHolder: holder,
     pckChain: certificate.pem + authority.pem + root.pem,

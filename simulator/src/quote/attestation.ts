@@ -32,8 +32,8 @@ export function encodeAttestation(attestation: Attestation): Uint8Array {
 }
 
 /**
- * The events as certificates embed them: only those of register 3, without digests. A verifier
- * computes the digests from name and payload.
+ * The events in the form that certificates embed: only the events of register 3, without digests. A verifier computes
+ * each digest from the event's name and payload.
  */
 export function embeddedEvents(events: readonly MeasuredEvent[]): readonly MeasuredEvent[] {
   return events

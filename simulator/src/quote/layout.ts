@@ -63,7 +63,10 @@ export function encodeSignedRegion(report: TdReport, quotingEnclaveId: Uint8Arra
   return new Uint8Array(region);
 }
 
-/** The same trust domain, but its host may read its memory (TD attributes, bit 0). */
+/**
+ * Returns the report with the debug flag set (TD attributes, bit 0), which means that the host may read the trust
+ * domain's memory.
+ */
 export function debuggable(report: TdReport): TdReport {
   const tdAttributes = Uint8Array.from(report.tdAttributes);
   tdAttributes[0] = (tdAttributes[0] ?? 0) | 1;

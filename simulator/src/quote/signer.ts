@@ -1,9 +1,9 @@
 /**
- * Signs quotes. `SignQuote` is the seam: the content of a quote is decided before it, and
- * everything that vouches for the content comes from here.
+ * Signs quotes. The content of a quote is decided before `SignQuote` is called, and this file adds the signatures and
+ * certificates that authenticate that content.
  *
- * Safety assumes nothing: every key follows from a public seed. A quote's certificate chain ends at
- * a development root, and a verifier that was not told to trust it refuses.
+ * It provides no security, because every key is derived from a public seed. A quote's certificate chain ends at a
+ * development root, and a verifier that is not configured to trust that root rejects the quote.
  *
  * @see Intel TDX DCAP: Quote Generation Library and Quote Verification Library, appendix 3
  */
@@ -14,7 +14,7 @@ import { p256PublicKey, signP256 } from "../keys/p256.ts";
 import { cpuSvn } from "../pki/device.ts";
 import type { Pki } from "../pki/pki.ts";
 
-/** Maps the 632 signed bytes of a quote to the authentication data that follows its length. */
+/** Takes the 632 signed bytes of a quote, and returns the authentication data, without its length prefix. */
 export type SignQuote = (signedRegion: Uint8Array) => Uint8Array;
 
 /** Verifiers compare these values with the published identity of the enclave that signs quotes. */
@@ -33,7 +33,7 @@ const pckChainCertification = 5;
 /** Real quotes carry exactly these 32 bytes. */
 const enclaveAuthData = Uint8Array.from({ length: 32 }, (_, position) => position);
 
-/** The quoting enclave of a device. It signs equal regions with equal bytes. */
+/** The quoting enclave of a device. Its signatures are deterministic: the same region always gives the same bytes. */
 export function quoteSigner(pki: Pki): SignQuote {
   const attestationKey = deriveSecret(
     utf8ToBytes(pki.seed),
@@ -48,11 +48,11 @@ export function quoteSigner(pki: Pki): SignQuote {
     // Real certification data ends with a zero byte, like a string in C.
     certificationData(pckChainCertification, utf8ToBytes(`${pki.pckChain}\0`)),
   );
-  const vouchers = concatBytes(
+  const keyAndCertification = concatBytes(
     publicKey,
     certificationData(enclaveReportCertification, certification),
   );
-  return (signedRegion) => concatBytes(signP256(signedRegion, attestationKey), vouchers);
+  return (signedRegion) => concatBytes(signP256(signedRegion, attestationKey), keyAndCertification);
 }
 
 /** The quoting enclave's own report: it binds the attestation key and the authentication data. */

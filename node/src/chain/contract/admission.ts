@@ -1,9 +1,9 @@
 /**
- * Reads whether the contract admits a quote. These are the lists that `isAppAllowed` uses when the KMS calls it. They
- * are read one by one, so that a refusal can name what is not allowed.
+ * Reads whether the contract admits a quote, from the same allowlists that `isAppAllowed` uses when the KMS calls it.
+ * The lists are read one by one, so that a refusal can name what is not allowed.
  *
- * Safety assumes: fewer than `quorum` endpoints lie together. Liveness assumes: `quorum` endpoints respond honestly,
- * from states that agree.
+ * Safety assumes: fewer than `quorum` endpoints give the same false response. Liveness assumes: `quorum` endpoints
+ * respond honestly, from states that agree.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { memberId } from "../../consensus/state/ids.ts";
@@ -33,8 +33,8 @@ export type AdmissionOptions = {
   readonly quorum: number;
   readonly contract: string;
   /**
-   * Number of the newest block that this node has read. For a response from an earlier block, other endpoints are
-   * awaited.
+   * Number of the newest block that this node has read. If a response comes from an earlier block, the read waits for
+   * the other endpoints.
    */
   readonly newestNumber: () => bigint;
 };
@@ -70,26 +70,34 @@ async function readAdmissionAt(
     const data = await callAt(definition, parameters, { blockHash });
     return decoded(() => AbiFunction.decodeResult(definition, data) as T);
   };
-  const [appId, kmsRoot, composeHashAllowed, anyDevice, listed, count, imageListed, required] =
-    await Promise.all([
-      callView<string>(functions.appId, []),
-      callView<string>(functions.kmsRoot, []),
-      callView<boolean>(functions.allowedComposeHashes, [`0x${composeHash}`]),
-      callView<boolean>(functions.allowAnyDevice, []),
-      callView<boolean>(functions.allowedDeviceIds, [`0x${deviceId}`]),
-      callView<bigint>(functions.osImageCount, []),
-      osImageHash !== null && callView<boolean>(functions.allowedOsImages, [`0x${osImageHash}`]),
-      callView<boolean>(functions.requireTcbUpToDate, []),
-    ]);
-  const osImagesRestricted = count > 0n;
+  const [
+    appId,
+    kmsRoot,
+    composeHashAllowed,
+    anyDevice,
+    deviceListed,
+    osImageCount,
+    imageListed,
+    isTcbRequired,
+  ] = await Promise.all([
+    callView<string>(functions.appId, []),
+    callView<string>(functions.kmsRoot, []),
+    callView<boolean>(functions.allowedComposeHashes, [`0x${composeHash}`]),
+    callView<boolean>(functions.allowAnyDevice, []),
+    callView<boolean>(functions.allowedDeviceIds, [`0x${deviceId}`]),
+    callView<bigint>(functions.osImageCount, []),
+    osImageHash !== null && callView<boolean>(functions.allowedOsImages, [`0x${osImageHash}`]),
+    callView<boolean>(functions.requireTcbUpToDate, []),
+  ]);
+  const osImagesRestricted = osImageCount > 0n;
   return {
     appId: appId.slice(2).toLowerCase(),
     kmsRoot: memberId(kmsRoot.toLowerCase()),
     composeHashAllowed,
-    deviceAllowed: anyDevice || listed,
+    deviceAllowed: anyDevice || deviceListed,
     // If the machine did not measure its image, the image cannot be listed.
     osImageAllowed: !osImagesRestricted || imageListed,
     osImagesRestricted,
-    tcbUpToDateRequired: required,
+    tcbUpToDateRequired: isTcbRequired,
   };
 }

@@ -3,7 +3,10 @@ import type { CallContract } from "../../walletSignature.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { classifyError, type Endpoint } from "../endpoints/rpc.ts";
 
-/** An unauthenticated client chooses the contract, and endpoints charge for its work. */
+/**
+ * Gas limit of a call. It is needed because an unauthenticated client chooses the contract, and endpoints charge for
+ * executing it.
+ */
 const gasMax = 2_000_000;
 
 /** The calls reject with ChainError, if fewer than `quorum` endpoints give the same response. */

@@ -18,34 +18,35 @@ export type ConfirmationOptions = {
 type CachedCheck = { readonly snapshot: Snapshot; readonly confirmed: Promise<boolean> };
 
 /**
- * Returns a function that takes a `mandateKey`. It tells whether a quorum of the endpoints report that the contract
+ * Returns a function that takes a `mandateKey`. It returns whether a quorum of the endpoints report that the contract
  * already had this mandate `confirmations - 1` blocks ago. It never fails: if too few endpoints can respond, the
  * mandate is not confirmed.
  *
- * Each endpoint counts from its own newest block, which may differ from the others'. So this is not part of the
- * responses that must be equal for a view. Otherwise two honest endpoints one block apart would disagree whenever a
- * mandate becomes confirmed.
+ * Each endpoint counts back from its own newest block, which may differ between endpoints. So the confirmation is
+ * checked separately from the contract's state, on which the endpoints must agree. Otherwise two honest endpoints one
+ * block apart would disagree whenever a mandate becomes confirmed.
  */
 export function createConfirmationCheck(
   options: ConfirmationOptions,
 ): (key: string) => Promise<boolean> {
   const { endpoints, quorum, readerOf, confirmations } = options;
-  const reportUnable = createUnableReporter(options);
+  const reportOldStateError = createOldStateWarning(options);
   const lastChecks = new Map<Endpoint, CachedCheck>();
 
   async function isConfirmed(key: string): Promise<boolean> {
     if (confirmations === 1) return true;
-    const showing = new Map<Endpoint, Snapshot>();
+    const matchingSnapshots = new Map<Endpoint, Snapshot>();
     for (const endpoint of endpoints) {
       const latest = readerOf(endpoint).latest();
-      if (latest !== null && mandateKey(latest.state.view) === key) showing.set(endpoint, latest);
+      if (latest !== null && mandateKey(latest.state.view) === key)
+        matchingSnapshots.set(endpoint, latest);
     }
     // Reads may overlap, so an endpoint may show another mandate by now.
-    if (showing.size < quorum) return false;
+    if (matchingSnapshots.size < quorum) return false;
     try {
-      return await readWithQuorum([...showing.keys()], quorum, {
+      return await readWithQuorum([...matchingSnapshots.keys()], quorum, {
         query: async (endpoint) => {
-          const latest = showing.get(endpoint);
+          const latest = matchingSnapshots.get(endpoint);
           return latest !== undefined && (await checkEndpoint(endpoint, latest));
         },
         toKey: String,
@@ -57,9 +58,11 @@ export function createConfirmationCheck(
   }
 
   function checkEndpoint(endpoint: Endpoint, snapshot: Snapshot): Promise<boolean> {
-    const before = lastChecks.get(endpoint);
-    if (before?.snapshot === snapshot) return before.confirmed;
-    const confirmed = decide(before, snapshot, () => hadMandateEarlier(endpoint, snapshot));
+    const previousCheck = lastChecks.get(endpoint);
+    if (previousCheck?.snapshot === snapshot) return previousCheck.confirmed;
+    const confirmed = checkUsingPrevious(previousCheck, snapshot, () =>
+      hadMandateEarlier(endpoint, snapshot),
+    );
     lastChecks.set(endpoint, { snapshot, confirmed });
     return confirmed;
   }
@@ -72,10 +75,10 @@ export function createConfirmationCheck(
     if (number < 0n) return false;
     try {
       const key = await readerOf(endpoint).readMandateAt(number);
-      reportUnable(endpoint, null);
+      reportOldStateError(endpoint, null);
       return key === mandateKey(shown.view);
     } catch (error) {
-      if (error instanceof RpcRefusal) reportUnable(endpoint, error.message);
+      if (error instanceof RpcRefusal) reportOldStateError(endpoint, error.message);
       throw error;
     }
   }
@@ -83,33 +86,37 @@ export function createConfirmationCheck(
   return isConfirmed;
 }
 
-/** If the previous block is known, no call is needed. Any other block may be on another branch. */
-function decide(
-  before: CachedCheck | undefined,
+/**
+ * Reuses the previous check if it was for the parent block, which can save the query. A check of any other block is not
+ * reused, because that block may be on another fork.
+ */
+function checkUsingPrevious(
+  previousCheck: CachedCheck | undefined,
   { state: shown, parentHash }: Snapshot,
   query: () => Promise<boolean>,
 ): Promise<boolean> {
-  if (before?.snapshot.state.block.hash !== parentHash) return query();
-  const beganHere = mandateKey(before.snapshot.state.view) !== mandateKey(shown.view);
-  if (beganHere) return Promise.resolve(false);
-  return before.confirmed.then(
-    (already) => already || query(),
+  if (previousCheck?.snapshot.state.block.hash !== parentHash) return query();
+  const beganInThisBlock = mandateKey(previousCheck.snapshot.state.view) !== mandateKey(shown.view);
+  if (beganInThisBlock) return Promise.resolve(false);
+  return previousCheck.confirmed.then(
+    (wasConfirmed) => wasConfirmed || query(),
     () => query(),
   );
 }
 
 /**
- * Returns a function that logs once when an endpoint cannot respond for old blocks. A null reason means that it can.
+ * Returns a function that logs one warning when an endpoint cannot read the state of old blocks. A null reason means
+ * that the read succeeded.
  */
-function createUnableReporter({ log, confirmations }: ConfirmationOptions) {
-  const unable = new Set<Endpoint>();
+function createOldStateWarning({ log, confirmations }: ConfirmationOptions) {
+  const failingEndpoints = new Set<Endpoint>();
   return (endpoint: Endpoint, reason: string | null): void => {
     if (reason === null) {
-      unable.delete(endpoint);
+      failingEndpoints.delete(endpoint);
       return;
     }
-    if (unable.has(endpoint)) return;
-    unable.add(endpoint);
+    if (failingEndpoints.has(endpoint)) return;
+    failingEndpoints.add(endpoint);
     const message = "the endpoint cannot read the contract's state at earlier blocks";
     log.warn({ endpoint: endpoint.name, reason, confirmations }, message);
   };

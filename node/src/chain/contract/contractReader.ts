@@ -23,7 +23,7 @@ import { unreachable } from "../errors.ts";
 import { createViewCalls, hexSchema } from "./viewCalls.ts";
 import { readWorkloads, workloadsContract } from "./workloads.ts";
 
-/** Everything except whether the mandate is confirmed, which one block cannot show (confirmation.ts). */
+/** The contract's view without `confirmed`, which cannot be determined from a single block (see confirmation.ts). */
 export type UnconfirmedView = Omit<ContractView, "confirmed">;
 export type ContractState = Omit<ChainView, "view"> & { readonly view: UnconfirmedView };
 
@@ -43,14 +43,14 @@ export type ContractReader = {
   /** The `mandateKey` at that block. Fails where the contract is not deployed yet. */
   readonly readMandateAt: (number: bigint) => Promise<string>;
   /** A wallet's registration and token, at the block of `snapshot`. */
-  readonly readNode: (wallet: MemberId, at: Block) => Promise<NodeRecord>;
+  readonly readNode: (wallet: MemberId, blockSelector: Block) => Promise<NodeRecord>;
 };
 
 export type NodeRecord = {
   readonly standing: (typeof standings)[number];
-  /** The token with which it is or was last registered; 0 if none. */
+  /** The token with which the wallet is or was last registered; 0 if none. */
   readonly registeredToken: bigint;
-  /** A token with which it can register, or is registered; 0 if none. */
+  /** A token with which the wallet can register, or is registered; 0 if none. */
   readonly knownToken: bigint;
 };
 
@@ -87,27 +87,31 @@ export function createContractReader(
   digest: Digest,
 ): ContractReader {
   const { callAt, decoded } = createViewCalls(endpoint, contract);
-  let last: Snapshot | null = null;
+  let lastSnapshot: Snapshot | null = null;
 
   async function snapshot(): Promise<Snapshot> {
-    const header = await readNewestHeader(endpoint, last?.state.block.number ?? 0n);
-    if (last?.state.block.hash === header.hash) return last;
+    const header = await readNewestHeader(endpoint, lastSnapshot?.state.block.number ?? 0n);
+    if (lastSnapshot?.state.block.hash === header.hash) return lastSnapshot;
     const block = toBlock(header);
-    const at = { blockHash: block.hash };
+    const blockSelector = { blockHash: block.hash };
     const [cluster, pending, anchor, owner, workloads] = await Promise.all([
-      callAt(clusterFunction, [], at).then((data) => decoded(() => decodeCluster(data))),
-      callAt(pendingFunction, [], at).then((data) => decoded(() => decodePending(data))),
-      callAt(anchorFunction, [], at).then((data) => decoded(() => decodeAnchor(data))),
-      callAt(ownerFunction, [], at).then((data) => decoded(() => decodeOwner(data))),
-      readWorkloads(createViewCalls(endpoint, workloadsContract), contract, at),
+      callAt(clusterFunction, [], blockSelector).then((data) => decoded(() => decodeCluster(data))),
+      callAt(pendingFunction, [], blockSelector).then((data) => decoded(() => decodePending(data))),
+      callAt(anchorFunction, [], blockSelector).then((data) => decoded(() => decodeAnchor(data))),
+      callAt(ownerFunction, [], blockSelector).then((data) => decoded(() => decodeOwner(data))),
+      readWorkloads(createViewCalls(endpoint, workloadsContract), contract, blockSelector),
     ]);
     const results = [cluster, pending, anchor, owner, workloads];
     const text = JSON.stringify(results, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,
     );
     const state = decoded(() => toContractState({ cluster, pending, anchor }, digest));
-    last = { state: { ...state, owner, workloads, block }, parentHash: header.parentHash, text };
-    return last;
+    lastSnapshot = {
+      state: { ...state, owner, workloads, block },
+      parentHash: header.parentHash,
+      text,
+    };
+    return lastSnapshot;
   }
 
   async function readMandateAt(number: bigint): Promise<string> {
@@ -120,10 +124,10 @@ export function createContractReader(
 
   async function readNode(wallet: MemberId, block: Block): Promise<NodeRecord> {
     const address = wallet as `0x${string}`;
-    const at = { blockHash: block.hash };
+    const blockSelector = { blockHash: block.hash };
     const [node, token] = await Promise.all([
-      callAt(nodeOfFunction, [address], at),
-      callAt(tokenForFunction, [address], at),
+      callAt(nodeOfFunction, [address], blockSelector),
+      callAt(tokenForFunction, [address], blockSelector),
     ]);
     return decoded(() => {
       const { standing, tokenId } = AbiFunction.decodeResult(nodeOfFunction, node);
@@ -132,10 +136,13 @@ export function createContractReader(
     });
   }
 
-  return { snapshot, latest: () => last, readMandateAt, readNode };
+  return { snapshot, latest: () => lastSnapshot, readMandateAt, readNode };
 }
 
-/** Identifies a mandate, with everything that is fixed during it. Two branches of a chain may differ in it. */
+/**
+ * Returns a key made of a mandate's number and everything that is fixed during the mandate. Two forks of a chain may
+ * have different keys for the same number.
+ */
 export function mandateKey({
   mandate: number,
   leader,
@@ -160,13 +167,13 @@ export async function readNewestBlock(endpoint: Endpoint): Promise<Block> {
 }
 
 /**
- * @param known the newest block that the endpoint has shown. If it returns an older one, it is called again, to see
- * whether the chain has really gone back.
+ * @param highestSeenNumber the newest block that the endpoint has returned so far. If it now returns an older block, it
+ * is called again, to see whether the chain has really been rolled back.
  */
-async function readNewestHeader(endpoint: Endpoint, known: bigint): Promise<Header> {
+async function readNewestHeader(endpoint: Endpoint, highestSeenNumber: bigint): Promise<Header> {
   let header = await readHeader(endpoint, "latest");
   for (const ms of lagRetryDelaysMs) {
-    if (header === null || header.number >= known) break;
+    if (header === null || header.number >= highestSeenNumber) break;
     await pause(ms);
     header = await readHeader(endpoint, "latest");
   }
@@ -174,9 +181,15 @@ async function readNewestHeader(endpoint: Endpoint, known: bigint): Promise<Head
   return header;
 }
 
-async function readHeader(endpoint: Endpoint, at: bigint | "latest"): Promise<Header | null> {
+async function readHeader(
+  endpoint: Endpoint,
+  blockNumber: bigint | "latest",
+): Promise<Header | null> {
   const method = "eth_getBlockByNumber";
-  const response = await endpoint.call(method, [at === "latest" ? at : toBlockTag(at), false]);
+  const response = await endpoint.call(method, [
+    blockNumber === "latest" ? blockNumber : toBlockTag(blockNumber),
+    false,
+  ]);
   return parseResult(headerSchema.nullable(), response, method);
 }
 
@@ -220,7 +233,7 @@ function toContractState(
   const leader = members.find(({ slot }) => slot === cluster.leader);
   const started = cluster.mandate > 0n;
   if (started && leader === undefined) throw new Error("its leader is not among its members");
-  // Even if the response is made up, nobody may count twice.
+  // Even if the endpoint forged its response, no wallet may count as two members.
   const wallets = new Set(members.map(({ id }) => id));
   if (wallets.size < members.length) throw new Error("it lists a wallet in two slots");
   const view: UnconfirmedView = {

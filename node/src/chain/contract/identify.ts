@@ -1,4 +1,4 @@
-/** Checks at the start which chain this is, and which version of the contract is on it. */
+/** Checks at start-up which chain the endpoints serve, and which version of the contract is deployed on it. */
 
 import { retry } from "../../runtime/lib/retry.ts";
 import type { Log } from "../../runtime/ports.ts";
@@ -30,7 +30,7 @@ export async function identifyChain(
 ): Promise<{ readonly chainId: number; readonly contractVersion: number }> {
   const { endpoints, quorum, contract, log, onWaiting, signal } = options;
   let lastReason = "";
-  const found = await retry(
+  const identity = await retry(
     () =>
       readWithQuorum(endpoints, quorum, {
         query: (endpoint) => fetchIdentity(endpoint, options),
@@ -46,7 +46,7 @@ export async function identifyChain(
       },
     },
   );
-  const { chainId, identified } = found;
+  const { chainId, identified } = identity;
   if ("version" in identified) return { chainId, contractVersion: identified.version };
   throw wrongContract(contract, `on chain ${chainId}, ${identified.problem}`);
 }

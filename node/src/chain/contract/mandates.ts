@@ -1,7 +1,7 @@
 /**
- * How mandates began, and who voted for that. It is read from the contract's events, only to be shown to people.
+ * Reads from the contract's events how each mandate began, and who voted for the change. The result is only displayed.
  *
- * Nothing depends on it, so the response of a single endpoint is enough.
+ * No decision depends on it, so the response of a single endpoint is enough.
  */
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
@@ -13,23 +13,23 @@ import { hexCount, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 import { hexSchema } from "./viewCalls.ts";
 
-const started = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "MandateStarted"));
-const cast = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "NoConfidenceCast"));
-const memberRemoved = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "MemberRemoved"));
-const certificate = AbiFunction.fromAbi(membershipAbi, "submitNoConfidence");
-const votersOf = AbiFunction.fromAbi(membershipAbi, "votersOf");
+const mandateStartedTopic = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "MandateStarted"));
+const voteCastTopic = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "NoConfidenceCast"));
+const memberRemovedTopic = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "MemberRemoved"));
+const submitNoConfidenceFunction = AbiFunction.fromAbi(membershipAbi, "submitNoConfidence");
+const votersOfFunction = AbiFunction.fromAbi(membershipAbi, "votersOf");
 
 /** The contract's `MandateReason`, in the same order. */
 const reasons = ["genesis", "no-confidence", "hand-over", "admit", "remove", "cold-start"] as const;
 
-const count = hexCount.transform(Number);
+const countSchema = hexCount.transform(Number);
 const logsSchema = z.array(
   z.object({
-    topics: z.tuple([hexSchema, count, count]).rest(hexSchema),
+    topics: z.tuple([hexSchema, countSchema, countSchema]).rest(hexSchema),
     data: hexSchema,
-    blockNumber: count,
+    blockNumber: countSchema,
     /** Not every endpoint returns it. */
-    blockTimestamp: count.nullish(),
+    blockTimestamp: countSchema.nullish(),
     transactionHash: hexSchema,
   }),
 );
@@ -38,15 +38,17 @@ type EventLog = z.output<typeof logsSchema>[number];
 /** The returned function throws ChainError chain.unreachable, or RpcRefusal. */
 export function createMandateReader(endpoints: Endpoints, contract: string): ReadMandates {
   return async (from, to) => {
-    const topics = [[started, cast, memberRemoved]];
+    const topics = [[mandateStartedTopic, voteCastTopic, memberRemovedTopic]];
     const [fromBlock, toBlock] = [from, to].map((block) => `0x${block.toString(16)}`);
     const method = "eth_getLogs";
     const response = await endpoints.call(method, [
       { address: contract, topics, fromBlock, toBlock },
     ]);
     const logs = parseResult(logsSchema, response, method);
-    const starts = logs.filter(({ topics: [event] }) => event === started);
-    return await Promise.all(starts.map((one) => describeMandate(endpoints, contract, one, logs)));
+    const starts = logs.filter(({ topics: [event] }) => event === mandateStartedTopic);
+    return await Promise.all(
+      starts.map((startLog) => describeMandate(endpoints, contract, startLog, logs)),
+    );
   };
 }
 
@@ -58,7 +60,7 @@ async function describeMandate(
 ): Promise<MandateEvent> {
   const reason = reasons[Number(data)] ?? "genesis";
   const timeMs = blockTimestamp == null ? null : blockTimestamp * 1_000;
-  const starts = {
+  const mandateStart = {
     mandate,
     leader,
     reason,
@@ -67,21 +69,24 @@ async function describeMandate(
     transaction: transactionHash,
     removed: findRemoved(logs, mandate),
   };
-  if (reason !== "no-confidence") return { ...starts, voters: [] };
-  // Single votes end a mandate in the transaction of the last one. Beside a certificate they decide nothing.
+  if (reason !== "no-confidence") return { ...mandateStart, voters: [] };
+  // Votes that are cast one by one end a mandate in the transaction of the last vote. If a certificate ended the
+  // mandate, these votes played no part.
   const lastVote = logs.findLast(
     ({ topics: [event, votedOn], ...log }) =>
-      event === cast && votedOn === mandate - 1 && log.transactionHash === transactionHash,
+      event === voteCastTopic && votedOn === mandate - 1 && log.transactionHash === transactionHash,
   );
   const voters =
     lastVote === undefined
       ? await fetchSigners(endpoints, transactionHash)
       : await fetchVoters(endpoints, contract, lastVote);
-  return { ...starts, voters };
+  return { ...mandateStart, voters };
 }
 
 function findRemoved(logs: readonly EventLog[], mandate: number): MandateEvent["removed"] {
-  const removal = logs.find(({ topics }) => topics[0] === memberRemoved && topics[1] === mandate);
+  const removal = logs.find(
+    ({ topics }) => topics[0] === memberRemovedTopic && topics[1] === mandate,
+  );
   if (removal === undefined) return null;
   const [, , slot, tokenId] = removal.topics;
   return { slot, tokenId: BigInt(parseResult(hexCount, tokenId, "eth_getLogs")) };
@@ -93,25 +98,29 @@ async function fetchVoters(
   contract: string,
   { topics: [, mandate, slot] }: EventLog,
 ): Promise<readonly number[]> {
-  const call = { to: contract, data: AbiFunction.encodeData(votersOf, [BigInt(mandate)]) };
+  const call = { to: contract, data: AbiFunction.encodeData(votersOfFunction, [BigInt(mandate)]) };
   const response = parseResult(
     hexSchema,
     await endpoints.call("eth_call", [call, "latest"]),
     "eth_call",
   );
-  const voters = bitmapToSlots(AbiFunction.decodeResult(votersOf, response));
+  const voters = bitmapToSlots(AbiFunction.decodeResult(votersOfFunction, response));
   if (!voters.includes(slot)) throw unreachable("the endpoint does not have the last vote yet");
   return voters;
 }
 
 const transactionSchema = z.object({ input: hexSchema }).nullable();
 
-/** No event names the signers of a certificate, but the call does. */
+/** No event names the signers of a certificate, so they are decoded from the transaction's calldata. */
 async function fetchSigners(endpoints: Endpoints, hash: string): Promise<readonly number[]> {
   const method = "eth_getTransactionByHash";
-  const found = parseResult(transactionSchema, await endpoints.call(method, [hash]), method);
-  if (found === null || !found.input.startsWith(AbiFunction.getSelector(certificate))) return [];
-  const [, , , bitmap] = AbiFunction.decodeData(certificate, found.input);
+  const transaction = parseResult(transactionSchema, await endpoints.call(method, [hash]), method);
+  if (
+    transaction === null ||
+    !transaction.input.startsWith(AbiFunction.getSelector(submitNoConfidenceFunction))
+  )
+    return [];
+  const [, , , bitmap] = AbiFunction.decodeData(submitNoConfidenceFunction, transaction.input);
   return bitmapToSlots(bitmap);
 }
 

@@ -23,9 +23,8 @@ const events = [
 ] as const;
 
 /**
- * Returns a function that reports a change if any endpoint does, for blocks `from` to `to`, both included. If an
- * endpoint makes one up, the node only verifies once more. If it hides one, the change is noticed at the next regular
- * check.
+ * Returns a function that reports a change if any endpoint reports one in blocks `from` to `to`, both included. If an
+ * endpoint invents a change, the node only verifies once more. If it hides a change, the next regular check notices it.
  *
  * The returned function throws ChainError chain.unreachable when no endpoint responds.
  */
@@ -49,8 +48,12 @@ export function createPolicyChangeCheck(
         return parseResult(z.array(z.unknown()), response, "eth_getLogs").length > 0;
       }),
     );
-    const succeeded = results.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
-    const failed = results.flatMap((one) => (one.status === "rejected" ? [one.reason] : []));
+    const succeeded = results.flatMap((result) =>
+      result.status === "fulfilled" ? [result.value] : [],
+    );
+    const failed = results.flatMap((result) =>
+      result.status === "rejected" ? [result.reason] : [],
+    );
     if (succeeded.length === 0) throw toChainError(failed[0]);
     return succeeded.includes(true);
   };

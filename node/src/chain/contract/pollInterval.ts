@@ -4,9 +4,9 @@ export type PollInterval = {
   /** The time from the last read to the next. */
   pauseMs(): number;
   recordRead(isUnreachable: boolean): void;
-  /** Something has happened, and more may follow: reads are frequent for a while. */
+  /** Polls frequently for a while. Call this after an event that further changes may follow. */
   speedUp(): void;
-  /** The same on a request from others, but limited, because anyone who can reach this node can cause it. */
+  /** Like `speedUp`, but rate-limited, because anyone who can reach this node can trigger it. */
   requestSpeedUp(): void;
 };
 
@@ -28,27 +28,27 @@ export function createPollInterval(options: {
   readonly isCalm: () => boolean;
 }): PollInterval {
   const { pollMs, isCalm } = options;
-  const shortMs = Math.min(fastPollMs, pollMs);
+  const shortestPauseMs = Math.min(fastPollMs, pollMs);
   /** 0 while endpoints respond. */
   let backoffMs = 0;
-  let spedUpMs = performance.now();
+  let lastSpeedUpMs = performance.now();
 
   function speedUp(): void {
-    spedUpMs = performance.now();
+    lastSpeedUpMs = performance.now();
   }
 
   return {
     speedUp,
     pauseMs() {
       if (!isCalm()) speedUp();
-      const quietMs = performance.now() - spedUpMs;
-      return backoffMs || Math.max(shortMs, Math.min(quietMs / 2, pollMs));
+      const idleMs = performance.now() - lastSpeedUpMs;
+      return backoffMs || Math.max(shortestPauseMs, Math.min(idleMs / 2, pollMs));
     },
     recordRead(isUnreachable) {
-      backoffMs = isUnreachable ? Math.min((backoffMs || shortMs) * 2, backoffMsMax) : 0;
+      backoffMs = isUnreachable ? Math.min((backoffMs || shortestPauseMs) * 2, backoffMsMax) : 0;
     },
     requestSpeedUp() {
-      if (performance.now() - spedUpMs >= speedUpEveryMs) speedUp();
+      if (performance.now() - lastSpeedUpMs >= speedUpEveryMs) speedUp();
     },
   };
 }

@@ -3,7 +3,7 @@
  * may be millions of blocks old. The search uses the cheapest way that the endpoint allows:
  *
  * 1. One request for the logs of all blocks. 2. If the endpoint limits the range, the newest blocks, because a token is
- * usually minted just before it is used. 3. A binary search for the block at which `totalMinted` reached the token's
+ * usually minted just before it is used. 3. A binary search for the block at which `totalMintedCalldata` reached the token's
  * id. This needs old state. 4. If old state is pruned, one range after the other, backwards, up to a limit for the life
  * of the process.
  *
@@ -23,20 +23,24 @@ import { toBlockTag } from "./contractReader.ts";
 import { hexSchema } from "./viewCalls.ts";
 
 export type SearchLimits = {
-  /** Pause before each request of steps 3 and 4, which leaves the endpoint's rate limit to elections. */
+  /**
+   * Pause before each request of steps 3 and 4, so that the search does not use up the rate limit that elections need.
+   */
   readonly pauseMs: number;
-  /** Requests of step 4, for all searches together. */
+  /** Maximum number of requests in step 4, for all searches together. */
   readonly scanRequestsMax: number;
 };
 
 const defaultLimits: SearchLimits = { pauseMs: 250, scanRequestsMax: 500 };
-/** Common limits of providers for the blocks in one request, largest first. */
+/** Limits that providers commonly set on the number of blocks in one request, largest first. */
 const rangeSizes = [10_000n, 2_000n, 500n, 100n, 10n];
 /** The contract's `NODE_NAME_BYTES_MAX`. */
 const nameLengthMax = 64;
 
-const minted = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "NodeAccessMinted"));
-const totalMinted = AbiFunction.encodeData(AbiFunction.fromAbi(membershipAbi, "totalMinted"));
+const mintedTopic = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "NodeAccessMinted"));
+const totalMintedCalldata = AbiFunction.encodeData(
+  AbiFunction.fromAbi(membershipAbi, "totalMinted"),
+);
 const logsSchema = z.array(
   z.object({
     topics: z.tuple([hexSchema, hexCount.transform(BigInt)]).rest(hexSchema),
@@ -75,7 +79,7 @@ export function createTokenNameFinder(
 async function readMints(search: Search, from: bigint, to: bigint): Promise<void> {
   const filter = {
     address: search.contract,
-    topics: [minted],
+    topics: [mintedTopic],
     fromBlock: toBlockTag(from > 0n ? from : 0n),
     toBlock: toBlockTag(to),
   };
@@ -123,7 +127,7 @@ async function locateMint(
 }
 
 async function countMinted({ endpoints, contract }: Search, block: bigint): Promise<bigint> {
-  const call = { to: contract, data: totalMinted };
+  const call = { to: contract, data: totalMintedCalldata };
   const response = await endpoints.call("eth_call", [call, toBlockTag(block)]);
   const word = parseResult(hexSchema, response, "eth_call");
   // The result is empty before the contract was deployed.

@@ -1,8 +1,10 @@
 /**
- * Which membership contract an address holds. A cluster keeps its contract when nodes are updated, so each release
- * works with the contracts of all earlier ones since version 1. Everything else that is read depends on the version.
+ * Detects which version of the membership contract is deployed at an address. A cluster keeps its contract when nodes
+ * are updated, so each release works with the contracts of all earlier releases since version 1. Everything else that
+ * is read depends on the version.
  *
- * 1: has no `VERSION`; its checkpoints name the newest beginning alone. 2: they distinguish a log from all others.
+ * Version 1 has no `VERSION`, and its checkpoints name only the newest beginning. In version 2, checkpoints distinguish
+ * a log from all other logs.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../abi/membership.abi.ts";
@@ -15,12 +17,12 @@ export const newestContractVersion = 2;
 
 export type ContractIdentity =
   | { readonly version: number }
-  /** Explains why the contract there cannot be used, and what to do. */
+  /** Explains why the contract at the address cannot be used, and what to do. */
   | { readonly problem: string };
 
 const versionFunction = AbiFunction.fromAbi(membershipAbi, "VERSION");
 const mandateFunction = AbiFunction.fromAbi(membershipAbi, "mandate");
-/** Only the contract before version 1 has it. */
+/** Only the contract before version 1 has this function. */
 const termFunction = AbiFunction.from("function term() view returns (uint64)");
 
 /** @throws ChainError chain.unreachable; RpcRefusal if the endpoint does not respond for this contract */
@@ -33,9 +35,9 @@ export async function identifyContract(
   const version = await callView(versionFunction);
   if (version !== null) return checkVersion(Number(version));
   if ((await callView(mandateFunction)) !== null) return { version: 1 };
-  const isEarlier = (await callView(termFunction)) !== null;
+  const isBeforeVersion1 = (await callView(termFunction)) !== null;
   return {
-    problem: isEarlier
+    problem: isBeforeVersion1
       ? "it is of an earlier version than 1, which counts terms: run the release that created it, or deploy a new contract"
       : "it refuses mandate(): expected the address at which `deploy` created the membership contract",
   };

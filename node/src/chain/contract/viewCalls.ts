@@ -15,7 +15,7 @@ export type ViewCalls = {
   readonly callAt: (
     definition: AbiFunction.AbiFunction,
     parameters: readonly unknown[],
-    at: BlockSelector,
+    block: BlockSelector,
   ) => Promise<`0x${string}`>;
   /** @throws ChainError chain.unreachable when `decode` throws, as a real endpoint would not respond like that */
   readonly decoded: <T>(decode: () => T) => T;
@@ -35,9 +35,9 @@ export function createViewCalls(endpoint: Endpoint, contract: string): ViewCalls
 
   return {
     decoded,
-    async callAt(definition, parameters, at) {
+    async callAt(definition, parameters, block) {
       const data = AbiFunction.encodeData(definition, parameters as never);
-      const response = await endpoint.call("eth_call", [{ to: contract, data }, at]);
+      const response = await endpoint.call("eth_call", [{ to: contract, data }, block]);
       return decoded(() => hexSchema.parse(response));
     },
   };

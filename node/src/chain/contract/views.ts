@@ -25,15 +25,15 @@ export function createViews(
     const { state: shown, text } = await readWithQuorum(endpoints, quorum, {
       query: (endpoint) => readerOf(endpoint).snapshot(),
       toKey: ({ text }) => text,
-      // An endpoint that lags must not take the node back to an older block
-      // while others may have a newer one.
+      // A lagging endpoint must not take the node back to an older block while other endpoints may have a newer block.
       preferred: ({ state: shown }) => shown.block.number >= newestNumber(),
       onSettled,
     });
     const confirmed = await isConfirmed(mandateKey(shown.view));
-    const known = newest?.chainView;
-    const same = newest?.text === text && known?.block.hash === shown.block.hash;
-    if (known !== undefined && same && known.view.confirmed === confirmed) return known;
+    const previousView = newest?.chainView;
+    const isUnchanged = newest?.text === text && previousView?.block.hash === shown.block.hash;
+    if (previousView !== undefined && isUnchanged && previousView.view.confirmed === confirmed)
+      return previousView;
     newest = { text, chainView: { ...shown, view: { ...shown.view, confirmed } } };
     return newest.chainView;
   }

@@ -18,16 +18,16 @@ export type Watch = {
 };
 
 /**
- * First pause between requested reads. Endpoints limit the number of calls, and peers can request refreshes without
- * end, for example if their endpoint shows them a mandate that does not exist.
+ * Initial pause between requested reads. A pause is needed because endpoints limit the number of calls, and peers can
+ * keep requesting refreshes, for example if their endpoint shows them a mandate that does not exist.
  */
 const pauseMsMin = 50;
 
 /**
- * Reads when it is due (pollInterval.ts), or when requested. It never gives up.
+ * Reads the contract at each poll interval (pollInterval.ts), and on request. Failed reads do not stop it.
  *
  * @param options.onView called after every successful read; with the same object while the block is the same
- * @param options.onError called after every failed read; the last view stays in force
+ * @param options.onError called after every failed read; the last view remains valid
  */
 export function watchChain(options: {
   readonly chain: Pick<Chain, "read">;
@@ -38,12 +38,12 @@ export function watchChain(options: {
   readonly signal: AbortSignal;
 }): Watch {
   const { chain, pollMs, onView, onError, signal } = options;
-  const shortMs = Math.min(fastPollMs, pollMs);
+  const shortestPauseMs = Math.min(fastPollMs, pollMs);
   const interval = createPollInterval(options);
   let refreshWanted = false;
   let spacingMs = pauseMsMin;
   /** Whether enough time has passed since the last read for a refresh to start another one. */
-  let mayHurry = false;
+  let mayRefreshNow = false;
   let mandate: number | null = null;
   const { pause, wake } = createWakeablePause();
 
@@ -57,26 +57,29 @@ export function watchChain(options: {
       interval.recordRead(isUnreachable(outcome));
       if (outcome instanceof ChainError) onError(outcome);
       else onView(outcome);
-      const readMs = performance.now();
+      const lastReadMs = performance.now();
       await pause(spacingMs);
-      mayHurry = true;
+      mayRefreshNow = true;
       while (!refreshWanted && !signal.aborted) {
-        const leftMs = readMs + interval.pauseMs() - performance.now();
-        if (leftMs <= 0) break;
+        const remainingMs = lastReadMs + interval.pauseMs() - performance.now();
+        if (remainingMs <= 0) break;
         // Check again soon, as a change may be expected by then.
-        await pause(Math.min(leftMs, shortMs));
+        await pause(Math.min(remainingMs, shortestPauseMs));
       }
-      mayHurry = false;
+      mayRefreshNow = false;
     }
   }
 
-  /** At most the pause between reads while a change is expected. */
+  /**
+   * Returns the minimum pause before the next read. It grows up to the poll interval that applies while a change is
+   * expected.
+   */
   function nextSpacing(outcome: ChainView | ChainError, wasRequested: boolean): number {
-    const seen = outcome instanceof ChainError ? mandate : outcome.view.mandate;
-    const hasChanged = seen !== mandate;
-    mandate = seen;
+    const currentMandate = outcome instanceof ChainError ? mandate : outcome.view.mandate;
+    const hasChanged = currentMandate !== mandate;
+    mandate = currentMandate;
     if (hasChanged || !wasRequested) return pauseMsMin;
-    return Math.max(pauseMsMin, Math.min(spacingMs * 2, shortMs));
+    return Math.max(pauseMsMin, Math.min(spacingMs * 2, shortestPauseMs));
   }
 
   async function readOnce(): Promise<ChainView | ChainError> {
@@ -91,7 +94,7 @@ export function watchChain(options: {
   function refresh(): void {
     refreshWanted = true;
     interval.speedUp();
-    if (mayHurry) wake();
+    if (mayRefreshNow) wake();
   }
 
   signal.addEventListener("abort", wake, { once: true });

@@ -22,9 +22,9 @@ const workloadsOf = AbiFunction.fromAbi(workloadsAbi, "workloadsOf");
 export async function readWorkloads(
   { callAt, decoded }: ViewCalls,
   membership: string,
-  at: BlockSelector,
+  block: BlockSelector,
 ): Promise<readonly WorkloadRole[]> {
-  const data = await callAt(workloadsOf, [membership], at);
+  const data = await callAt(workloadsOf, [membership], block);
   if (data === "0x") return [];
   return decoded(() =>
     AbiFunction.decodeResult(workloadsOf, data).map(({ appId, composeHash, role }) => ({

@@ -1,4 +1,4 @@
-/** Logs when an endpoint fails or disagrees with the others, once, and again when that is over. */
+/** Logs once when an endpoint fails or disagrees with the other endpoints, and again when it recovers. */
 import type { Count, Log } from "../../runtime/ports.ts";
 import type { Snapshot } from "../contract/contractReader.ts";
 import type { Settled } from "./quorumRead.ts";
@@ -16,8 +16,8 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
   let disagreeing: readonly string[] = [];
 
   function record({ results: given, failed, agreed }: Settled<Snapshot>): void {
-    const contradicted = given.filter(({ key }) => key !== agreed?.key);
-    disagreeing = contradicted.map(({ endpoint }) => endpoint.name);
+    const outvoted = given.filter(({ key }) => key !== agreed?.key);
+    disagreeing = outvoted.map(({ endpoint }) => endpoint.name);
     for (const { endpoint, value: answer, key } of given) {
       const { name } = endpoint;
       if (key === agreed?.key) {
@@ -27,11 +27,11 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
       if (problems.get(name) === key) continue;
       problems.set(name, key);
       count("chain_disagreements_total", { endpoint: name });
-      const others = agreed === null ? null : summarize(agreed.value);
-      const fields = { endpoint: name, says: summarize(answer), agreed: others };
+      const agreedSummary = agreed === null ? null : summarize(agreed.value);
+      const fields = { endpoint: name, says: summarize(answer), agreed: agreedSummary };
       log.warn(fields, "the endpoint disagrees about the cluster: it lags, or it lies");
     }
-    // Without a quorum the read itself fails, and its error names them all.
+    // Without a quorum the read itself fails, and its error names all the failed endpoints.
     if (agreed === null) return;
     for (const { endpoint, reason } of failed) {
       if (problems.get(endpoint.name) === reason) continue;

@@ -28,8 +28,8 @@ export function failover(endpoints: readonly Endpoint[]): Endpoints {
   async function callAny(...args: Parameters<Endpoint["call"]>): Promise<unknown> {
     const failures: unknown[] = [];
     const first = current;
-    for (const at of endpoints.keys()) {
-      const position = (first + at) % endpoints.length;
+    for (const attempt of endpoints.keys()) {
+      const position = (first + attempt) % endpoints.length;
       try {
         const response = await endpoints[position]?.call(...args);
         current = position;
@@ -61,7 +61,7 @@ export function allFailedError(
   method: string,
 ): ChainError {
   const reason = endpoints
-    .map((endpoint, at) => describeEndpointError(endpoint, errors[at]))
+    .map((endpoint, index) => describeEndpointError(endpoint, errors[index]))
     .join("; ");
   const findCause = (kind: RefusalKind) => errors.find((error) => classifyError(error) === kind);
   if (method === "eth_getLogs" && findCause("tooLarge") !== undefined) {

@@ -8,9 +8,9 @@ export type RefusalKind =
   | "answer"
   /** The endpoint has this transaction already. */
   | "known"
-  /** This machine lacks a block that others have: call again at once. */
+  /** The server that handled the call lacks a block that the endpoint's other servers have: retry at once. */
   | "behind"
-  /** Too many calls at the moment: wait, or ask another endpoint. */
+  /** The endpoint's rate limit is exceeded: wait, or call another endpoint. */
   | "busy"
   /** Only for `eth_getLogs`: ask for fewer blocks. */
   | "tooLarge"
@@ -27,7 +27,7 @@ export type RpcErrorDetails = {
   readonly status: number;
 };
 
-/** The first row that matches counts. Some messages have words of several rows. */
+/** The first matching row decides. The order matters, because some messages match several rows. */
 const patterns: readonly (readonly [RefusalKind, RegExp])[] = [
   ["known", /already ?(known|imported)|\bknown transaction|existing tx with same hash/i],
   ["answer", /revert|vm (execution|exception)|invalid (opcode|jump)|out of gas/i],
@@ -59,14 +59,14 @@ const patterns: readonly (readonly [RefusalKind, RegExp])[] = [
   ["unable", /(method|module)\b.{0,80}\b(not|unsupported)|unsupported method/i],
 ];
 
-const byCode: Readonly<Record<number, RefusalKind>> = {
+const kindByCode: Readonly<Record<number, RefusalKind>> = {
   3: "answer",
   429: "busy",
   [-32_005]: "busy",
   [-32_601]: "unable",
 };
 
-const byStatus: Readonly<Record<number, RefusalKind>> = {
+const kindByStatus: Readonly<Record<number, RefusalKind>> = {
   401: "unable",
   402: "unable",
   403: "unable",
@@ -78,10 +78,10 @@ const byStatus: Readonly<Record<number, RefusalKind>> = {
 export function classifyRefusal(details: RpcErrorDetails): RefusalKind {
   const { code, message, revertData, method, status } = details;
   if (revertData !== null) return "answer";
-  const [meaning] = patterns.find(([, words]) => words.test(message)) ?? [];
-  const kind = meaning ?? byCode[code] ?? byStatus[status];
-  // Endpoints have too many messages for a range that is too long to list them all, and retrying with half the range is
-  // cheap.
+  const [kindByMessage] = patterns.find(([, pattern]) => pattern.test(message)) ?? [];
+  const kind = kindByMessage ?? kindByCode[code] ?? kindByStatus[status];
+  // Endpoints report an oversized block range in too many different ways to list them all. So an unknown error is
+  // treated as one, because retrying with half the range is cheap.
   if (method === "eth_getLogs") return kind ?? "tooLarge";
   if (kind === "tooLarge") return "unable";
   return kind ?? (code === invalidParameters ? "answer" : "unable");

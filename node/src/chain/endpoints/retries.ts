@@ -1,6 +1,6 @@
 /**
- * Retries for errors that pass after a moment. Behind one address there may be several machines, some of them a block
- * behind the others, and many endpoints limit the calls per second.
+ * Retries after transient errors. One URL may be served by several machines, some of which are a block behind, and many
+ * endpoints limit the calls per second.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { RefusalKind } from "./refusals.ts";
@@ -8,7 +8,7 @@ import { classifyError, type Endpoint } from "./rpc.ts";
 
 /** Pauses between the attempts. In total they are long enough for a block to reach all machines. */
 export const lagRetryDelaysMs: readonly number[] = [0, 20, 50, 100, 200, 400];
-/** Long enough for a limit on the calls of one second to pass. */
+/** Pauses between the attempts. They are long enough for a per-second rate limit to reset. */
 const rateLimitDelaysMs: readonly number[] = [250, 500, 1_000, 2_000];
 
 /** If a machine does not know a block yet, the endpoint does not count as unreachable, but is called again at once. */

@@ -49,7 +49,10 @@ export function classifyError(error: unknown): RefusalKind {
 }
 
 export type Endpoint = {
-  /** For people: position and host. Paths and credentials are left out, as they may contain API keys. */
+  /**
+   * A display name, made of the endpoint's position and host. Paths and credentials are left out, as they may contain
+   * API keys.
+   */
   readonly name: string;
   /**
    * @param takeItem for lists of any length, such as logs: called with each item, and the response is an empty list
@@ -60,10 +63,13 @@ export type Endpoint = {
 };
 
 const responseBytesMax = 2 * 1024 * 1024;
-/** Long lists take long to parse. The newest block names some thousand transactions. */
+/**
+ * Maximum number of JSON values in a response, because long lists are slow to parse. The newest block lists a few
+ * thousand transactions.
+ */
 const valuesMax = 32_768;
-/** Factor for the timeout of responses that are read in pieces. */
-const piecesTimeout = 15;
+/** The timeout is multiplied by this factor for streamed responses. */
+const streamingTimeoutFactor = 15;
 
 const responseSchema = z.union([
   z.object({
@@ -85,7 +91,8 @@ export function createRpcEndpoint(url: string, position: number, callTimeoutMs: 
 
   const call: Endpoint["call"] = async (method, params, takeItem) => {
     const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method, params });
-    const timeoutMs = takeItem === undefined ? callTimeoutMs : piecesTimeout * callTimeoutMs;
+    const timeoutMs =
+      takeItem === undefined ? callTimeoutMs : streamingTimeoutFactor * callTimeoutMs;
     const signal = AbortSignal.timeout(timeoutMs);
     const response = await exchange(body, signal, isRepeatable(method, params), takeItem).catch(
       (error: Error) => {
@@ -95,8 +102,8 @@ export function createRpcEndpoint(url: string, position: number, callTimeoutMs: 
       },
     );
     const { status } = response;
-    const read = responseSchema.safeParse(parseJson(response.text));
-    if (!read.success) {
+    const parsed = responseSchema.safeParse(parseJson(response.text));
+    if (!parsed.success) {
       const description = describeInvalidResponse(status, withoutSecrets(response.text, address));
       const isLimitStatus = status === 429 || status === 413;
       const cause = isLimitStatus
@@ -104,8 +111,8 @@ export function createRpcEndpoint(url: string, position: number, callTimeoutMs: 
         : undefined;
       throw unreachable(`${name}, ${method}: ${description}`, { cause });
     }
-    if (!("error" in read.data)) return read.data.result;
-    throw toRefusal(read.data, { method, status }, address);
+    if (!("error" in parsed.data)) return parsed.data.result;
+    throw toRefusal(parsed.data, { method, status }, address);
   };
 
   async function exchange(
@@ -137,25 +144,33 @@ export function createRpcEndpoint(url: string, position: number, callTimeoutMs: 
   return { name, call };
 }
 
-/** A closed connection may have lost only the response. Without a nonce, the chain would sign a second transaction. */
+/**
+ * Whether a call may be sent again after its connection closed, when perhaps only the response was lost. If
+ * `eth_sendTransaction` has no nonce, the endpoint would sign a second transaction.
+ */
 function isRepeatable(method: string, [first]: readonly unknown[]): boolean {
   return method !== "eth_sendTransaction" || Object(first).nonce !== undefined;
 }
 
-/** Shorter parts of a path are words, such as a version or a network. */
+/**
+ * Shorter segments of a URL are assumed to be ordinary words, such as a version or a network name, and not API keys.
+ */
 const secretLengthMin = 12;
 
-/** Some endpoints repeat a refused key in their message, which is shown to clients. */
+/**
+ * Redacts the URL's credentials from a text. Some endpoints repeat a rejected API key in their error message, which is
+ * shown to clients.
+ */
 export function withoutSecrets(text: string, address: URL): string {
   const { username, password, pathname, search } = address;
-  const parts = [...pathname.split("/"), ...search.split(/[?&=]/)];
+  const urlSegments = [...pathname.split("/"), ...search.split(/[?&=]/)];
   const secrets = [
-    ...[username, password].filter((one) => one !== ""),
-    ...parts.filter(({ length }) => length >= secretLengthMin),
+    ...[username, password].filter((credential) => credential !== ""),
+    ...urlSegments.filter(({ length }) => length >= secretLengthMin),
   ];
-  // As in the URL, and decoded, in case the endpoint repeats it that way.
+  // Redact each secret both URL-encoded and decoded, because the endpoint may repeat it in either form.
   const spellings = secrets.flatMap((secret) => [secret, querystring.unescape(secret)]);
-  return spellings.reduce((left, secret) => left.replaceAll(secret, "…"), text);
+  return spellings.reduce((redacted, secret) => redacted.replaceAll(secret, "…"), text);
 }
 
 /**
@@ -173,7 +188,7 @@ export function parseResult<Schema extends z.ZodType>(
   throw unreachable(`the answer to ${method} cannot be read`, { cause: checked.error });
 }
 
-/** For numbers as well as bytes. */
+/** Matches hex-encoded numbers as well as bytes. */
 export const hexText = z.string().regex(/^0x[0-9a-f]*$/i);
 export const hexNumber = z.string().regex(/^0x[0-9a-f]+$/i);
 /** Below 2^52, so that it is exact as a number: ids, heights, times, nonces, amounts of gas. */
@@ -199,23 +214,24 @@ async function readText(response: http.IncomingMessage): Promise<string> {
 
 type HttpResponse = { readonly status: number; readonly text: string };
 
-/** Number of characters searched for words in a web page, and shown of them. */
-const scannedMax = 4_096;
-const startMax = 120;
+/** How many characters of an invalid response, such as a web page, are scanned for text, and how many are shown. */
+const scannedCharactersMax = 4_096;
+const excerptCharactersMax = 120;
 /** After a wrong key or too many calls, some endpoints respond with a text instead of JSON-RPC. */
 function describeInvalidResponse(status: number, text: string): string {
-  const bare = text.slice(0, scannedMax).replaceAll(/<[^>]*>/g, " ");
-  const words = bare.replaceAll(/\s+/g, " ").trim();
-  const start = words.length <= startMax ? words : `${words.slice(0, startMax)}…`;
-  return `status ${status}, and no JSON-RPC: ${start === "" ? "nothing" : `"${printable(start)}"`}`;
+  const withoutTags = text.slice(0, scannedCharactersMax).replaceAll(/<[^>]*>/g, " ");
+  const words = withoutTags.replaceAll(/\s+/g, " ").trim();
+  const excerpt =
+    words.length <= excerptCharactersMax ? words : `${words.slice(0, excerptCharactersMax)}…`;
+  return `status ${status}, and no JSON-RPC: ${excerpt === "" ? "nothing" : `"${printable(excerpt)}"`}`;
 }
 
 function toRefusal(
   { error: { code, message, data } }: Extract<RpcResponse, { error: unknown }>,
-  at: Pick<RpcErrorDetails, "method" | "status">,
+  callDetails: Pick<RpcErrorDetails, "method" | "status">,
   address: URL,
 ): RpcRefusal {
-  const refusal = new RpcRefusal(code, truncateMessage(message), findRevertData(data), at);
+  const refusal = new RpcRefusal(code, truncateMessage(message), findRevertData(data), callDetails);
   refusal.message = withoutSecrets(refusal.message, address);
   return refusal;
 }
@@ -228,7 +244,7 @@ function parseJson(text: string): unknown {
   }
 }
 
-/** Some servers put it into `data`, and others one level deeper. */
+/** Some servers put the revert data into `data`, and other servers into `data.data`. */
 function findRevertData(data: unknown): string | null {
   const nested = typeof data === "object" && data !== null && "data" in data ? data.data : data;
   return typeof nested === "string" && /^0x([0-9a-f]{2})*$/i.test(nested) ? nested : null;

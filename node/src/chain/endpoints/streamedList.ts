@@ -4,7 +4,7 @@ import { countJsonValues } from "../../runtime/lib/jsonValues.ts";
 /** @returns whether more items are wanted */
 export type TakeItem = (item: unknown) => boolean;
 
-/** The gas limit of a block allows some megabytes in one event. */
+/** Maximum length of one item. The gas limit of a block allows an event of a few megabytes. */
 const itemLengthMax = 32 * 1024 * 1024;
 const itemValuesMax = 32_768;
 
@@ -12,23 +12,23 @@ const listStart = /^[^[]*"result"\s*:\s*\[/;
 const emptyResponse = '{"result":[]}';
 
 /**
- * Takes the items of `{…, "result": [item, …]}`. Items are objects without nested objects or braces in their texts, as
- * logs are.
+ * Passes each item of `{…, "result": [item, …]}` to `takeItem`. Like event logs, the items must be objects without
+ * nested objects, and without braces in their strings.
  *
- * @param response in pieces
+ * @param response the response body, in chunks
  * @returns the response without its items; unchanged if it has no such list
- * @throws Error if an item is too large, cut short, or not JSON
+ * @throws Error if an item is too large, truncated, or not JSON
  */
 export async function takeItems(
   response: AsyncIterable<string>,
   takeItem: TakeItem,
 ): Promise<string> {
   let [text, isInList] = ["", false];
-  for await (const piece of response) {
-    text += piece;
-    const begin = isInList ? null : listStart.exec(text);
-    if (begin !== null) text = text.slice(begin[0].length);
-    isInList ||= begin !== null;
+  for await (const chunk of response) {
+    text += chunk;
+    const listStartMatch = isInList ? null : listStart.exec(text);
+    if (listStartMatch !== null) text = text.slice(listStartMatch[0].length);
+    isInList ||= listStartMatch !== null;
     const lengthMax = isInList ? itemLengthMax : itemValuesMax;
     if (text.length > lengthMax)
       throw new Error(`an item, or a response without a list, exceeds ${lengthMax} characters`);

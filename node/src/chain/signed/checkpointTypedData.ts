@@ -1,6 +1,6 @@
 /**
  * Members' signatures over checkpoints. They follow EIP-712, so that the contract can check
- * certificates, and convict a member that signed two roots for one index.
+ * certificates, and can detect that a member signed two roots for one index.
  *
  * @see EIP-712; the contract's
  *   `Checkpoint(bytes32 beginning,uint64 index,bytes32 logRoot,bytes32 stateHash)`

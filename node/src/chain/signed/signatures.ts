@@ -16,7 +16,7 @@ export type MembershipContract = {
   readonly chainId: number;
   /** Address, 0x-hex. */
   readonly contract: string;
-  /** Its `VERSION`. A signature for a contract of one version is invalid for any other version. */
+  /** The contract's `VERSION`. A signature for a contract of one version is invalid for any other version. */
   readonly contractVersion: number;
 };
 
@@ -57,7 +57,7 @@ export function recoverSigner(hash: Uint8Array, text: string): MemberId | null {
 }
 
 /**
- * Returns the wallet that signed a text for people.
+ * Returns the wallet that signed a human-readable message.
  *
  * @see EIP-191, version 0x45
  */
@@ -72,15 +72,15 @@ export function signText(wallet: Wallet, text: string): string {
 
 function hashText(text: string): Uint8Array {
   const bytes = utf8ToBytes(text);
-  const head = utf8ToBytes(`\x19Ethereum Signed Message:\n${bytes.length}`);
-  return keccak_256(concatBytes(head, bytes));
+  const prefix = utf8ToBytes(`\x19Ethereum Signed Message:\n${bytes.length}`);
+  return keccak_256(concatBytes(prefix, bytes));
 }
 
 /** The signers' slots as a bitmap, and their signatures in slot order, as the contract expects them. */
 export function packSignatures(
   signatures: readonly { readonly slot: number; readonly signature: string }[],
 ): { readonly signerBitmap: bigint; readonly blob: `0x${string}` } {
-  const ordered = [...new Map(signatures.map((one) => [one.slot, one])).values()].sort(
+  const ordered = [...new Map(signatures.map((entry) => [entry.slot, entry])).values()].sort(
     (a, b) => a.slot - b.slot,
   );
   return {

@@ -11,9 +11,10 @@ import type { Sent } from "./unmined.ts";
 
 export type Delivery = {
   /**
-   * Sends to all endpoints, so that one that holds transactions back delays nothing.
+   * Sends to all endpoints, so that an endpoint that withholds transactions causes no delay.
    *
-   * @throws ChainError chain.unreachable when none could; RpcRefusal when none accepted it
+   * @throws ChainError chain.unreachable when no endpoint could be reached; RpcRefusal when no endpoint accepted the
+   * transaction
    */
   broadcast(raw: string): Promise<void>;
   /** The transaction's receipt; null if there is none in time. */
@@ -27,20 +28,25 @@ const rebroadcastEveryMs = 2_000;
 const receiptSchema = z.object({ status: hexCount, blockNumber: hexCount }).nullable();
 export type Receipt = z.infer<typeof receiptSchema>;
 
-/** @param unmined returns the lowest nonce first, because all others wait for it */
-export function createDelivery(all: readonly Endpoint[], unmined: () => readonly Sent[]): Delivery {
-  const endpoints = failover(all);
-  let rebroadcastMs = 0;
+/**
+ * @param unmined returns the pending transactions, lowest nonce first, because all later transactions wait for that one
+ */
+export function createDelivery(
+  allEndpoints: readonly Endpoint[],
+  unmined: () => readonly Sent[],
+): Delivery {
+  const endpoints = failover(allEndpoints);
+  let lastRebroadcastMs = 0;
 
   async function sendToAll(raw: string): Promise<void> {
     const method = "eth_sendRawTransaction";
-    const sends = all.map((endpoint) =>
+    const sends = allEndpoints.map((endpoint) =>
       endpoint.call(method, [raw]).catch((error: unknown) => {
         if (classifyError(error) !== "known") throw error;
       }),
     );
     await Promise.any(sends).catch(({ errors }: AggregateError) => {
-      throw errors.find(isFinal) ?? allFailedError(all, errors, method);
+      throw errors.find(isFinal) ?? allFailedError(allEndpoints, errors, method);
     });
   }
 
@@ -53,7 +59,7 @@ export function createDelivery(all: readonly Endpoint[], unmined: () => readonly
     while (performance.now() - startMs < timeoutMs) {
       const receipt = await fetchReceipt(endpoints, hash);
       if (receipt !== null) return receipt;
-      if (performance.now() - Math.max(startMs, rebroadcastMs) >= rebroadcastEveryMs)
+      if (performance.now() - Math.max(startMs, lastRebroadcastMs) >= rebroadcastEveryMs)
         await rebroadcast();
       await pause(pauseMs);
       pauseMs = Math.min(pauseMs * 1.5, pauseMsMax);
@@ -62,7 +68,7 @@ export function createDelivery(all: readonly Endpoint[], unmined: () => readonly
   }
 
   async function rebroadcast(): Promise<void> {
-    rebroadcastMs = performance.now();
+    lastRebroadcastMs = performance.now();
     for (const { raw } of unmined()) {
       // If it was mined or replaced meanwhile, it is refused. Its receipt will show that.
       await broadcast(raw).catch(() => undefined);
@@ -73,7 +79,7 @@ export function createDelivery(all: readonly Endpoint[], unmined: () => readonly
   return { broadcast, waitForReceipt };
 }
 
-/** null if it is not mined, as far as the current endpoint knows. */
+/** Returns null if the transaction is not mined, as far as the current endpoint knows. */
 async function fetchReceipt(endpoints: Endpoints, hash: string): Promise<Receipt> {
   try {
     const receipt = receiptSchema.parse(await endpoints.call("eth_getTransactionReceipt", [hash]));

@@ -8,28 +8,28 @@ import { type Endpoint, hexPrice, parseResult } from "../endpoints/rpc.ts";
 import type { Fees } from "../signed/envelope.ts";
 
 /** When a transaction is replaced, its fee may rise to at most this many times the current price. */
-const overMarketMax = 5n;
+const marketPriceFactorMax = 5n;
 
 const pricedBlockSchema = z.object({ baseFeePerGas: hexPrice });
 
 /**
- * Returns a function for the current fees: the median of the endpoints' prices, as a single endpoint could make the
- * wallet spend everything. A slow endpoint counts with its last price.
+ * Returns a function that estimates the current fees. It takes the median of the endpoints' prices, because a single
+ * lying endpoint could otherwise drain the wallet. For a slow endpoint, its last reported price is used.
  */
 export function createFeeEstimator(
   endpoints: readonly Endpoint[],
   quorum: number,
 ): () => Promise<Fees> {
-  const byEndpoint = new Map<Endpoint, Fees>();
+  const feesByEndpoint = new Map<Endpoint, Fees>();
   return async () => {
     await readWithQuorum(endpoints, quorum, {
-      query: async (endpoint) => byEndpoint.set(endpoint, await fetchFees(endpoint)),
+      query: async (endpoint) => feesByEndpoint.set(endpoint, await fetchFees(endpoint)),
       toKey: () => "an answer of any kind",
     }).catch((error: unknown) => {
       // For a transaction, one endpoint that responds is enough.
-      if (byEndpoint.size === 0) throw error;
+      if (feesByEndpoint.size === 0) throw error;
     });
-    const ascending = [...byEndpoint.values()].sort((a, b) =>
+    const ascending = [...feesByEndpoint.values()].sort((a, b) =>
       a.maxFeePerGas < b.maxFeePerGas ? -1 : 1,
     );
     const [median] = ascending.slice(Math.floor((ascending.length - 1) / 2));
@@ -57,20 +57,24 @@ export function capFees(max: bigint, { maxFeePerGas, maxPriorityFeePerGas }: Fee
 }
 
 /**
- * Fees to replace a transaction that offered `before`: nodes require at least 10 % more.
+ * Returns the fees to replace a transaction that offered `previousFees`. Ethereum nodes require at least 10 % more.
  *
- * @param now the fees of a new transaction
+ * @param marketFees the fees of a new transaction
  * @param max in wei per gas
- * @returns null when that exceeds `max`, or is so far above the current price that the fee cannot be the problem
+ * @returns null when the new fee would exceed `max`, or is so far above the current price that the fee cannot be the
+ * problem
  */
-export function replacementFees(before: Fees, now: Fees, max: bigint): Fees | null {
+export function replacementFees(previousFees: Fees, marketFees: Fees, max: bigint): Fees | null {
   const raised = (price: bigint) => price + price / 4n + 1n;
   const higher = (a: bigint, b: bigint) => (a > b ? a : b);
   const fees = {
-    maxFeePerGas: higher(raised(before.maxFeePerGas), now.maxFeePerGas),
-    maxPriorityFeePerGas: higher(raised(before.maxPriorityFeePerGas), now.maxPriorityFeePerGas),
+    maxFeePerGas: higher(raised(previousFees.maxFeePerGas), marketFees.maxFeePerGas),
+    maxPriorityFeePerGas: higher(
+      raised(previousFees.maxPriorityFeePerGas),
+      marketFees.maxPriorityFeePerGas,
+    ),
   };
   const isTooExpensive =
-    fees.maxFeePerGas > max || fees.maxFeePerGas > now.maxFeePerGas * overMarketMax;
+    fees.maxFeePerGas > max || fees.maxFeePerGas > marketFees.maxFeePerGas * marketPriceFactorMax;
   return isTooExpensive ? null : fees;
 }

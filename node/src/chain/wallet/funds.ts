@@ -12,11 +12,11 @@ import { ChainError } from "../errors.ts";
 import type { Fees } from "../signed/envelope.ts";
 
 export type Funds = {
-  /** In the chain's coin; null if not known yet. */
+  /** In the chain's native currency; null if not known yet. */
   balance(): number | null;
   /** How many changes of leader the wallet can pay for at current prices; null if not known yet. */
   leaderChanges(): number | null;
-  /** Why transactions fail, as one just did, or soon will; null if they should not. */
+  /** Why the last transaction failed, or why transactions will soon fail; null if there is no problem. */
   problem(): string | null;
   /** The last transactions since this node's start, newest first. */
   recent(): readonly Transaction[];
@@ -25,17 +25,19 @@ export type Funds = {
   recordFailure(reason: string | null): void;
   /** Call this with the reason when a transaction offers less than the current price, or else with null. */
   recordFeeCap(reason: string | null): void;
-  /** Call this whenever the chain is read. It checks the balance when it is due. */
+  /** Call this whenever the chain is read. It fetches the balance only if the check interval has passed. */
   checkBalance(): Promise<void>;
 };
 
-/** The gas for a certificate in a small roster, with the reserve that a transaction adds. */
+/** The gas to submit a certificate in a small roster, including the reserve that is added to each transaction. */
 const leaderChangeGas = 250_000n;
 const leaderChangesMin = 10n;
 const recentMax = 100;
 const checkEveryMs = 300_000;
 const checkSoonMs = 5_000;
-/** While something is wrong, so that whoever sends money soon sees that it helped. */
+/**
+ * The shorter check interval while there is a problem, so that an operator who funds the wallet soon sees the effect.
+ */
 const recheckMs = 30_000;
 
 export function watchFunds(options: {
@@ -46,21 +48,21 @@ export function watchFunds(options: {
 }): Funds {
   const { endpoints, wallet, currentFees, log } = options;
   let balance: bigint | null = null;
-  let dueMs = 0;
+  let nextCheckMs = 0;
   let affordableChanges: bigint | null = null;
   let lowBalanceWarning: string | null = null;
   let lastFailure: string | null = null;
   let feeCapWarning: string | null = null;
-  let recordedMs = 0;
+  let lastRecordedMs = 0;
   let recent: readonly Transaction[] = [];
 
   async function checkBalance(): Promise<void> {
     const nowMs = performance.now();
-    if (nowMs < dueMs) return;
-    // Transactions that are still needed are tried again, and would report their failure again.
-    if (nowMs - recordedMs >= recheckMs) [lastFailure, feeCapWarning] = [null, null];
+    if (nowMs < nextCheckMs) return;
+    // Clear old warnings. Transactions that are still needed are retried, and would report their failure again.
+    if (nowMs - lastRecordedMs >= recheckMs) [lastFailure, feeCapWarning] = [null, null];
     const isHealthy = lowBalanceWarning === null && lastFailure === null && feeCapWarning === null;
-    dueMs = nowMs + (isHealthy ? checkEveryMs : recheckMs);
+    nextCheckMs = nowMs + (isHealthy ? checkEveryMs : recheckMs);
     try {
       const method = "eth_getBalance";
       const [response, fees] = await Promise.all([
@@ -70,7 +72,7 @@ export function watchFunds(options: {
       balance = BigInt(parseResult(hexWei, response, method));
       updateWarning(balance / (leaderChangeGas * fees.maxFeePerGas + 1n));
     } catch (error) {
-      // The next check may succeed. Another part reports that the chain is unreachable.
+      // The next check may succeed. An unreachable chain is reported elsewhere.
       if (!(error instanceof ChainError || error instanceof RpcRefusal)) throw error;
     }
   }
@@ -92,22 +94,24 @@ export function watchFunds(options: {
     balance: () => inCoins(balance),
     leaderChanges: () => (affordableChanges === null ? null : Number(affordableChanges)),
     problem: () =>
-      [lastFailure, feeCapWarning, lowBalanceWarning].filter((one) => one !== null).join("; ") ||
-      null,
+      [lastFailure, feeCapWarning, lowBalanceWarning]
+        .filter((warning) => warning !== null)
+        .join("; ") || null,
     recent: () => recent,
     recordTransaction(transaction) {
       recent = [transaction, ...recent].slice(0, recentMax);
     },
     recordFailure(reason) {
       lastFailure = reason;
-      recordedMs = performance.now();
-      // It has cost something, or there was not enough money. Wait a little, because what follows is urgent.
-      dueMs = Math.min(dueMs, recordedMs + checkSoonMs);
+      lastRecordedMs = performance.now();
+      // The transaction has cost gas, or the balance was too low, so check the balance soon. Wait a little first,
+      // because the calls that follow a transaction are more urgent.
+      nextCheckMs = Math.min(nextCheckMs, lastRecordedMs + checkSoonMs);
     },
     recordFeeCap(reason) {
       if (reason !== null && feeCapWarning === null) log.warn({}, reason);
       feeCapWarning = reason;
-      recordedMs = performance.now();
+      lastRecordedMs = performance.now();
     },
   };
 }

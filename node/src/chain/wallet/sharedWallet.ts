@@ -22,32 +22,33 @@ export type SharedWalletOptions = {
   readonly minedTimeoutMs: number;
 };
 
-/** @param open creates an endpoint of another chain */
+/** @param openEndpoint creates an endpoint of another chain */
 export function createSharedWallets(
-  own: SharedWalletOptions,
-  open: (url: string, position: number) => Endpoint,
+  homeChain: SharedWalletOptions,
+  openEndpoint: (url: string, position: number) => Endpoint,
 ): (wallet: Wallet, rpcUrls?: readonly string[]) => Promise<SharedWallet> {
-  const walletOnOwn = createWalletFactory(own, null);
-  const others = new Map<string, Promise<typeof walletOnOwn>>();
+  const homeChainFactory = createWalletFactory(homeChain, null);
+  const otherChainFactories = new Map<string, Promise<typeof homeChainFactory>>();
 
-  async function openOther(urls: readonly string[]): Promise<typeof walletOnOwn> {
-    const endpoints = urls.map(open);
+  async function openOtherChain(urls: readonly string[]): Promise<typeof homeChainFactory> {
+    const endpoints = urls.map(openEndpoint);
     const response = await failover(endpoints).call("eth_chainId", []);
     const chainId = Number(parseResult(hexCount, response, "eth_chainId"));
-    // Nonces are the same if other endpoints lead to the same chain.
-    if (chainId === own.chainId) return walletOnOwn;
+    // If the given endpoints serve the cluster's own chain, the wallet has the same nonces there, so it is the same
+    // wallet.
+    if (chainId === homeChain.chainId) return homeChainFactory;
     return createWalletFactory(
-      { ...own, endpoints, currentFees: createFeeEstimator(endpoints, 1), chainId },
+      { ...homeChain, endpoints, currentFees: createFeeEstimator(endpoints, 1), chainId },
       chainId,
     );
   }
 
   return async (wallet, rpcUrls) => {
-    if (rpcUrls === undefined) return walletOnOwn(wallet);
+    if (rpcUrls === undefined) return homeChainFactory(wallet);
     const name = rpcUrls.join();
-    const factory = others.get(name) ?? openOther(rpcUrls);
-    others.set(name, factory);
-    factory.catch(() => others.delete(name));
+    const factory = otherChainFactories.get(name) ?? openOtherChain(rpcUrls);
+    otherChainFactories.set(name, factory);
+    factory.catch(() => otherChainFactories.delete(name));
     return (await factory)(wallet);
   };
 }
@@ -61,7 +62,7 @@ function createWalletFactory(
 
   async function estimateCost(wallet: Wallet, outgoing: Outgoing) {
     const request = { from: wallet.address, ...toCallRequest(outgoing) };
-    const [estimate, market, code] = await Promise.all([
+    const [estimate, marketFees, code] = await Promise.all([
       endpoints.call("eth_estimateGas", [request]),
       options.currentFees(),
       request.data === "0x" ? null : endpoints.call("eth_getCode", [request.to, "latest"]),
@@ -73,7 +74,7 @@ function createWalletFactory(
       );
     }
     const gas = (BigInt(parseResult(hexCount, estimate, "eth_estimateGas")) * 12n) / 10n;
-    return { gas, market, feeMax: options.costMax / gas };
+    return { gas, market: marketFees, feeMax: options.costMax / gas };
   }
 
   function signOutgoing(
@@ -101,20 +102,20 @@ function createWalletFactory(
     address: wallet.address,
     chain,
     async sign(outgoing, nonceMin) {
-      const { gas, market, feeMax } = await estimateCost(wallet, outgoing);
+      const { gas, market: marketFees, feeMax } = await estimateCost(wallet, outgoing);
       const count = await endpoints.call("eth_getTransactionCount", [wallet.address, "latest"]);
       const mined = Number(parseResult(hexCount, count, "eth_getTransactionCount"));
       const nonce = Math.max(nonceMin, mined);
-      return signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, market));
+      return signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, marketFees));
     },
-    async raiseFee(outgoing, before) {
-      const { gas, market, feeMax } = await estimateCost(wallet, outgoing);
-      const fees = replacementFees(parseFees(before), market, feeMax);
+    async raiseFee(outgoing, previous) {
+      const { gas, market: marketFees, feeMax } = await estimateCost(wallet, outgoing);
+      const fees = replacementFees(parseFees(previous), marketFees, feeMax);
       if (fees === null) {
-        const why = `${before.hash} waits for its block, and a higher price would not help it`;
-        throw new ChainError({ code: "chain.congested", waiting: 1 }, why);
+        const reason = `${previous.hash} waits for its block, and a higher price would not help it`;
+        throw new ChainError({ code: "chain.congested", waiting: 1 }, reason);
       }
-      return signOutgoing(wallet, outgoing, gas, before.nonce, fees);
+      return signOutgoing(wallet, outgoing, gas, previous.nonce, fees);
     },
     send: (signed) => sendAny(delivery, signed, options.minedTimeoutMs),
   });
@@ -127,13 +128,17 @@ async function sendAny(
 ): Promise<Mined | null> {
   const last = signed.at(-1);
   if (last === undefined) return null;
-  // If one of them is mined already, this is refused. Its receipt will show that.
+  // If one of the signed transactions is already mined, the broadcast is refused. The receipt of that transaction will
+  // show this.
   const refusal = await delivery.broadcast(last.raw).then(
     () => null,
     (error: unknown) => error,
   );
   const waits = signed.map(async ({ hash }) => {
-    const receipt = await delivery.waitForReceipt(hash, refusal === null ? timeoutMs : refusedMs);
+    const receipt = await delivery.waitForReceipt(
+      hash,
+      refusal === null ? timeoutMs : refusedReceiptTimeoutMs,
+    );
     if (receipt === null) throw new Error(`${hash} is in no block`);
     const succeeded = BigInt(receipt.status) === 1n;
     return { hash, block: Number(receipt.blockNumber), succeeded };
@@ -144,7 +149,7 @@ async function sendAny(
 }
 
 /** Timeout for a receipt that should already exist. */
-const refusedMs = 2_000;
+const refusedReceiptTimeoutMs = 2_000;
 
 function toCallRequest({ to, data = "0x", value = "0" }: Outgoing) {
   if (!/^0x[0-9a-fA-F]{40}$/.test(to)) throw new Error(`to: expected an address, got "${to}"`);

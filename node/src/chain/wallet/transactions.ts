@@ -61,7 +61,7 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
 
   async function send(call: ContractCall): Promise<void> {
     let sent: Sent | undefined;
-    function end(outcome: string): void {
+    function recordOutcome(outcome: string): void {
       count("chain_transactions_total", { call: call.name, outcome });
       funds.recordTransaction({
         call: call.name,
@@ -71,33 +71,33 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
       });
     }
     try {
-      const turn = queue.then(() => submit(call));
-      queue = turn.catch(() => undefined);
-      sent = await turn;
-      await settle(call, sent);
+      const submission = queue.then(() => submit(call));
+      queue = submission.catch(() => undefined);
+      sent = await submission;
+      await waitUntilMined(call, sent);
       funds.recordFailure(null);
-      end("mined");
+      recordOutcome("mined");
     } catch (error) {
       endpoints.rotate();
       const refusal = toChainError(call.name, error);
       const outcome = outcomes[refusal.fault.code];
-      end(outcome);
-      // If the contract does not need the call, this is not a problem of the wallet.
+      recordOutcome(outcome);
+      // A revert means that the contract does not need the call. It does not indicate a problem with the wallet.
       if (outcome !== "reverted") funds.recordFailure(refusal.message);
       throw refusal;
     }
   }
 
   async function submit(call: ContractCall): Promise<Sent> {
-    const [gas, market, counts] = await Promise.all([
+    const [gas, marketFees, counts] = await Promise.all([
       estimateGas(endpoints, toCallRequest(call)),
       options.currentFees(),
       unmined.count(),
     ]);
     const feeMax = options.costMax / gas;
-    const cost = gas * market.maxFeePerGas;
+    const cost = gas * marketFees.maxFeePerGas;
     funds.recordFeeCap(cost > options.costMax ? formatFeeCapWarning(call, cost, options) : null);
-    const priced = unmined.next(counts, capFees(feeMax, market), feeMax);
+    const priced = unmined.next(counts, capFees(feeMax, marketFees), feeMax);
     const to = contract as `0x${string}`;
     const signed = signTransaction(wallet, { chainId, to, data: call.data, gas, ...priced });
     await delivery.broadcast(signed.raw);
@@ -106,7 +106,7 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
     return sent;
   }
 
-  async function settle(call: ContractCall, sent: Sent): Promise<void> {
+  async function waitUntilMined(call: ContractCall, sent: Sent): Promise<void> {
     const receipt = await delivery.waitForReceipt(sent.hash, minedTimeoutMs);
     if (receipt === null) {
       unmined.overdue(sent);
@@ -135,14 +135,14 @@ const outcomes = {
   "chain.congested": "congested",
 } as const satisfies Record<ChainFault["code"], string>;
 
-/** Simulates the call. One that would fail is not sent, so a lost race costs nothing. */
+/** Simulates the call. A call that would fail is not sent, so losing a race with another member costs no gas. */
 async function estimateGas(endpoints: Endpoints, request: CallRequest): Promise<bigint> {
   const method = "eth_estimateGas";
   const gas = BigInt(parseResult(hexCount, await endpoints.call(method, [request]), method));
   return (gas * 12n) / 10n + gasReserve;
 }
 
-/** A receipt gives no reason, but the same call on the state of its block does. */
+/** A receipt has no revert reason, so the call is repeated on the state of its block to get the reason. */
 async function explainRevert(
   endpoints: Endpoints,
   name: string,

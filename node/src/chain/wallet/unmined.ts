@@ -1,8 +1,9 @@
 /**
- * The wallet's transactions that are not in a block yet, and the nonce for the next one.
+ * The wallet's transactions that are not in a block yet, and the nonce for the next transaction.
  *
- * If an endpoint loses one, all with later nonces wait for it. So each is kept and sent again until it is mined, or
- * another one has used its nonce. After a chain is reset, the endpoint's count is right again.
+ * If an endpoint loses a transaction, all transactions with later nonces wait for it. So each transaction is kept and
+ * sent again until it is mined, or another one has used its nonce. After a chain is reset, the endpoint's transaction
+ * count is correct again.
  */
 
 import type { Endpoints } from "../endpoints/failover.ts";
@@ -14,20 +15,23 @@ import { replacementFees } from "./fees.ts";
 export type Priced = { readonly nonce: number; readonly fees: Fees };
 export type Sent = Priced & { readonly hash: `0x${string}`; readonly raw: `0x${string}` };
 
-/** The number of the wallet's transactions: in blocks, and together with those that the endpoint holds. */
+/**
+ * The wallet's transaction counts. `mined` counts those in blocks, and `pending` also includes those in the endpoint's
+ * mempool.
+ */
 export type Counts = { readonly mined: number; readonly pending: number };
 
 export type Unmined = {
   /** @throws ChainError chain.unreachable */
   count(): Promise<Counts>;
   /**
-   * The nonce and fees for a new transaction. The fees are higher if it replaces an overdue one.
+   * The nonce and fees for a new transaction. The fees are higher if it replaces an overdue transaction.
    *
-   * @param now the fees that it would offer otherwise
+   * @param marketFees the fees that it would offer otherwise
    * @param feeMax in wei per gas
    * @throws ChainError chain.congested
    */
-  next(counts: Counts, now: Fees, feeMax: bigint): Priced;
+  next(counts: Counts, marketFees: Fees, feeMax: bigint): Priced;
   sent(transaction: Sent): void;
   /** Call this when a transaction was mined, even if it was reverted. */
   settled(transaction: Sent): void;
@@ -36,11 +40,14 @@ export type Unmined = {
    * the next one may use its nonce.
    */
   overdue(transaction: Sent): void;
-  /** By nonce, the lowest first. */
+  /** All unmined transactions, lowest nonce first. */
   all(): readonly Sent[];
 };
 
-/** Less than nodes accept from one account, and enough for all calls of one member within a few blocks. */
+/**
+ * Maximum number of unmined transactions. It is below what Ethereum nodes accept from one account, and enough for all
+ * calls of one member within a few blocks.
+ */
 const unminedMax = 8;
 
 export function trackUnmined(endpoints: Endpoints, wallet: string): Unmined {
@@ -52,21 +59,24 @@ export function trackUnmined(endpoints: Endpoints, wallet: string): Unmined {
     return { mined, pending };
   }
 
-  function next({ mined, pending }: Counts, now: Fees, feeMax: bigint): Priced {
+  function next({ mined, pending }: Counts, marketFees: Fees, feeMax: bigint): Priced {
     for (const nonce of unmined.keys()) if (nonce < mined) forget(nonce);
     const lastOverdue = Math.max(...[...overdue].map(({ nonce }) => nonce), -1);
-    // Start with the lowest nonce, because all others wait for it. An earlier boot may have sent it.
+    // Start with the lowest nonce, because all later transactions wait for it. An earlier boot may have used that
+    // nonce.
     for (let nonce = mined; nonce <= lastOverdue; nonce += 1) {
       const existing = unmined.get(nonce);
-      if (existing === undefined) return { nonce, fees: now };
-      const fees = overdue.has(existing) ? replacementFees(existing.fees, now, feeMax) : null;
+      if (existing === undefined) return { nonce, fees: marketFees };
+      const fees = overdue.has(existing)
+        ? replacementFees(existing.fees, marketFees, feeMax)
+        : null;
       if (fees !== null) return { nonce, fees };
     }
     if (unmined.size >= unminedMax) throw congested(unmined.size);
     let nonce = Math.max(mined, pending);
     // The endpoint that was asked may not have seen these transactions.
     while (unmined.has(nonce)) nonce += 1;
-    return { nonce, fees: now };
+    return { nonce, fees: marketFees };
   }
 
   async function countAt(tag: "latest" | "pending"): Promise<number> {
@@ -75,8 +85,8 @@ export function trackUnmined(endpoints: Endpoints, wallet: string): Unmined {
   }
 
   function forget(nonce: number): void {
-    const known = unmined.get(nonce);
-    if (known !== undefined) overdue.delete(known);
+    const existing = unmined.get(nonce);
+    if (existing !== undefined) overdue.delete(existing);
     unmined.delete(nonce);
   }
 

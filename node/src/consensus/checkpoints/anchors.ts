@@ -14,10 +14,11 @@ import { frontierAt } from "./frontiers.ts";
 import { rootOf } from "./merkle.ts";
 
 /**
- * How the log that would be adopted falls short of the contract's anchor; null when it contains the anchor.
+ * Checks that the log to be adopted contains the contract's anchor. Returns null if it does, and otherwise a
+ * description of the rollback.
  *
- * For an anchor before the first entry that is kept, the length alone is checked: its root can no longer be computed,
- * and whatever a snapshot replaced was committed.
+ * If the anchor lies before the first retained entry, only the log's length is checked: the root at the anchor can no
+ * longer be computed, and all entries that a snapshot replaced were committed.
  */
 export function findRollback(replica: Replica, { last, entries }: AdoptedLog): Rollback | null {
   const anchor = replica.view?.anchor ?? null;
@@ -29,29 +30,29 @@ export function findRollback(replica: Replica, { last, entries }: AdoptedLog): R
   return root === anchor.logRoot ? null : rollback;
 }
 
-/** Logs the refusal once per log: further promises may still bring a longer one. */
+/** Logs the refusal once for each refused log. Further promises may still bring a longer log. */
 export function refuseRollback(replica: Replica, leadership: Gathering, rollback: Rollback): Step {
   if (leadership.rollback?.lastIndex === rollback.lastIndex) return stay(replica);
   return emit({ ...replica, leadership: { ...leadership, rollback } }, rollbackNote(rollback));
 }
 
 /**
- * Each member checks the anchor itself, because the leader's endpoint may hide it. A cold start needs this member's
- * ack. So unless every endpoint lies, no cluster continues from a log that lacks the anchor.
+ * Each member checks the anchor itself, because the leader's RPC endpoint may hide it. A cold start needs this member's
+ * ack. So unless every RPC endpoint lies, no cluster continues from a log that lacks the anchor.
  *
  * @returns null when this member may accept the entries
  */
 export function refuseColdStart(replica: Replica, message: Append): Step | null {
   const { following, view } = replica;
   if (message.active || following === null) return null;
-  const at = message.entries.findIndex(
+  const startOffset = message.entries.findIndex(
     ({ term, body }) => term === message.term && body.kind === "term-start" && body.cold,
   );
-  const start = message.entries[at];
+  const start = message.entries[startOffset];
   if (start?.body.kind !== "term-start") return null;
-  // The anchor was set by this cold start itself, so it came later.
+  // This cold start itself set the anchor, so the anchor is newer than the log that is checked here.
   if (view?.anchor?.beginning === start.body.beginning) return null;
-  const entries = message.entries.slice(0, at);
+  const entries = message.entries.slice(0, startOffset);
   const last = entries.at(-1) ?? message.previous;
   const rollback = findRollback(replica, { last, entries });
   if (rollback === null) return null;

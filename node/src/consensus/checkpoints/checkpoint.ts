@@ -3,8 +3,8 @@ import type { Hash, MemberId } from "../state/ids.ts";
 
 export type Checkpoint = {
   /**
-   * In the log: the contract's newest beginning, as named by the last term-start. When signed: the name that
-   * distinguishes this log from all others (`nameOfLog`).
+   * In a log entry, this is the contract's newest beginning, as named by the last term-start. In a signed checkpoint,
+   * it is the name that distinguishes this log from all other logs (`nameOfLog`).
    */
   readonly beginning: Hash;
   /** Index of the last entry that it covers, which is the size of the Merkle tree. */
@@ -38,7 +38,7 @@ export type OpenCheckpoint = {
 
 export type UnsignedCheckpoint = {
   readonly checkpoint: Checkpoint;
-  /** The beginning of the log that holds it. */
+  /** The beginning of the log that contains the checkpoint. */
   readonly logBeginning: Hash;
 };
 
@@ -52,9 +52,10 @@ export type Certification = {
    * the current view of the contract.
    */
   readonly unsigned: UnsignedCheckpoint | null;
+  /** The latest checkpoint that this member signed. */
   readonly own: SignedCheckpoint | null;
   readonly lastSentMs: number;
-  /** When the contract's anchor last changed, or this leader last asked for one. */
+  /** When the contract's anchor last changed, or when this leader last requested a new anchor. */
   readonly anchoredMs: number;
 };
 

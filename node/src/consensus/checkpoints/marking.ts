@@ -2,9 +2,9 @@
  * Marks and checkpoints in the log (protocol.md, "Checkpoints").
  *
  * The state at an index is known only once that index is committed and applied, but entries are appended without
- * waiting for that. So a checkpoint takes two entries. At the first, a mark, every replica hashes its state. The
- * second, the checkpoint, contains the leader's hash. Both travel with the next commands or the next tick, so neither
- * costs a batch of its own under load.
+ * waiting for that. So a checkpoint takes two entries. At the first entry, a mark, every replica hashes its state. The
+ * second entry, the checkpoint, contains the leader's hash. Both are sent with the next commands or on the next tick,
+ * so under load neither needs a separate batch.
  */
 import type { Body } from "../state/entry.ts";
 import type { Leading, Replica } from "../state/replica.ts";
@@ -12,27 +12,30 @@ import { frontierAt, rememberFrontier } from "./frontiers.ts";
 import { rootOf } from "./merkle.ts";
 
 /**
- * Minimum time from the first entry that a mark covers to the mark, since each mark costs every member a state hash and
- * a signature. It is measured on the leader's own machine, whose host cannot stop this clock alone.
+ * Minimum time between the first entry that a mark covers and the mark itself, since each mark costs every member a
+ * state hash and a signature. The time is measured on the leader's machine, whose host cannot stop only this clock.
  */
 const spacingMs = 250;
 
-/** The entry that the active leader should append now, if any. The returned replica remembers the tree. */
+/** The entry that the active leader should append now, if any. The returned replica has cached the Merkle frontier. */
 export function nextMarkOrCheckpoint(replica: Replica): {
   readonly replica: Replica;
   readonly bodies: readonly Body[];
 } {
   const { leadership, setup, nowMs, log } = replica;
-  const nothing = { replica, bodies: [] };
-  if (leadership?.stage !== "active") return nothing;
+  const noEntry = { replica, bodies: [] };
+  if (leadership?.stage !== "active") return noEntry;
   const { at, covered, unmarked, sinceMs } = leadership.marks;
-  const isOpen = covered < at;
-  // A mark that was compacted away before a checkpoint covered it needs a new one.
-  if (isOpen && at > log.before.index) return nextCheckpoint(replica, leadership) ?? nothing;
+  const awaitsCheckpoint = covered < at;
+  // If a mark was compacted away before a checkpoint covered it, a new mark is needed.
+  if (awaitsCheckpoint && at > log.before.index)
+    return nextCheckpoint(replica, leadership) ?? noEntry;
   const ageMs = nowMs - sinceMs;
-  const isFull = unmarked >= setup.checkpointEvery && ageMs >= spacingMs;
-  const isDue = isFull || ageMs >= setup.checkpointMs;
-  return isDue && (unmarked > 0 || isOpen) ? { replica, bodies: [{ kind: "mark" }] } : nothing;
+  const hasEnoughEntries = unmarked >= setup.checkpointEvery && ageMs >= spacingMs;
+  const isDue = hasEnoughEntries || ageMs >= setup.checkpointMs;
+  return isDue && (unmarked > 0 || awaitsCheckpoint)
+    ? { replica, bodies: [{ kind: "mark" }] }
+    : noEntry;
 }
 
 /** The checkpoint for the last mark, once the state hash at that mark is known. */

@@ -7,16 +7,16 @@ export type Marks = {
   readonly at: number;
   /** Index of the last mark that a checkpoint covers. */
   readonly covered: number;
-  /** Entries after the last mark that are neither mark nor checkpoint. */
+  /** Number of entries after the last mark, not counting marks and checkpoints. */
   readonly unmarked: number;
-  /** When the first of these entries arrived, as far as this leader knows. */
+  /** When the first of the `unmarked` entries arrived, as far as this leader knows. */
   readonly sinceMs: number;
 };
 
 /** Reads the marks from the log of a leader that takes over. */
 export function readMarks(log: Log, nowMs: number): Marks {
-  const none: Marks = { at: 0, covered: 0, unmarked: 0, sinceMs: nowMs };
-  return updateMarks(none, sliceEntries(log, log.before.index, log.last.index), nowMs);
+  const noMarks: Marks = { at: 0, covered: 0, unmarked: 0, sinceMs: nowMs };
+  return updateMarks(noMarks, sliceEntries(log, log.before.index, log.last.index), nowMs);
 }
 
 export function updateMarks(marks: Marks, entries: readonly Entry[], nowMs: number): Marks {

@@ -18,7 +18,7 @@ export type Frontier = { readonly size: number; readonly roots: readonly Hash[] 
 
 export const emptyFrontier: Frontier = { size: 0, roots: [] };
 
-/** A frontier has a subtree for each one bit of its size. */
+/** A frontier has one subtree for each set bit in its size. */
 export function isFrontier({ size, roots }: Frontier): boolean {
   return roots.length === size.toString(2).replaceAll("0", "").length;
 }
@@ -47,21 +47,23 @@ export function rootOf({ roots }: Frontier, hash: TreeHash): Hash | null {
   );
 }
 
-/** Root of the perfect subtree over the leaves [start, start + width): a power of two divides start. */
+/**
+ * Root of the perfect subtree over the leaves [start, start + width). `width` is a power of two that divides `start`.
+ */
 export type Subtrees = (start: number, width: number) => Hash;
 /** Caches subtree roots. In a committed log the roots of perfect subtrees never change. */
 export type SubtreeCache = (start: number, width: number, make: () => Hash) => Hash;
 
 /** The inclusion path of entry `index` in the tree of `size` leaves, from the leaf up. */
 export function inclusionPath(
-  place: { readonly index: number; readonly size: number },
+  target: { readonly index: number; readonly size: number },
   subtreeAt: Subtrees,
   hash: TreeHash,
 ): readonly Hash[] {
   const path: Hash[] = [];
   let start = 0;
-  let end = place.size;
-  const leaf = place.index - 1;
+  let end = target.size;
+  const leaf = target.index - 1;
   while (end - start > 1) {
     const middle = start + greatestPowerBelow(end - start);
     const inLeft = leaf < middle;
@@ -73,11 +75,12 @@ export function inclusionPath(
 }
 
 /**
- * The perfect subtrees that paths of entries after `before` need. Some are subtrees of the frontier, the others are
- * computed from the entries. A left sibling on such a path is either a subtree of the frontier, or made of the last of
- * them and of entries, because both split at the same powers.
+ * Looks up the perfect subtrees that are needed for the inclusion paths of entries after `before`. Some are subtrees of
+ * the frontier, and the rest are computed from the entries. A left sibling on such a path is either a subtree of the
+ * frontier, or consists of the frontier's last subtrees and of entries, because the path and the frontier split at the
+ * same powers of two.
  *
- * @param before where the log begins
+ * @param before the frontier at the start of the log
  * @param entryHashAt hash of an entry by its index; called only for entries after `before`
  */
 export function createSubtreeLookup(
@@ -86,10 +89,10 @@ export function createSubtreeLookup(
   hash: TreeHash,
   cache: SubtreeCache = (_start, _width, make) => make(),
 ): Subtrees {
-  const known = indexSubtrees(before);
+  const frontierSubtrees = indexSubtrees(before);
   function subtreeAt(start: number, width: number): Hash {
     if (start + width <= before.size) {
-      const subtree = known.get(start);
+      const subtree = frontierSubtrees.get(start);
       if (subtree?.width === width) return subtree.root;
       throw new Error(`the log begins after entry ${before.size}: no path from before it`);
     }
@@ -101,16 +104,16 @@ export function createSubtreeLookup(
   return subtreeAt;
 }
 
-/** Folds a path back to the root that it proves (RFC 9162, section 2.1.3.2), or `null`. */
+/** Computes the root that an inclusion path proves (RFC 9162, section 2.1.3.2). Returns `null` for an invalid path. */
 export function rootOfPath(
-  place: { readonly index: number; readonly size: number; readonly entryHash: Hash },
+  leaf: { readonly index: number; readonly size: number; readonly entryHash: Hash },
   path: readonly Hash[],
   hash: TreeHash,
 ): Hash | null {
-  let position = place.index - 1;
-  let last = place.size - 1;
+  let position = leaf.index - 1;
+  let last = leaf.size - 1;
   if (position < 0 || position > last) return null;
-  let root = hash.leaf(place.entryHash);
+  let root = hash.leaf(leaf.entryHash);
   for (const sibling of path) {
     if (last === 0) return null;
     if (position % 2 === 1 || position === last) {
@@ -128,14 +131,14 @@ export function rootOfPath(
   return last === 0 ? root : null;
 }
 
-/** Root of leaves [start, end), the right edge of a tree: perfect subtrees, largest first. */
+/** Root of the leaves [start, end) at the right edge of a tree. They are split into perfect subtrees, largest first. */
 function rangeRoot(start: number, end: number, subtreeAt: Subtrees, hash: TreeHash): Hash {
   const roots: Hash[] = [];
-  let at = start;
-  while (at < end) {
-    const width = greatestPowerBelow(end - at + 1);
-    roots.push(subtreeAt(at, width));
-    at += width;
+  let position = start;
+  while (position < end) {
+    const width = greatestPowerBelow(end - position + 1);
+    roots.push(subtreeAt(position, width));
+    position += width;
   }
   return rootOf({ size: end - start, roots }, hash) as Hash;
 }
@@ -144,14 +147,14 @@ type Subtree = { readonly width: number; readonly root: Hash };
 
 /** The frontier's subtrees by their first leaf. */
 function indexSubtrees({ size, roots }: Frontier): ReadonlyMap<number, Subtree> {
-  const places = new Map<number, Subtree>();
+  const subtreesByStart = new Map<number, Subtree>();
   let start = 0;
   for (const root of roots) {
     const width = greatestPowerBelow(size - start + 1);
-    places.set(start, { width, root });
+    subtreesByStart.set(start, { width, root });
     start += width;
   }
-  return places;
+  return subtreesByStart;
 }
 
 /** The largest power of two smaller than `count`, which is at least 2. */

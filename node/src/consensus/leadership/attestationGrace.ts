@@ -3,12 +3,12 @@
  *
  * Two boots exchange no message before each has verified the other's quote. The first verification needs Intel's
  * collateral, and may take many seconds. Another leader would have to wait just as long, so this time does not count
- * against a leader that has yet to serve. A leader that has served and falls silent gets no such grace.
+ * against a leader that has not begun to serve. A leader that has served and then falls silent gets no grace period.
  */
 import type { Boot, MemberId } from "../state/ids.ts";
 import type { Replica } from "../state/replica.ts";
 
-/** The grace ends this long after a boot first saw the mandate: a host can make attestation last for ever. */
+/** The grace period ends this long after a boot first saw the mandate, because a host can delay attestation forever. */
 export const attestationGraceMs = 60_000;
 
 /** Excludes the time since the last tick from the leader's timeout, if it was spent on attestation. */
@@ -23,14 +23,14 @@ export function discountAttestation(replica: Replica, before: Replica): Replica 
   });
 }
 
-/** The first channel to a boot starts the timeout again: the takeover could not begin without one. */
+/** The first connection to a boot restarts the timeout, because the takeover could not begin without a connection. */
 export function onFirstChannel(replica: Replica, { member }: Boot): Replica {
   const hasVoted = replica.suspicion.sinceMs !== null;
   if (hasVoted || !isAwaited(replica, member) || !isInGrace(replica)) return replica;
   return startTimeoutAt(replica, replica);
 }
 
-/** A leader waits for all members, and the others wait for the leader. */
+/** A leader waits for all members, and the other members wait for the leader. */
 function isAwaited({ view, setup }: Replica, member: MemberId): boolean {
   if (view?.leader !== setup.self.member) return member === view?.leader;
   return view.roster.members.some(({ id }) => id === member);

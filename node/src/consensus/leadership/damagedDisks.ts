@@ -1,8 +1,8 @@
 /**
  * Disks that have lost data (protocol.md, 3.10 and 10.11).
  *
- * An acknowledged entry is on the disks of some quorum. A cold start finds it if one member of that quorum brings an
- * intact disk. Nobody knows which quorum it was, so every quorum needs such a member.
+ * An acknowledged entry is on the disks of some quorum. A cold start finds the entry if one member of that quorum has
+ * an intact disk. Nobody knows which quorum it was, so every quorum needs a member with an intact disk.
  */
 import type { MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
@@ -12,7 +12,7 @@ import { recentlyHeard } from "./peers.ts";
 
 export type DamagedDisk = { readonly member: MemberId; readonly damageId: string };
 
-/** The marked disks that block a needed cold start, according to the reports. Empty if none does. */
+/** The damaged disks that block a necessary cold start, according to the peers' reports. Empty if no disk blocks it. */
 export function findBlockingDisks(replica: Replica): readonly DamagedDisk[] {
   const { view } = replica;
   if (view === null) return [];
@@ -33,7 +33,9 @@ function findBlockingDisksIn(replica: Replica, roster: Roster): readonly Damaged
   return responding.length >= quorum && damaged.length + abandonedCount >= quorum ? damaged : [];
 }
 
-/** A normal boot holds everything that its member has lost, so its disk is intact once these writes are durable. */
+/**
+ * A normal boot has recovered everything that its member had lost, so its disk is intact once these writes are durable.
+ */
 export function clearMarkIfRejoined(replica: Replica): Step {
   if (replica.damage === null || replica.status !== "normal") return stay(replica);
   return emit(

@@ -1,6 +1,7 @@
 /**
- * Fetches the greatest promised log from the boot that holds it, next to this replica's own (protocol.md, 4.9 and
- * 4.10). When it has arrived or is set aside, takeover.ts evaluates the promises again.
+ * Fetches the greatest promised log from the boot that holds it, and keeps it apart from this replica's log
+ * (protocol.md, 4.9 and 4.10). Once the log has arrived or the fetch has failed, takeover.ts evaluates the promises
+ * again.
  */
 
 import type { Fetch, Fetched } from "../message.ts";
@@ -15,10 +16,10 @@ import {
   stay,
 } from "../state/replica.ts";
 
-/** For this many suspicion times, a log that could not be fetched is left out. */
+/** A log that could not be fetched is excluded ("set aside") for this many suspicion times. */
 const setAsideTimeouts = 4;
 
-/** Asks for all entries after this replica's commit index. Up to there all logs are the same. */
+/** Requests all entries after this replica's commit index. All logs are identical up to that index. */
 export function fetchFrom(
   replica: Replica,
   leadership: Gathering,
@@ -53,10 +54,10 @@ export function onFetched(replica: Replica, from: Boot, { after, entries }: Fetc
   if (fetchedUpTo(leadership).hash !== after.hash) return stay(replica);
   const last = entries.at(-1);
   if (last === undefined) return stay(setAsideLog(replica));
-  const more = { ...leadership, fetched: [...leadership.fetched, ...entries] };
-  if (last.index < leadership.target.index) return sendFetch(replica, more);
+  const extended = { ...leadership, fetched: [...leadership.fetched, ...entries] };
+  if (last.index < leadership.target.index) return sendFetch(replica, extended);
   return last.hash === leadership.target.hash
-    ? stay({ ...replica, leadership: resumeGathering(more) })
+    ? stay({ ...replica, leadership: resumeGathering(extended) })
     : stay(setAsideLog(replica));
 }
 
@@ -70,19 +71,24 @@ export function onFetchFailed(replica: Replica, from: Boot): Step {
 }
 
 /**
- * The holder has compacted the entries after this replica's commit index. It still has what it reported as committed,
- * and this replica may hold the same entries without knowing that they are committed.
+ * Finds a later position to fetch from, after the holder has compacted the entries that follow this replica's commit
+ * index. The holder still has what it reported as committed, and this replica may have the same entries without knowing
+ * that they are committed.
  */
 function findLaterBase(
   { log }: Replica,
   { from, base, fetched, promises }: Fetching,
 ): Position | null {
-  const known = promises.get(from.bootKey)?.made.commitIndex ?? 0;
-  const later = positionAt(log, Math.min(known, log.last.index));
-  return fetched.length === 0 && later !== null && later.index > base.index ? later : null;
+  const holderCommitIndex = promises.get(from.bootKey)?.made.commitIndex ?? 0;
+  const laterBase = positionAt(log, Math.min(holderCommitIndex, log.last.index));
+  return fetched.length === 0 && laterBase !== null && laterBase.index > base.index
+    ? laterBase
+    : null;
 }
 
-/** Leaves out a log that can no longer be fetched, if a quorum remains without its promise. */
+/**
+ * Excludes a log that can no longer be fetched. The takeover continues if a quorum remains without that log's promise.
+ */
 export function setAsideLog(replica: Replica): Replica {
   const { leadership } = replica;
   if (leadership?.stage !== "fetching") return replica;
@@ -94,7 +100,9 @@ function resumeGathering({ from, target, base, sentMs, ...gathered }: Fetching):
   return { ...gathered, stage: "gathering" };
 }
 
-/** Tries again, after some time, the logs that were set aside: messages get lost, and holders come back. */
+/**
+ * Retries the excluded logs after some time, because messages may have been lost and a holder may be reachable again.
+ */
 export function retrySetAsideLogs(replica: Replica): Replica {
   const { leadership, nowMs, setup } = replica;
   if (leadership?.stage !== "gathering" || leadership.setAside.size === 0) return replica;

@@ -12,19 +12,19 @@ import { isQuorumOfEach, quorumSize } from "../state/quorum.ts";
 import { asLeader, emit, type Leading, type Replica, type Step, stay } from "../state/replica.ts";
 import { findRemovalCertificate, isLeaving, isSilentFor } from "./removals.ts";
 
-/** After this many suspicion times, a silent node that waits to become a member is withdrawn. */
+/** A pending node is withdrawn after it has been silent for this many suspicion times. */
 const pendingTimeouts = 3_600;
 
-/** @param inTouch members that count and were heard from recently, including this leader */
-export function changeMembers(replica: Replica, inTouch: ReadonlySet<MemberId>): Step {
+/** @param responsiveMembers members that count towards a quorum and responded recently, including this leader */
+export function changeMembers(replica: Replica, responsiveMembers: ReadonlySet<MemberId>): Step {
   const { leadership, view, nowMs, setup } = replica;
   if (leadership?.stage !== "active" || view === null || !view.confirmed) return stay(replica);
   if (view.mandate !== leadership.mandate || view.roster.hash !== leadership.roster.hash)
     return stay(replica);
-  if (!isQuorumOfEach([view.roster], inTouch)) return stay(replica);
+  if (!isQuorumOfEach([view.roster], responsiveMembers)) return stay(replica);
   if (nowMs - leadership.requestedMs < setup.suspectAfterMs * 2) return stay(replica);
   const change =
-    nextRemoval(replica, leadership, view, inTouch) ??
+    nextRemoval(replica, leadership, view, responsiveMembers) ??
     nextAdmission(replica, leadership, view) ??
     nextWithdrawal(replica, view);
   if (change === null) return stay(replica);
@@ -38,39 +38,39 @@ export function mustLeave({ view, setup, refused }: Replica): boolean {
 }
 
 /**
- * Removes revoked members first, then departing ones, then those whose removal a quorum has signed.
- * A member stays if the others would have no quorum that is in touch and holds all committed
- * entries: a cold start of the others would not know that it lacks anything.
+ * Removes revoked members first, then departing members, then members whose removal a quorum has signed. A member is
+ * not removed if the remaining members would lack a quorum that is responsive and holds all committed entries: a cold
+ * start of the remaining members could not detect that entries are missing.
  */
 function nextRemoval(
   replica: Replica,
   leadership: Leading,
   view: ContractView,
-  inTouch: ReadonlySet<MemberId>,
+  responsiveMembers: ReadonlySet<MemberId>,
 ): Effect | null {
   const { self } = replica.setup;
-  const live = caughtUpMembers(replica, leadership, inTouch);
-  const others = view.roster.members
+  const live = caughtUpMembers(replica, leadership, responsiveMembers);
+  const removable = view.roster.members
     .map(({ id }) => id)
     .filter((id) => id !== self.member && hasQuorumWithout(view, live, id));
   const member =
-    others.find((id) => view.revoked.includes(id)) ??
-    others.find((id) => view.departing.includes(id));
+    removable.find((id) => view.revoked.includes(id)) ??
+    removable.find((id) => view.departing.includes(id));
   if (member !== undefined) return { kind: "remove", mandate: view.mandate, member };
-  const agreed = others.map((id) => findRemovalCertificate(replica, leadership, view, id));
-  return agreed.find((effect) => effect !== null) ?? null;
+  const certificates = removable.map((id) => findRemovalCertificate(replica, leadership, view, id));
+  return certificates.find((effect) => effect !== null) ?? null;
 }
 
-/** The members in touch that hold all entries committed one suspicion time ago. */
+/** The responsive members that hold all entries committed one suspicion time ago. */
 function caughtUpMembers(
   { setup }: Replica,
   { progress, goal, startIndex }: Leading,
-  inTouch: ReadonlySet<MemberId>,
+  responsiveMembers: ReadonlySet<MemberId>,
 ): ReadonlySet<MemberId> {
-  const held = [...progress.values()]
+  const caughtUp = [...progress.values()]
     .filter(({ matchIndex }) => matchIndex >= Math.max(startIndex, goal.index))
     .map(({ boot }) => boot.member);
-  return new Set([setup.self.member, ...held].filter((id) => inTouch.has(id)));
+  return new Set([setup.self.member, ...caughtUp].filter((id) => responsiveMembers.has(id)));
 }
 
 function hasQuorumWithout(
@@ -82,16 +82,16 @@ function hasQuorumWithout(
   return remaining.filter(({ id }) => live.has(id)).length >= quorumSize(remaining.length);
 }
 
-/** A waiting node takes up a slot in the contract, and its machine may be gone for good. */
+/** A pending node occupies a slot in the contract, and its machine may be permanently down. */
 function nextWithdrawal(replica: Replica, { mandate, pending }: ContractView): Effect | null {
-  const forMs = replica.setup.suspectAfterMs * pendingTimeouts;
-  const gone = pending.find(({ id }) => isSilentFor(replica, id, forMs));
-  return gone === undefined ? null : { kind: "remove", mandate, member: gone.id };
+  const timeoutMs = replica.setup.suspectAfterMs * pendingTimeouts;
+  const silentNode = pending.find(({ id }) => isSilentFor(replica, id, timeoutMs));
+  return silentNode === undefined ? null : { kind: "remove", mandate, member: silentNode.id };
 }
 
 /**
- * A learner has caught up when it holds all entries committed one suspicion time ago. It must be
- * the boot that it registered: that one has never forgotten anything, so it may count at once.
+ * A learner has caught up when it holds all entries committed one suspicion time ago. It must still run the boot that
+ * it registered: that boot has never lost any state, so it may count towards a quorum at once.
  */
 function nextAdmission(
   { nowMs, setup, refused }: Replica,

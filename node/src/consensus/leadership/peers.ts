@@ -34,19 +34,19 @@ import { onFirstChannel } from "./attestationGrace.ts";
 import { setAsideLog } from "./fetch.ts";
 import { buildPrepare, maybeAdoptLog } from "./takeover.ts";
 
-/** A peer is forgotten after this many suspicion times without a channel or a message. */
+/** A peer is forgotten after this many suspicion times without a connection or a message. */
 const forgetAfterTimeouts = 60;
 
 export function onConnected(replica: Replica, boot: Boot): Step {
-  const known = replica.peers.get(boot.bootKey);
+  const existing = replica.peers.get(boot.bootKey);
   const peer: Peer = {
     boot,
     connected: true,
     answers: true,
     heardAwakeMs: replica.awakeMs,
-    report: known?.report ?? null,
+    report: existing?.report ?? null,
   };
-  const updated = withPeer(known === undefined ? onFirstChannel(replica, boot) : replica, peer);
+  const updated = withPeer(existing === undefined ? onFirstChannel(replica, boot) : replica, peer);
   const { own } = updated.certification;
   const effects = [
     sendReport(updated, boot),
@@ -72,42 +72,45 @@ function contactAsLeader(replica: Replica, peer: Peer): Step {
 }
 
 export function onDisconnected(replica: Replica, boot: Boot): Step {
-  const known = replica.peers.get(boot.bootKey);
-  if (known === undefined) return stay(replica);
-  const gone = dropProgress(withPeer(replica, { ...known, connected: false }), boot.bootKey);
-  const { leadership } = gone;
+  const existing = replica.peers.get(boot.bootKey);
+  if (existing === undefined) return stay(replica);
+  const disconnected = dropProgress(
+    withPeer(replica, { ...existing, connected: false }),
+    boot.bootKey,
+  );
+  const { leadership } = disconnected;
   return leadership?.stage === "fetching" && leadership.from.bootKey === boot.bootKey
-    ? maybeAdoptLog(setAsideLog(gone))
-    : stay(gone);
+    ? maybeAdoptLog(setAsideLog(disconnected))
+    : stay(disconnected);
 }
 
 export function recordResponsiveness(
   replica: Replica,
   { boot, answers }: ResponsivenessChanged,
 ): Replica {
-  const known = replica.peers.get(boot.bootKey);
-  return known === undefined ? replica : withPeer(replica, { ...known, answers });
+  const existing = replica.peers.get(boot.bootKey);
+  return existing === undefined ? replica : withPeer(replica, { ...existing, answers });
 }
 
 export function onReport(replica: Replica, from: Boot, report: Report): Step {
-  const known = replica.peers.get(from.bootKey);
+  const existing = replica.peers.get(from.bootKey);
   const peer: Peer = {
     boot: from,
-    connected: known?.connected ?? false,
-    answers: known?.answers ?? true,
+    connected: existing?.connected ?? false,
+    answers: existing?.answers ?? true,
     heardAwakeMs: replica.awakeMs,
     report,
   };
-  const noted = withPeer(replica, peer);
+  const updated = withPeer(replica, peer);
   return report.mandate > (replica.view?.mandate ?? 0)
-    ? emit(noted, { kind: "refresh-view" })
-    : stay(noted);
+    ? emit(updated, { kind: "refresh-view" })
+    : stay(updated);
 }
 
 /** Any message counts as a sign of life. */
 export function recordContact(replica: Replica, from: Boot): Replica {
-  const known = replica.peers.get(from.bootKey);
-  if (known === undefined) {
+  const existing = replica.peers.get(from.bootKey);
+  if (existing === undefined) {
     return withPeer(onFirstChannel(replica, from), {
       boot: from,
       connected: false,
@@ -116,9 +119,9 @@ export function recordContact(replica: Replica, from: Boot): Replica {
       report: null,
     });
   }
-  return known.heardAwakeMs === replica.awakeMs
+  return existing.heardAwakeMs === replica.awakeMs
     ? replica
-    : withPeer(replica, { ...known, heardAwakeMs: replica.awakeMs });
+    : withPeer(replica, { ...existing, heardAwakeMs: replica.awakeMs });
 }
 
 export function broadcastReport(replica: Replica): Step {
@@ -148,10 +151,10 @@ function buildReport(replica: Replica): Report {
 
 export function forgetSilentPeers(replica: Replica): Replica {
   const { peers, awakeMs, setup } = replica;
-  const since = awakeMs - setup.suspectAfterMs * forgetAfterTimeouts;
+  const cutoffMs = awakeMs - setup.suspectAfterMs * forgetAfterTimeouts;
   const silent: BootKey[] = [];
   for (const [bootKey, { connected, heardAwakeMs }] of peers) {
-    if (!connected && heardAwakeMs < since) silent.push(bootKey);
+    if (!connected && heardAwakeMs < cutoffMs) silent.push(bootKey);
   }
   // Return early: each tick calls this, and there is hardly ever a peer to forget.
   if (silent.length === 0) return replica;
@@ -161,15 +164,15 @@ export function forgetSilentPeers(replica: Replica): Replica {
 }
 
 /**
- * A successor must have been heard from within this fraction of a suspicion time. Members report four times in one, so a
- * member that fell silent together with the leader is on its side of a network partition.
+ * A successor must have been heard from within this fraction of a suspicion time. Members report four times per
+ * suspicion time, so a member that fell silent together with the leader is on the leader's side of a network partition.
  */
 const freshFraction = 1 / 2;
 
 export type Candidate = LogHistory & {
   readonly boot: Boot;
   readonly slot: number;
-  /** It was heard from just now and it responds, so messages get through both ways. */
+  /** The member was heard from very recently and it responds, so messages get through in both directions. */
   readonly inTouch: boolean;
   readonly status: Status;
   /** The mandate in its view of the contract. */
@@ -182,8 +185,8 @@ export type Candidate = LogHistory & {
 };
 
 /**
- * Members of `roster` heard from within `withinMs`, including this one. Of two boots of a member, the one heard later
- * counts. Refused boots are left out.
+ * Members of `roster` heard from within `withinMs`, including this member. If a member has two boots, the boot heard
+ * most recently is used. Boots that fail attestation are excluded.
  */
 export function recentlyHeard(
   replica: Replica,
@@ -199,7 +202,7 @@ export function recentlyHeard(
     if (otherBoot === undefined || otherBoot.heardAwakeMs < peer.heardAwakeMs)
       latest.set(peer.boot.member, peer);
   }
-  const heard = roster.members.flatMap(({ id, slot }) => {
+  const candidates = roster.members.flatMap(({ id, slot }) => {
     if (id === setup.self.member) {
       if (refused.has(setup.self.bootKey)) return [];
       return [
@@ -212,15 +215,17 @@ export function recentlyHeard(
     const inTouch = peer.answers && awakeMs - heardAwakeMs <= setup.suspectAfterMs * freshFraction;
     return [toCandidate(replica, { slot, boot, inTouch }, report)];
   });
-  return emptySuperseded(heard);
+  return emptySuperseded(candidates);
 }
 
-/** A log that is greater than the one to continue from is superseded (protocol.md, 10.12), and counts as empty. */
-function emptySuperseded(heard: readonly Candidate[]): readonly Candidate[] {
-  if (heard.length === 0) return heard;
-  const { last } = greatestLog(heard);
-  return heard.map((one) =>
-    isGreater(one.last, last) ? { ...one, last: origin, commitIndex: 0 } : one,
+/**
+ * A log that is greater than the log chosen by `greatestLog` is superseded (protocol.md, 10.12), and counts as empty.
+ */
+function emptySuperseded(candidates: readonly Candidate[]): readonly Candidate[] {
+  if (candidates.length === 0) return candidates;
+  const { last } = greatestLog(candidates);
+  return candidates.map((candidate) =>
+    isGreater(candidate.last, last) ? { ...candidate, last: origin, commitIndex: 0 } : candidate,
   );
 }
 
@@ -243,23 +248,23 @@ function toCandidate(
 }
 
 /**
- * Chooses the next leader. Members in touch come first, then those that do not want to leave, then normal boots before
- * recovering ones. Next come members that did not just fail to become active as leader (unless only the log matters), then the greatest
- * log, then the lowest slot. So members that have the same reports choose the same successor.
+ * Chooses the next leader. In order of priority, it prefers responsive members, members that are not departing, normal
+ * boots over recovering boots, members that did not just fail to become active as leader (unless only the log matters),
+ * the greatest log, and the lowest slot. So members that have the same reports choose the same successor.
  */
 export function chooseSuccessor(
   replica: Replica,
   view: ContractView,
-  without: ReadonlySet<MemberId>,
+  excluded: ReadonlySet<MemberId>,
   byLogAlone = false,
 ): Candidate | null {
   const { setup, suspicion } = replica;
   const eligible = recentlyHeard(replica, view.roster, setup.suspectAfterMs * 2).filter(
-    ({ boot }) => !without.has(boot.member) && !view.revoked.includes(boot.member),
+    ({ boot }) => !excluded.has(boot.member) && !view.revoked.includes(boot.member),
   );
   const isLeaving = ({ boot }: Candidate) => view.departing.includes(boot.member);
   const isIdle = ({ boot }: Candidate) => suspicion.idleLeaders.has(boot.member);
-  const better = (a: Candidate, b: Candidate): Candidate => {
+  const pickBetter = (a: Candidate, b: Candidate): Candidate => {
     if (a.inTouch !== b.inTouch) return a.inTouch ? a : b;
     if (!byLogAlone && isLeaving(a) !== isLeaving(b)) return isLeaving(b) ? a : b;
     if (!byLogAlone && a.status !== b.status) return a.status === "normal" ? a : b;
@@ -268,7 +273,10 @@ export function chooseSuccessor(
     if (isGreater(a.last, b.last)) return a;
     return a.slot <= b.slot ? a : b;
   };
-  return eligible.reduce<Candidate | null>((best, one) => (best ? better(best, one) : one), null);
+  return eligible.reduce<Candidate | null>(
+    (best, candidate) => (best ? pickBetter(best, candidate) : candidate),
+    null,
+  );
 }
 
 function withPeer(replica: Replica, peer: Peer): Replica {

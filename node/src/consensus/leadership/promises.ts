@@ -1,4 +1,7 @@
-/** A replica's promise to one leader. It is made on `prepare`, and equally binding when the replica takes entries. */
+/**
+ * A replica's promise to one leader. The replica makes it on `prepare`, and is bound in the same way when it accepts
+ * entries.
+ */
 
 import type { Effect } from "../effect.ts";
 import type {
@@ -25,8 +28,8 @@ import {
 import { findMember } from "../state/roster.ts";
 
 /**
- * Why `claim` may not be followed. `behind`: the view must be refreshed first. `unconfirmed`: the chain
- * must confirm the mandate first.
+ * The reason to refuse `claim`, if any. `behind`: the view must be refreshed first. `unconfirmed`: the chain must
+ * confirm the mandate first.
  */
 export function refuseClaim(
   replica: Replica,
@@ -65,8 +68,8 @@ export function claimedBeginning(claim: Exclude<Claim, Prepare>): Hash {
 }
 
 /**
- * Refuses entries from a leader whose log began with `beginning` if this replica's view of the contract lacks it. The
- * beginning of its own log is always accepted, as an endpoint that lags may not show it any more.
+ * Refuses a leader's entries if the `beginning` of its log is missing from this replica's view of the contract. The
+ * beginning of this replica's own log is always accepted, because a lagging RPC endpoint may no longer show it.
  */
 function refuseLog(
   { view, membership }: Replica,
@@ -78,8 +81,8 @@ function refuseLog(
 }
 
 /**
- * The beginning of a log must not be reverted, and the leader's endpoint may have lied about it. So each member
- * checks for itself that the chain has confirmed it.
+ * The beginning of a log must not be reverted, and the leader's RPC endpoint may have lied about it. So each member
+ * checks for itself that the chain has confirmed the beginning.
  */
 function refuseUnconfirmed({ view, log }: Replica, claimed: Mandate): "unconfirmed" | null {
   if (view === null || view.mandate !== claimed || view.confirmed) return null;
@@ -141,7 +144,7 @@ export function sendRefusal(
   return { kind: "send", to, message, after: "durable" };
 }
 
-/** Sends entries of the promised log to the leader that has the promise. */
+/** Sends entries of this replica's log to the leader that it has made its promise to. */
 export function onFetch(replica: Replica, from: Boot, { term: inTerm, after }: Fetch): Step {
   const { log, setup } = replica;
   const hasPosition = positionAt(log, after.index)?.hash === after.hash;

@@ -1,6 +1,7 @@
 /**
- * Consent to removals (protocol.md, "Changing the members"). A quorum can remove a member whose boot it
- * refuses, or that has been silent for long. Each member signs only what it has found itself, and sends the signature to the leader, which alone can remove anyone.
+ * Consent to removals (protocol.md, "Changing the members"). A quorum can remove a member whose boot fails attestation,
+ * or that has been silent for a long time. Each member signs only what it has observed itself, and sends the signature
+ * to the leader, because only the leader can remove a member.
  */
 
 import type { Effect } from "../effect.ts";
@@ -22,8 +23,8 @@ import { findMember } from "../state/roster.ts";
 import { voteIntervalHeartbeats, voteTtlHeartbeats } from "./noConfidence.ts";
 
 /**
- * Deadlines are rounded, so that signatures made separately form one certificate. Only clocks that differ by minutes
- * delay this for long, and removals are not urgent.
+ * Deadlines are rounded, so that signatures made separately form one certificate. This causes a long delay only if
+ * clocks differ by minutes, and removals are not urgent.
  */
 const deadlineStepSeconds = 600;
 
@@ -42,7 +43,9 @@ export function removalTick(replica: Replica): Step {
   );
 }
 
-/** Members whose boot is refused here, and those silent for `REMOVE_AFTER_MS`. */
+/**
+ * Members whose boot fails this replica's attestation check, and members that have been silent for `REMOVE_AFTER_MS`.
+ */
 function membersToRemove(replica: Replica, view: ContractView): readonly MemberId[] {
   const { self, removeAfterMs } = replica.setup;
   return view.roster.members
@@ -60,7 +63,7 @@ export function isLeaving({ revoked, departing }: ContractView, member: MemberId
   return revoked.includes(member) || departing.includes(member);
 }
 
-/** If only the member's former boot was refused, and not its present one, the problem is solved. */
+/** Checks only the member's current boot. It no longer matters if a previous boot failed attestation. */
 function isRefused(
   { membership, refused }: Replica,
   { roster }: ContractView,
@@ -73,25 +76,29 @@ function isRefused(
 export function isSilentFor(
   { silentSince, awakeMs }: Replica,
   member: MemberId,
-  forMs: number,
+  durationMs: number,
 ): boolean {
-  return awakeMs - (silentSince.get(member) ?? awakeMs) >= forMs;
+  return awakeMs - (silentSince.get(member) ?? awakeMs) >= durationMs;
 }
 
-/** Records since when each member that the contract lists has been silent. Refused boots do not count as heard. */
+/**
+ * Records, for each member in the contract, since when it has been silent. Boots that fail attestation count as silent.
+ */
 export function recordSilence(replica: Replica): Replica {
   const { view, peers, refused, setup, awakeMs, silentSince } = replica;
   if (view === null) return replica;
-  const inTouch = new Set(
+  const recentlyHeardIds = new Set(
     [...peers.values()]
       .filter(({ boot, heardAwakeMs }) => {
         return !refused.has(boot.bootKey) && awakeMs - heardAwakeMs <= setup.suspectAfterMs;
       })
       .map(({ boot }) => boot.member),
   );
-  const silent = [...view.roster.members, ...view.pending].filter(({ id }) => !inTouch.has(id));
-  const since = silent.map(({ id }) => [id, silentSince.get(id) ?? awakeMs] as const);
-  return { ...replica, silentSince: new Map(since) };
+  const silent = [...view.roster.members, ...view.pending].filter(
+    ({ id }) => !recentlyHeardIds.has(id),
+  );
+  const silentSinceEntries = silent.map(({ id }) => [id, silentSince.get(id) ?? awakeMs] as const);
+  return { ...replica, silentSince: new Map(silentSinceEntries) };
 }
 
 export function onRemovalSigned(replica: Replica, removal: Removal): Step {
@@ -99,12 +106,12 @@ export function onRemovalSigned(replica: Replica, removal: Removal): Step {
   if (view === null || view.mandate !== removal.mandate) return stay(replica);
   if (view.leader === setup.self.member)
     return stay(withConsent(replica, setup.self.member, removal));
-  const leading = [...peers.values()].filter(
+  const leaderPeers = [...peers.values()].filter(
     ({ boot, connected }) => connected && boot.member === view.leader,
   );
   return emit(
     replica,
-    ...leading.map(
+    ...leaderPeers.map(
       ({ boot }) => ({ kind: "send", to: boot, message: removal, after: "now" }) as const,
     ),
   );
@@ -118,10 +125,10 @@ function withConsent(replica: Replica, by: MemberId, removal: Removal): Replica 
   const { awakeMs } = replica;
   const leadership = asLeader(replica);
   if (leadership === null || leadership.mandate !== removal.mandate) return replica;
-  const others = unexpiredConsents(replica, leadership).filter(
+  const otherConsents = unexpiredConsents(replica, leadership).filter(
     (other) => other.by !== by || other.message.member !== removal.member,
   );
-  const consents = [...others, { by, message: removal, heardAwakeMs: awakeMs }];
+  const consents = [...otherConsents, { by, message: removal, heardAwakeMs: awakeMs }];
   return { ...replica, leadership: { ...leadership, consents } };
 }
 
@@ -137,11 +144,11 @@ export function findRemovalCertificate(
   view: ContractView,
   member: MemberId,
 ): Effect | null {
-  const against = unexpiredConsents(replica, leadership).filter(
+  const memberConsents = unexpiredConsents(replica, leadership).filter(
     ({ by, message }) => message.member === member && !view.revoked.includes(by),
   );
-  for (const deadline of new Set(against.map(({ message }) => message.deadline))) {
-    const agreeing = against.filter(({ message }) => message.deadline === deadline);
+  for (const deadline of new Set(memberConsents.map(({ message }) => message.deadline))) {
+    const agreeing = memberConsents.filter(({ message }) => message.deadline === deadline);
     if (!isQuorumOfEach([view.roster], new Set(agreeing.map(({ by }) => by)))) continue;
     const signatures = agreeing
       .filter(({ by }) => findMember(view.roster, by) !== undefined)

@@ -1,4 +1,4 @@
-/** A leader whose disk is stalled hands over, if the others can continue without it (protocol.md, 8.17). */
+/** A leader whose disk is stalled hands over, if the other members can continue without it (protocol.md, 8.17). */
 import { isCounted } from "../replication/replicate.ts";
 import { isDiskStalled } from "../state/diskStall.ts";
 import type { MemberId } from "../state/ids.ts";
@@ -12,11 +12,13 @@ export function handOverIfStalled(replica: Replica): Step {
   if (view?.leader !== setup.self.member) return stay(replica);
   if (nowMs - leadership.requestedMs < setup.suspectAfterMs * 2) return stay(replica);
 
-  // The successor needs a quorum of promises, and this member cannot make one.
-  const writing = followersWithWorkingDisks(replica, leadership);
-  if (!isQuorumOfEach([leadership.roster, view.roster], writing)) return stay(replica);
-  const others = view.roster.members.map(({ id }) => id).filter((id) => !writing.has(id));
-  const successor = chooseSuccessor(replica, view, new Set(others))?.boot.member;
+  // The successor needs a quorum of promises, and this member cannot persist a promise.
+  const healthyFollowers = followersWithWorkingDisks(replica, leadership);
+  if (!isQuorumOfEach([leadership.roster, view.roster], healthyFollowers)) return stay(replica);
+  const excluded = view.roster.members
+    .map(({ id }) => id)
+    .filter((id) => !healthyFollowers.has(id));
+  const successor = chooseSuccessor(replica, view, new Set(excluded))?.boot.member;
   if (successor === undefined) return stay(replica);
 
   return emit(
@@ -31,7 +33,7 @@ export function handOverIfStalled(replica: Replica): Step {
   );
 }
 
-/** An ack waits for all earlier writes, so a recent one shows that the follower's disk works. */
+/** An ack waits for all earlier writes, so a recent ack shows that the follower's disk works. */
 function followersWithWorkingDisks(replica: Replica, leadership: Leading): ReadonlySet<MemberId> {
   const { setup, nowMs, refused } = replica;
   const members = [...leadership.progress.values()]

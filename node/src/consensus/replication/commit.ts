@@ -1,4 +1,7 @@
-/** Acts on a prefix of the log once it is known to be committed. */
+/**
+ * Acts on a prefix of the log once it is known to be committed. The quorum rule that decides this is `maybeCommit` in
+ * replicate.ts.
+ */
 
 import { onCheckpointsCommitted } from "../checkpoints/checkpointSignatures.ts";
 import { sliceEntries } from "../state/log.ts";
@@ -15,7 +18,7 @@ export function commitTo(replica: Replica, index: number): Step {
   const applied = emit(committed, { kind: "commit", entries });
   return isReplaced(committed)
     ? andThen(applied, haltIfReplaced)
-    : andThen(applied, (known) => onCheckpointsCommitted(known, entries));
+    : andThen(applied, (current) => onCheckpointsCommitted(current, entries));
 }
 
 /** Call this when the committed part of the log has changed. */
@@ -29,9 +32,9 @@ export function haltIfReplaced(replica: Replica): Step {
 }
 
 /**
- * A recovering boot becomes normal once it knows that the entry with its key is committed: whatever it forgot is known
- * to a quorum that did not count it. A boot that registered is not normal while an earlier boot still counts for its
- * member in the log. It must rejoin as well.
+ * A recovering boot becomes normal once it knows that the entry with its key is committed: a quorum that did not
+ * include this boot then knows everything that the boot forgot. A newly registered boot is not normal while the log
+ * still counts an earlier boot for its member. In that case it must rejoin as well.
  */
 export function updateStatus(replica: Replica): Replica {
   const { member, bootKey } = replica.setup.self;
@@ -45,8 +48,8 @@ export function updateStatus(replica: Replica): Replica {
 }
 
 /**
- * True if, according to the log, no other boot has counted for the member since it was last admitted, or if this one
- * counts again and that is committed.
+ * True if, according to the log, no other boot has counted for the member since the member was last admitted. Also true
+ * if a committed entry makes this boot count again.
  */
 export function mayBeAdmitted({ membership, setup, commitIndex }: Replica): boolean {
   const { member, bootKey } = setup.self;
@@ -55,7 +58,7 @@ export function mayBeAdmitted({ membership, setup, commitIndex }: Replica): bool
   return valid === undefined || membership.named.has(bootKey);
 }
 
-/** True when the log once named this boot, and a committed entry now names another one for its member. */
+/** True when the log once named this boot, and a committed entry now names another boot for its member. */
 function isReplaced({ membership, setup, commitIndex }: Replica): boolean {
   const { member, bootKey } = setup.self;
   const valid = membership.valid.get(member);

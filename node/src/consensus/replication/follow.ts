@@ -23,20 +23,20 @@ export function recordLeaderContact(
   { term, mandate, active }: Pick<Append, "term" | "mandate" | "active">,
 ): Step {
   const { nowMs, awakeMs, setup } = replica;
-  const known = replica.following?.leader.bootKey === from.bootKey ? replica.following : null;
-  const wasActive = known?.term === term && known.active;
-  const askedMs = known?.term === term ? known.rejoinAskedMs : Number.NEGATIVE_INFINITY;
+  const previous = replica.following?.leader.bootKey === from.bootKey ? replica.following : null;
+  const wasActive = previous?.term === term && previous.active;
+  const askedMs = previous?.term === term ? previous.rejoinAskedMs : Number.NEGATIVE_INFINITY;
   const requestsRejoin = active && needsRejoin(replica) && nowMs - askedMs >= setup.heartbeatMs * 2;
   const following = {
     term,
     mandate,
     leader: from,
     active: active || wasActive,
-    wasActiveBefore: !active && known !== null && (known.active || known.wasActiveBefore),
+    wasActiveBefore: !active && previous !== null && (previous.active || previous.wasActiveBefore),
     heardMs: nowMs,
-    heardAwakeMs: wasActive && !active ? known.heardAwakeMs : awakeMs,
+    heardAwakeMs: wasActive && !active ? previous.heardAwakeMs : awakeMs,
     rejoinAskedMs: requestsRejoin ? nowMs : askedMs,
-    rollback: known?.term === term ? known.rollback : null,
+    rollback: previous?.term === term ? previous.rollback : null,
   };
   const effects: Effect[] = requestsRejoin
     ? [{ kind: "send", to: from, message: { kind: "rejoin-request", term }, after: "durable" }]
@@ -69,19 +69,18 @@ function handleAppend(replica: Replica, from: Boot, message: Append): Step {
   const merged = mergeEntries(replica, entries);
   if (merged.effects.some(({ kind }) => kind === "halt")) return merged;
   return andThen(
-    andThen(merged, (holding) => commitTo(holding, Math.min(commitIndex, matchIndex))),
-    (done) => acknowledge(done, from, message, matchIndex),
+    andThen(merged, (withEntries) => commitTo(withEntries, Math.min(commitIndex, matchIndex))),
+    (committed) => acknowledge(committed, from, message, matchIndex),
   );
 }
 
 /**
- * The ack leaves only when the entries are durable: it is a `durable` send after
- * the persist of `mergeEntries`.
+ * The ack is sent only when the entries are durable: it is a `durable` send that follows the write from `mergeEntries`.
  */
 function acknowledge(replica: Replica, from: Boot, message: Append, matchIndex: number): Step {
   const current = updateStatus(replica);
-  const at = positionAt(current.log, matchIndex);
-  if (at === null) return stay(current);
+  const matchPosition = positionAt(current.log, matchIndex);
+  if (matchPosition === null) return stay(current);
   return emit(current, {
     kind: "send",
     to: from,
@@ -91,7 +90,7 @@ function acknowledge(replica: Replica, from: Boot, message: Append, matchIndex: 
       term: message.term,
       status: current.status,
       matchIndex,
-      matchHash: at.hash,
+      matchHash: matchPosition.hash,
       round: message.round,
     },
   });

@@ -6,13 +6,16 @@ import { append, type Position, positionAt, sliceEntries, truncate } from "../st
 import { membershipAfter, openMembership } from "../state/membership.ts";
 import { emit, type Replica, type Step, stay } from "../state/replica.ts";
 
-/** A log to adopt. `entries` follow the replica's own, up to `last`; empty when it has them all. */
+/**
+ * A log to adopt. `entries` continue the replica's own log up to `last`, and are empty if the replica already has them
+ * all.
+ */
 export type AdoptedLog = { readonly last: Position; readonly entries: readonly Entry[] };
 
 /**
- * Adds `entries`, which follow a position that this log contains. Entries that match stay: dropping what
- * the leader also has would break the promise of earlier acks. Only a real conflict truncates the log, and
- * never at or below the commit index.
+ * Adds `entries`, which follow a position that this log contains. Matching entries are kept, because dropping entries
+ * that the leader also has would invalidate earlier acks. Only a real conflict truncates the log, and never at or below
+ * the commit index.
  */
 export function mergeEntries(replica: Replica, entries: readonly Entry[]): Step {
   const { log } = replica;
@@ -67,7 +70,7 @@ export function isOnMadeUpLog(replica: Replica, beginning: Hash): boolean {
   return !isKnownBeginning(view, membershipAt(replica, commitIndex).beginning);
 }
 
-/** Ends this process. Its next boot takes over the leader's log, unless this replica has a snapshot of its own. */
+/** Ends this process. The next boot adopts the leader's log, unless this replica has a snapshot of its made-up log. */
 export function haltOnMadeUpLog(replica: Replica): Step {
   const { snapshot, membership } = replica;
   const problem =

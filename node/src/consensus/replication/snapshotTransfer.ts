@@ -38,28 +38,30 @@ import { haltIfReplaced, updateStatus } from "./commit.ts";
 import { recordLeaderContact } from "./follow.ts";
 import { membershipAt } from "./mergeEntries.ts";
 
-/** A transfer may take one suspicion time per chunk, and this many more, since it may have to restart. */
+/** A transfer may take one suspicion time per chunk, plus this many suspicion times, since it may have to restart. */
 const transferTimeouts = 10;
 
-/** The runtime captured the state at `index`. The snapshot replaces the entries up to there. The same state may
- * be captured again, to name other files. */
+/**
+ * The runtime captured the state at `index`. The snapshot replaces the entries up to that index. The same state may be
+ * captured again, so that the snapshot references different files.
+ */
 export function onStateCaptured(replica: Replica, { index, state }: StateCaptured): Step {
   const { log, snapshot, commitIndex } = replica;
   const at = positionAt(log, index);
   if (at === null || index > commitIndex || index < (snapshot?.at.index ?? 1)) return stay(replica);
   const membership = closedMembership(dropReplacedRosters(membershipAt(replica, index), index));
-  const kept = compact(
+  const compacted = compact(
     log,
     Math.min(retainedAfter(replica, index), oldestNeededIndex(replica, index)),
   );
-  const [tree, base] = [frontierAt(replica, index), frontierAt(replica, kept.before.index)];
+  const [tree, base] = [frontierAt(replica, index), frontierAt(replica, compacted.before.index)];
   if (tree === null || base === null) return stay(replica);
   const captured: Snapshot = { at, membership, tree, state };
   return emit(
-    { ...replica, snapshot: captured, log: kept, trees: rebaseFrontiers(replica.trees, base) },
+    { ...replica, snapshot: captured, log: compacted, trees: rebaseFrontiers(replica.trees, base) },
     {
       kind: "persist",
-      writes: [{ kind: "snapshot", snapshot: captured, keepAfter: kept.before.index }],
+      writes: [{ kind: "snapshot", snapshot: captured, keepAfter: compacted.before.index }],
     },
   );
 }
@@ -81,8 +83,9 @@ function retainedAfter({ log, setup }: Replica, index: number): number {
 }
 
 /**
- * Entries after a snapshot are kept until the follower that was sent it has caught up, or else it would need another
- * snapshot. If it is too slow, or too far behind `index`, it does need one, because the leader's log must fit in memory.
+ * Entries after a snapshot are kept until the follower that received the snapshot has caught up, or else it would need
+ * another snapshot. A follower that is too slow, or too far behind `index`, does need another snapshot, because the
+ * leader's log must fit in memory.
  */
 function oldestNeededIndex(replica: Replica, index: number): number {
   const { log, nowMs, setup } = replica;
@@ -101,7 +104,7 @@ function bytesBetween(log: Log, after: number, last: number): number {
   return sliceEntries(log, after, last).reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 
-/** Starts with the newest snapshot, or restarts the one in transfer if it has time left. */
+/** Starts to send the newest snapshot, or restarts the current transfer if it has not timed out. */
 export function sendSnapshot(replica: Replica, key: BootKey): Step {
   const { nowMs, setup, snapshot } = replica;
   const leadership = asLeader(replica);
@@ -152,7 +155,7 @@ export function onSnapshotAck(
   const follower = leadership.progress.get(from.bootKey);
   if (follower === undefined) return stay(replica);
   const { transfer } = follower;
-  // Respond to each advance once: a repeated ack must not start a second stream of chunks.
+  // Respond only when the offset advances: a repeated ack must not start a second stream of chunks.
   if (transfer === null || ack.atIndex !== transfer.snapshot.at.index) return stay(replica);
   if (ack.offset <= transfer.offset) return stay(replica);
   const updated = withProgress(replica, leadership, {
@@ -167,7 +170,7 @@ export function onSnapshotAck(
 }
 
 export function onSnapshotChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
-  // Only an append says whether its leader is active. A chunk may come from one that is starting.
+  // Only an append reports whether its leader is active. A chunk may come from a leader that is still starting.
   const { following } = replica;
   const active = following?.term === chunk.term && following.active;
   return andThen(recordLeaderContact(replica, from, { ...chunk, active }), (next) =>
@@ -177,13 +180,13 @@ export function onSnapshotChunk(replica: Replica, from: Boot, chunk: SnapshotChu
 
 function receiveChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
   if (chunk.at.index <= replica.commitIndex) return acknowledgeSnapshot(replica, from, chunk);
-  const known = replica.incoming;
+  const inProgress = replica.incoming;
   const continues =
-    known?.from === from.bootKey &&
-    known.at.hash === chunk.at.hash &&
-    known.totalBytes === chunk.totalBytes;
+    inProgress?.from === from.bootKey &&
+    inProgress.at.hash === chunk.at.hash &&
+    inProgress.totalBytes === chunk.totalBytes;
   const current: IncomingSnapshot = continues
-    ? known
+    ? inProgress
     : {
         from: from.bootKey,
         at: chunk.at,
@@ -193,18 +196,20 @@ function receiveChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step 
         state: allocate(chunk.totalBytes),
         offset: 0,
       };
-  const fits = chunk.offset === current.offset;
-  if (fits) current.state.set(chunk.bytes, chunk.offset);
-  const incoming = fits ? { ...current, offset: current.offset + chunk.bytes.length } : current;
-  const held = { ...replica, incoming };
-  if (incoming.offset < incoming.totalBytes) return acknowledgeChunk(held, from, chunk);
+  const isNextChunk = chunk.offset === current.offset;
+  if (isNextChunk) current.state.set(chunk.bytes, chunk.offset);
+  const incoming = isNextChunk
+    ? { ...current, offset: current.offset + chunk.bytes.length }
+    : current;
+  const updated = { ...replica, incoming };
+  if (incoming.offset < incoming.totalBytes) return acknowledgeChunk(updated, from, chunk);
   const { at, state, hasFiles } = incoming;
   if (hasFiles === true || replica.setup.namesFiles?.(state) !== true) {
-    return andThen(installSnapshot(held, incoming), (installed) =>
+    return andThen(installSnapshot(updated, incoming), (installed) =>
       acknowledgeSnapshot(installed, from, chunk),
     );
   }
-  const fetching = { ...held, incoming: { ...incoming, deferred: { from, chunk } } };
+  const fetching = { ...updated, incoming: { ...incoming, deferred: { from, chunk } } };
   return andThen(emit(fetching, { kind: "fetch-files", from, at, state }), (next) =>
     acknowledgeChunk(next, from, chunk),
   );
@@ -224,7 +229,10 @@ function acknowledgeChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): S
   });
 }
 
-/** The snapshot is committed state. Entries that continue it stay; conflicting ones were never committed. */
+/**
+ * The snapshot is committed state. Entries that continue it are kept. Entries that conflict with it were never
+ * committed.
+ */
 function installSnapshot(
   replica: Replica,
   { at, membership, tree, state }: IncomingSnapshot,

@@ -1,13 +1,16 @@
-const smallMax = 1_024 * 1_024;
+const unsharedBytesMax = 1_024 * 1_024;
 
 /**
- * Returns zeroed memory for data that may be as large as a whole state.
+ * Returns zeroed memory for data that may be as large as the whole state.
  *
- * Shared memory does not count towards the heap. For other large memory, V8 stops everything and looks for as much that
- * it can free. With two million keys that takes three seconds, in which a leader is deposed.
+ * Shared memory does not count towards the heap. Any other large allocation makes V8 pause the process for a garbage
+ * collection that tries to free the same amount. With two million keys that takes three seconds, which is long enough
+ * for a leader to be deposed.
  */
 export function allocate(bytes: number): Uint8Array {
-  return bytes <= smallMax ? new Uint8Array(bytes) : new Uint8Array(new SharedArrayBuffer(bytes));
+  return bytes <= unsharedBytesMax
+    ? new Uint8Array(bytes)
+    : new Uint8Array(new SharedArrayBuffer(bytes));
 }
 
 const blockBytes = 65_536;
@@ -15,8 +18,9 @@ const blockBytes = 65_536;
 const pieceBytesMax = blockBytes / 8;
 
 /**
- * Returns zeroed memory for many small objects, taken from common blocks: a separate allocation takes 0.5 µs, a view
- * 0.1. A block is freed when nothing in it is used any more, so objects with different lifetimes need separate blocks.
+ * Returns zeroed memory for many small objects, taken from shared blocks: a separate allocation takes 0.5 µs, and a
+ * view of a block 0.1 µs. A block is freed when nothing in it is used any more, so objects with different lifetimes
+ * need separate blocks.
  */
 export function createBlockAllocator(): (bytes: number) => Uint8Array {
   let block = new Uint8Array(blockBytes);

@@ -28,8 +28,8 @@ export function diskWaitAfter(replica: Replica, elapsedMs: number): number {
 export function holdMessagesIfStalled(step: Step): Step {
   const { replica, effects } = step;
   if (!isDiskStalled(replica) || replica.leadership !== null) return step;
-  const held = effects.map(
+  const delayed = effects.map(
     (effect): Effect => (effect.kind === "send" ? { ...effect, after: "durable" } : effect),
   );
-  return { replica, effects: held };
+  return { replica, effects: delayed };
 }

@@ -1,8 +1,8 @@
 /**
  * The log in memory: an immutable value to which entries can be added cheaply.
  *
- * Logs with a common ancestor share one array. An append to a log that ends where the array ends writes in
- * place, as the older values see only their own length. Any other append copies first. So every log stays
+ * Logs with a common ancestor share one array. An append to a log that ends where the array ends writes in place,
+ * because older logs read only up to their own length. Any other append copies the array first. So every log stays
  * unchanged, and an append costs only a push.
  */
 
@@ -54,7 +54,7 @@ export function entryAt(log: Log, index: number): Entry | undefined {
   return log.shared[index - log.before.index - 1];
 }
 
-/** @returns null when `index` was compacted away or is not there yet */
+/** @returns null when `index` was compacted away or is past the end of the log */
 export function positionAt(log: Log, index: number): Position | null {
   if (index === log.before.index) return log.before;
   if (index === log.last.index) return log.last;

@@ -1,4 +1,4 @@
-/** A leader's record of one follower boot: its initial value, and how it is forgotten. */
+/** Creates and drops a leader's record of the replication progress of one follower boot. */
 import type { BootKey } from "./ids.ts";
 import { asLeader, type Peer, type Progress, type Replica } from "./replica.ts";
 
@@ -19,7 +19,7 @@ export function initialProgress(replica: Replica, { boot, report }: Peer): Progr
   };
 }
 
-/** A boot that lost its channel may return with another log position, so it starts over. */
+/** A boot that lost its connection may return with a different log position, so its progress is reset. */
 export function dropProgress(replica: Replica, key: BootKey): Replica {
   const leadership = asLeader(replica);
   if (leadership === null || !leadership.progress.has(key)) return replica;

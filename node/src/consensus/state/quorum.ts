@@ -9,8 +9,8 @@ export function quorumSize(memberCount: number): number {
 /** True when `voters` holds a quorum of each roster. Joint quorums make membership changes safe. */
 export function isQuorumOfEach(rosters: readonly Roster[], voters: ReadonlySet<MemberId>): boolean {
   return rosters.every(({ members }) => {
-    const counted = members.filter(({ id }) => voters.has(id)).length;
-    return counted >= quorumSize(members.length);
+    const voteCount = members.filter(({ id }) => voters.has(id)).length;
+    return voteCount >= quorumSize(members.length);
   });
 }
 
@@ -19,14 +19,17 @@ export function isAllOfEach(rosters: readonly Roster[], voters: ReadonlySet<Memb
   return rosters.every(({ members }) => members.every(({ id }) => voters.has(id)));
 }
 
-/** True when every quorum of each roster has a member in `subset`, because the other members are too few for one. */
+/**
+ * True when every quorum of each roster has a member in `subset`, because the other members are too few to form a
+ * quorum.
+ */
 export function isInEveryQuorum(
   rosters: readonly Roster[],
   subset: ReadonlySet<MemberId>,
 ): boolean {
   return rosters.every(({ members }) => {
-    const others = members.filter(({ id }) => !subset.has(id)).length;
-    return others < quorumSize(members.length);
+    const outsideCount = members.filter(({ id }) => !subset.has(id)).length;
+    return outsideCount < quorumSize(members.length);
   });
 }
 
@@ -53,11 +56,11 @@ export function indexHeldByAll(
 function indexHeldBy(
   rosters: readonly Roster[],
   reached: ReadonlyMap<MemberId, number>,
-  needed: (memberCount: number) => number,
+  requiredCount: (memberCount: number) => number,
 ): number {
   const perRoster = rosters.map(({ members }) => {
     const descending = members.map(({ id }) => reached.get(id) ?? 0).sort((a, b) => b - a);
-    return descending[needed(members.length) - 1] ?? 0;
+    return descending[requiredCount(members.length) - 1] ?? 0;
   });
   return perRoster.length === 0 ? 0 : Math.min(...perRoster);
 }

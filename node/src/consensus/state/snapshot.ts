@@ -5,7 +5,7 @@ import type { Membership } from "./membership.ts";
 /** Everything that a replica needs in place of the entries up to `at`. */
 export type Snapshot = {
   readonly at: Position;
-  /** The membership at `at`: the table of valid boots and the rosters travel with the state. */
+  /** The membership at `at`. The valid boots and the rosters are stored and sent with the state. */
   readonly membership: Membership;
   /** The frontier of the Merkle tree over the entries up to `at`. */
   readonly tree: Frontier;

@@ -1,34 +1,33 @@
-/**
- * This member's suspicion of the leader. noConfidence.ts starts it, sends it to the others, and ends it.
- */
+/** This member's suspicion of the leader. noConfidence.ts starts it, sends it to the other members, and ends it. */
 
 import type { NoConfidence } from "../message.ts";
 import type { Mandate, MemberId } from "./ids.ts";
 
-/** A vote as it was last repeated. */
+/** A vote, and when it was last received. */
 export type Vote = { readonly message: NoConfidence; readonly heardAwakeMs: number };
 
 /** `not-serving`: the leader has not begun to serve, or reports that it has no quorum. */
 export type Cause = "silent" | "not-serving" | "endpoint-unreachable";
 
-/** This replica's opinion of the current leader, and the votes of others. */
+/** Whether this replica suspects the current leader, and the votes of other members. */
 export type Suspicion = {
   readonly mandate: Mandate;
   /** When the view first showed this mandate. */
   readonly mandateSeenMs: number;
-  /** The start of the timeout for its leader to serve. It moves while the chain or attestation delays it. */
+  /**
+   * The start of the timeout within which the mandate's leader must begin to serve. It moves forward while the chain or
+   * attestation delays the leader.
+   */
   readonly mandateSeenAwakeMs: number;
   /**
    * Number of successive mandates whose leader never became active. Each doubles the
    * timeout for the next leader.
    */
   readonly idleMandates: number;
-  /**
-   * The leaders of these mandates. Other members are named first, until everybody has had a turn.
-   */
+  /** The leaders of those mandates. Other members are preferred as successors, until every member has had a turn. */
   readonly idleLeaders: ReadonlySet<MemberId>;
   readonly sinceMs: number | null;
-  /** Why it suspects the leader; null if it does not. */
+  /** Why this replica suspects the leader; null if it does not. */
   readonly cause: Cause | null;
   readonly ownVote: NoConfidence | null;
   readonly signingMs: number;
@@ -38,18 +37,17 @@ export type Suspicion = {
   readonly submittedMs: number;
   readonly castMs: number | null;
   /**
-   * When it withdrew that vote. It withdraws it again later, in case the
-   * vote itself was still in flight.
+   * When this replica withdrew its on-chain vote. It repeats the withdrawal later, in case the vote itself was still in
+   * flight.
    */
   readonly withdrawnMs: number | null;
 };
 
-/** The timeout for a leader that is not active doubles up to 32 times. */
+/** The timeout for a leader that is not active doubles at most this many times, to 32 times its initial value. */
 const doublingsMax = 5;
 
 /**
- * How long members wait for a leader to become active. It depends on how
- * many leaders before it did not.
+ * How long members wait for a leader to become active. It depends on how many previous leaders failed to become active.
  */
 export function leaderTimeoutMs(suspectAfterMs: number, { idleMandates }: Suspicion): number {
   return suspectAfterMs * 2 ** Math.min(idleMandates, doublingsMax);
@@ -57,13 +55,13 @@ export function leaderTimeoutMs(suspectAfterMs: number, { idleMandates }: Suspic
 
 export function noSuspicion(
   mandate: Mandate,
-  seen: { readonly nowMs: number; readonly awakeMs: number },
+  clocks: { readonly nowMs: number; readonly awakeMs: number },
   { idleMandates, idleLeaders }: Pick<Suspicion, "idleMandates" | "idleLeaders">,
 ): Suspicion {
   return {
     mandate: mandate,
-    mandateSeenMs: seen.nowMs,
-    mandateSeenAwakeMs: seen.awakeMs,
+    mandateSeenMs: clocks.nowMs,
+    mandateSeenAwakeMs: clocks.awakeMs,
     idleMandates,
     idleLeaders,
     sinceMs: null,

@@ -1,6 +1,6 @@
 /**
- * Workloads sign in by what they run: a quote over their key and a nonce from this node gives them a certificate for
- * that key. An intermediary learns nothing that is useful without the private key.
+ * A workload signs in by proving which code it runs. It sends a quote over its public key and a nonce from this node,
+ * and receives a certificate for that key. An intermediary learns nothing that is useful without the private key.
  */
 import { createPublicKey, type KeyObject } from "node:crypto";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
@@ -24,7 +24,7 @@ export type Admission = {
   accept(proof: unknown): Promise<{ readonly user: string; readonly certificate: string }>;
 };
 
-/** The host makes quotes one after another, and may have others to make first. */
+/** How long a nonce is valid. It is generous, because a host generates quotes one at a time and may have a queue. */
 const nonceMsMax = 300_000;
 
 export function createAdmission(service: NodeApi, certifyClient: CertifyClient): Admission {

@@ -24,7 +24,7 @@ export async function identifyCaller(
   }
 }
 
-/** Turns a query's refusal by the store's permissions into the same error as a command's. */
+/** If the store's permissions deny a query, converts the error into the one that a denied command throws. */
 export function asCallError(error: unknown): unknown {
   if (!(error instanceof EtcdError) || !isDenial(error)) return error;
   const { message: reason } = error;
@@ -57,7 +57,10 @@ export function createReadFilter({ requireRead, requireUser, requireRoot }: Righ
   };
 }
 
-/** For a `catch`: asks callers without credentials to authenticate, and refuses the others. */
+/**
+ * Returns a `catch` handler for permission errors. Callers without credentials are asked to authenticate, and
+ * authenticated callers are denied.
+ */
 export function createDenialHandler({ token, socket }: RequestCredentials) {
   return (error: unknown): never => {
     const denied = asCallError(error);

@@ -46,8 +46,11 @@ export type Login = {
 
 /** Time for a person to read and sign a text. */
 const messageMsMax = 300_000;
-/** Anybody can trigger a contract call, and RPC endpoints limit the number of calls. */
-const contractCalls = { most: 6, withinMs: 60_000 } as const;
+/**
+ * Rate limit for contract calls: at most `most` calls in `withinMs`. Anybody can trigger such a call, and RPC endpoints
+ * limit the number of calls.
+ */
+const contractCallLimit = { most: 6, withinMs: 60_000 } as const;
 
 export type LoginOptions = {
   readonly service: NodeApi;
@@ -79,7 +82,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
       const [, issuedAt = ""] = /^Issued At: (\d{4}-\d\d-\d\dT[\d:.]{8,12}Z)$/m.exec(message) ?? [];
       const [, site = ""] = /^URI: (.*)$/m.exec(message) ?? [];
       // The text is generated again and compared, not parsed. So there is only one valid form.
-      const isOurs =
+      const isIssuedHere =
         address !== "" &&
         !Number.isNaN(Date.parse(issuedAt)) &&
         message ===
@@ -88,7 +91,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
             nonce,
             issuedAt,
           });
-      if (!isOurs)
+      if (!isIssuedHere)
         throw loginRefused("the message: expected the text that this node gave, unchanged");
       if (!(await isSigned(address.toLowerCase(), message, signature.trim().toLowerCase()))) {
         throw loginRefused(`the signature: expected one of ${address} over the message`);
@@ -105,7 +108,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
 
   async function isSigned(address: string, message: string, signature: string): Promise<boolean> {
     const hash = PersonalMessage.getSignPayload(utf8ToBytes(message));
-    // Recovering the signer takes a millisecond, and anybody may ask.
+    // Recovering the signer takes a millisecond and anybody can request it, so it goes through the job queue.
     if ((await jobs(() => recoverHashSigner(hash, signature))) === address) return true;
     return (await verifyContractSignature({ address, hash, signature }, callContract)) !== null;
   }
@@ -120,16 +123,18 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
   }
 }
 
-/** The calls reject with CallError, if there were too many, or the chain does not respond. */
+/**
+ * Rate-limits contract calls. A call rejects with CallError if the limit is exceeded, or the chain does not respond.
+ */
 function rateLimited(call: CallContract, nowMs: () => number): CallContract {
   let calls: readonly { readonly to: string; readonly atMs: number; isEmpty: boolean }[] = [];
   const reasonPrefix =
     "the signature is not by the address's key, and a contract there cannot be asked";
   return async (to, data) => {
-    const { most, withinMs } = contractCalls;
+    const { most, withinMs } = contractCallLimit;
     calls = calls.filter(({ atMs }) => nowMs() - atMs < withinMs);
-    // An address without code returns no data, whatever the signature, so further attempts need not use up the
-    // allowance.
+    // An address without code returns no data, whatever the signature, so further attempts need not count towards the
+    // rate limit.
     if (calls.some((earlier) => earlier.to === to && earlier.isEmpty)) return null;
     if (calls.length >= most) throw overloaded(`${reasonPrefix} more than ${most} times a minute`);
     const record = { to, atMs: nowMs(), isEmpty: false };
@@ -164,7 +169,7 @@ export function formatLoginMessage(
   { address, nonce, issuedAt }: LoginFields,
 ): string {
   const { host, origin } = new URL(endpoint);
-  const ends = new Date(Date.parse(issuedAt) + messageMsMax).toISOString();
+  const expiresAt = new Date(Date.parse(issuedAt) + messageMsMax).toISOString();
   return [
     `${host} wants you to sign in with your Ethereum account:`,
     Address.checksum(address.toLowerCase()),
@@ -176,11 +181,14 @@ export function formatLoginMessage(
     `Chain ID: ${chainId}`,
     `Nonce: ${nonce}`,
     `Issued At: ${issuedAt}`,
-    `Expiration Time: ${ends}`,
+    `Expiration Time: ${expiresAt}`,
   ].join("\n");
 }
 
-/** Any other site could be an attacker's page that makes its visitors sign in to this node. */
+/**
+ * Uses `site` only if it is a trusted origin. Any other site could be an attacker's page that makes its visitors sign
+ * in to this node.
+ */
 function resolveLoginDomain(
   service: NodeApi,
   origins: readonly string[],

@@ -1,9 +1,9 @@
 /**
  * Nonces that can be used once, within a limited time.
  *
- * Anybody gets one, and nothing is stored for it: it contains its own time and a MAC by this process. Only used ones
- * are remembered, until they would have expired anyway. The time is the process's own, so a host that sets the clock
- * changes nothing.
+ * Anybody can request a nonce, and issuing it stores nothing: it contains its time of issue and a MAC by this process.
+ * Only used nonces are remembered, until they would have expired anyway. The time comes from the process's monotonic
+ * clock, so a host that sets the system clock has no effect.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 
@@ -20,7 +20,7 @@ const macBytes = 16;
 
 export function createNonces(lifetimeMs: number, nowMs = () => performance.now()): Nonces {
   const secret = randomBytes(32);
-  /** When each was used, the oldest first. */
+  /** The time at which each nonce was used, oldest first. */
   const used = new Map<string, number>();
   const computeMac = (payload: Buffer): Buffer =>
     createHmac("sha256", secret).update(payload).digest().subarray(0, macBytes);
@@ -38,9 +38,9 @@ export function createNonces(lifetimeMs: number, nowMs = () => performance.now()
       if (!timingSafeEqual(bytes.subarray(payload.length), computeMac(payload))) return false;
       const issuedMs = payload.readUIntBE(saltBytes, timeBytes);
       if (nowMs() - issuedMs > lifetimeMs) return false;
-      for (const [old, atMs] of used) {
-        if (nowMs() - atMs <= lifetimeMs) break;
-        used.delete(old);
+      for (const [usedNonce, usedMs] of used) {
+        if (nowMs() - usedMs <= lifetimeMs) break;
+        used.delete(usedNonce);
       }
       used.set(nonce, nowMs());
       return true;

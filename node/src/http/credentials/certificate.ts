@@ -29,9 +29,9 @@ export async function findCertificateUser(
   const readSecret = (consistency: Consistency) =>
     service.store.read(consistency, (_store, _at, lookup) => lookup(secretKey));
   // A node that lags may not know the members' secret yet.
-  const isLast = consistency !== "local" || !mayAskLeader;
+  const isLastAttempt = consistency !== "local" || !mayAskLeader;
   const secret =
-    (await readSecret(consistency)) ?? (isLast ? null : await readSecret("linearizable"));
+    (await readSecret(consistency)) ?? (isLastAttempt ? null : await readSecret("linearizable"));
   if (secret === null) return null;
   if (peer.checked?.secret !== secret) {
     peer.checked = {
@@ -57,7 +57,7 @@ type PeerCertificate = { readonly endsMs: number } & Identity;
 type Identity =
   /** `name` is null for an anonymous client. */
   | { readonly kind: "user"; readonly name: string | null }
-  /** It may be a workload's. The members' secret decides. */
+  /** The certificate may belong to a workload. This is verified with the members' shared secret. */
   | {
       readonly kind: "workload";
       readonly certificate: X509Certificate;
@@ -80,7 +80,8 @@ function readPeerCertificate(socket: TLSSocket): PeerCertificate {
   const subject: Subject = socket.getPeerCertificate().subject;
   const endsMs = certificate.validToDate.getTime();
   if (!socket.authorized) return { kind: "workload", certificate, subject, checked: null, endsMs };
-  // With several names, clients and authorities may mean different ones.
+  // A certificate with several common names is rejected, because clients and authorities may disagree about which name
+  // counts.
   const { CN: name } = subject;
   const isName = typeof name === "string" && name !== "" && !isSelfAuthenticating(name);
   return isName ? { kind: "user", name, endsMs } : anonymous;

@@ -3,7 +3,10 @@ import { toleranceMs } from "../../runtime/clock/clusterClock.ts";
 
 export const credentialLifetimeMs = 3_600_000;
 
-/** Each of two members may be off by the tolerance, and the chain's time is known to a few minutes only. */
+/**
+ * Allowance for clock skew. The clocks of two members may each be off by the tolerance, and the chain's time is only
+ * accurate to a few minutes.
+ */
 const marginMs = 5 * toleranceMs;
 
 /**

@@ -1,8 +1,8 @@
 /**
- * Certificates for workloads: a workload that proves by a quote what it runs gets one for an hour. It is signed with a
- * key that the members share.
+ * Certificates for workloads. A workload that proves with a quote which code it runs gets a certificate that is valid
+ * for an hour. The certificate is signed with a key that the members share.
  *
- * The key is derived from the secret for tokens, so it changes with them, and no API reveals it.
+ * That key is derived from the secret that signs tokens, so it changes when that secret does, and no API reveals it.
  */
 import {
   createPrivateKey,
@@ -45,7 +45,7 @@ export function verifyWorkloadCertificate(
   { OU: unit, CN: name }: { readonly OU?: unknown; readonly CN?: unknown },
   secret: Bytes,
 ): string | null {
-  const isOurs = certificate.verify(createPublicKey(deriveAuthorityKey(secret)));
-  if (!isOurs) return null;
+  const isSignedByCluster = certificate.verify(createPublicKey(deriveAuthorityKey(secret)));
+  if (!isSignedByCluster) return null;
   return `${String(unit)}/${String(name)}`;
 }

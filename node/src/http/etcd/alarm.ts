@@ -21,16 +21,18 @@ export async function handleAlarm(
     const members = await listAlarmedMembers(call, "linearizable").catch(() =>
       listAlarmedMembers(call, "local"),
     );
-    const alarms = members.map((each) => ({ memberID: each, alarm: "NOSPACE" as const }));
+    const alarms = members.map((memberId) => ({ memberID: memberId, alarm: "NOSPACE" as const }));
     return { alarms: request.alarm === "CORRUPT" ? [] : alarms };
   }
   if (action === "ACTIVATE" && request.alarm === "CORRUPT") throw new EtcdError("corruptAlarm");
   if (request.alarm !== "NOSPACE") return {};
   if (action === "DEACTIVATE") {
-    const raised = await readWithRights(call, "linearizable", (_rights, _store, _at, lookup) =>
-      readAlarmedMembers(lookup),
+    const alarmedMembers = await readWithRights(
+      call,
+      "linearizable",
+      (_rights, _store, _at, lookup) => readAlarmedMembers(lookup),
     );
-    if (!raised.includes(memberID)) return {};
+    if (!alarmedMembers.includes(memberID)) return {};
   }
   return executeCommand(
     call,
@@ -40,14 +42,17 @@ export async function handleAlarm(
   );
 }
 
-/** The members that have the alarm. This one also has it while the store is full, and nobody has to disarm that. */
+/**
+ * The members that have the alarm. This member is also listed while its store is full, and that alarm clears without
+ * being disarmed.
+ */
 export async function listAlarmedMembers(
   { service }: Call,
   consistency: "linearizable" | "local",
 ): Promise<readonly bigint[]> {
-  const raised = await service.store.read(consistency, (_store, _at, lookup) =>
+  const alarmedMembers = await service.store.read(consistency, (_store, _at, lookup) =>
     readAlarmedMembers(lookup),
   );
-  const full = service.store.size().isFull ? [toEtcdId(service.status().node.wallet)] : [];
-  return [...new Set([...raised, ...full])];
+  const selfIfFull = service.store.size().isFull ? [toEtcdId(service.status().node.wallet)] : [];
+  return [...new Set([...alarmedMembers, ...selfIfFull])];
 }

@@ -31,7 +31,7 @@ function commandMethod<Request>(service: EtcdCommand, request: Message<Request>)
   );
 }
 
-/** Passwords leave this node only as hashes. Only root may have it hash one. */
+/** Passwords leave this node only as hashes. Only root may make the node hash a password. */
 function passwordMethod<Request extends Credentials>(
   service: EtcdCommand,
   request: Message<Request>,

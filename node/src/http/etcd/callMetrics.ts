@@ -11,7 +11,7 @@ const codeNames = [
 ] as const;
 export const canceled = codeNames.indexOf("Canceled");
 
-/** The client sends one message here; all other `streams` take more. */
+/** The streaming methods in which the client sends only one message. All other `streams` are bidirectional. */
 const serverStreams = new Set([
   "etcdserverpb.Maintenance/Snapshot",
   "v3electionpb.Election/Observe",
@@ -40,18 +40,19 @@ export function initializeCallMetrics({ count }: Pick<Meters, "count">): void {
 
 /** Counts the start of a call. @returns a function that counts its end by code; only the first time counts */
 export function countCall({ count, observe }: Meters, path: string): (code: number) => void {
-  const known = labelsByPath.get(path);
-  // Not a method of etcd: otherwise anybody could create any number of labels.
-  if (known === undefined) return () => undefined;
-  const { labels, succeeded } = known;
-  const sinceMs = performance.now();
+  const methodLabels = labelsByPath.get(path);
+  // Unknown methods are not counted, because anybody could otherwise create any number of labels.
+  if (methodLabels === undefined) return () => undefined;
+  const { labels, succeeded } = methodLabels;
+  const startedMs = performance.now();
   let isCounted = false;
   count("grpc_server_started_total", labels);
   return (code) => {
     if (isCounted) return;
     isCounted = true;
-    const ended = code === 0 ? succeeded : { ...labels, grpc_code: codeNames[code] ?? "Unknown" };
-    count("grpc_server_handled_total", ended);
-    observe("grpc_server_handling_seconds", (performance.now() - sinceMs) / 1_000, labels);
+    const endLabels =
+      code === 0 ? succeeded : { ...labels, grpc_code: codeNames[code] ?? "Unknown" };
+    count("grpc_server_handled_total", endLabels);
+    observe("grpc_server_handling_seconds", (performance.now() - startedMs) / 1_000, labels);
   };
 }

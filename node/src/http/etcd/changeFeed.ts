@@ -15,19 +15,21 @@ import type { Version } from "../../store/version.ts";
 import { addItem, emptyIndex, itemsAt, removeItem } from "./intervalIndex.ts";
 
 export type ChangeReader = {
-  /** They do not overlap. */
+  /** The key ranges that the reader watches. They do not overlap. */
   readonly intervals: readonly Interval[];
   /** Called when the reader has changes to read, or the feed has dropped it. */
   readonly wake: () => void;
-  /** It has read all its changes up to this revision. While it is joined, `seenBy` knows a later one. */
+  /**
+   * The reader has read all its changes up to this revision. While it is joined, `seenBy` may return a later revision.
+   */
   seen: number;
-  /** Its unread changes, complete up to the feed's `revision`; null unless it is joined. */
+  /** The reader's unread changes, complete up to the feed's `revision`; null unless the reader is joined. */
   matched: Version[] | null;
 };
 
 /** A reader with more unread changes than this leaves the feed. */
 const matchedMax = 128;
-/** About 0.2 ms of work, counted in changes and in the readers that they match. */
+/** Work per step, counted in changes and in the readers that they match. It takes about 0.2 ms. */
 const matchedAtOnce = 1_000;
 
 const feeds = new WeakMap<StoreAccess, ChangeFeed>();
@@ -48,7 +50,7 @@ export class ChangeFeed {
   readonly #store: StoreAccess;
   readonly #readers = new Set<ChangeReader>();
   readonly #index = emptyIndex<ChangeReader>();
-  /** Called once, when the next scan ends. */
+  /** Callbacks that are called once, when the next scan ends. */
   #wakes = new Set<() => void>();
   #unsubscribe: (() => void) | null = null;
   #isDue = false;
@@ -85,7 +87,10 @@ export class ChangeFeed {
     this.#data = null;
   }
 
-  /** Records that the reader has read its changes up to `revision`. It joins if the feed is no further. */
+  /**
+   * Records that the reader has read its changes up to `revision`. The reader joins the feed if it has caught up with
+   * it.
+   */
   advance(reader: ChangeReader, revision: number): void {
     reader.seen = Math.max(reader.seen, revision);
     if (reader.matched !== null) {

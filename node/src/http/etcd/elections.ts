@@ -17,7 +17,7 @@ import { deleteOp, enqueueAndWait, executeIfHeld, getQueueInterval, putOp } from
 import { type Method, method } from "./method.ts";
 import { deleteRange } from "./methods.ts";
 
-const blockingMethod = (each: Method): Method => ({ ...each, isBlocking: true });
+const blockingMethod = (baseMethod: Method): Method => ({ ...baseMethod, isBlocking: true });
 
 export const electionMethods: Readonly<Record<string, Method>> = {
   "v3lockpb.Lock/Lock": blockingMethod(
@@ -55,7 +55,7 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     schema.leaderRequest,
     schema.leaderResponse,
     async (call, { name }) => {
-      const first = await readWithRights(call, "linearizable", (rights, { data }, at) => {
+      const leaderEntry = await readWithRights(call, "linearizable", (rights, { data }, at) => {
         rights.requireRead(getQueueInterval(name));
         let oldest: Version | null = null;
         visitKeys(data, getQueueInterval(name), at.data, (version) => {
@@ -64,8 +64,8 @@ export const electionMethods: Readonly<Record<string, Method>> = {
         });
         return oldest;
       });
-      if (first === null) throw new EtcdError("nobodyElected");
-      const kv = toKeyValue(first);
+      if (leaderEntry === null) throw new EtcdError("nobodyElected");
+      const kv = toKeyValue(leaderEntry);
       await clientWork.runSteps(readValues([kv]));
       return { kv };
     },
@@ -75,7 +75,7 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     schema.resignResponse,
     async (call, { leader }) => {
       if (leader === null) throw new EtcdError("leaderMissing");
-      // If it no longer leads, there is nothing to resign. That is no error.
+      // If the caller is no longer the leader, resigning does nothing. This is not an error.
       await executeIfHeld(call, { ...leader, since: leader.rev }, deleteOp(leader));
       return {};
     },

@@ -5,23 +5,23 @@
 import { measureKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import type { Event, WatchResponse } from "../../stateMachine/etcd/schema.ts";
 
-/** Many clients take at most 4 MiB, and a single event may have 3. */
+/** Many clients accept messages of at most 4 MiB, and a single event may be 3 MiB long. */
 const fragmentBytesMax = 1_048_576;
 
 type Fragment = Pick<WatchResponse, "events" | "fragment">;
 
 export function* splitIntoFragments(events: readonly Event[]): Generator<Fragment, void> {
   let [start, bytes] = [0, 0];
-  for (const [at, each] of events.entries()) {
-    const size = measureEvent(each);
+  for (const [index, event] of events.entries()) {
+    const size = measureEvent(event);
     bytes += size;
-    if (bytes <= fragmentBytesMax || at === start) continue;
-    yield { events: events.slice(start, at), fragment: true };
-    [start, bytes] = [at, size];
+    if (bytes <= fragmentBytesMax || index === start) continue;
+    yield { events: events.slice(start, index), fragment: true };
+    [start, bytes] = [index, size];
   }
   yield { events: events.slice(start), fragment: false };
 }
 
 export function measureEvent({ kv, prev_kv }: Event): number {
-  return [kv, prev_kv].reduce((sum, each) => sum + (each === null ? 0 : measureKeyValue(each)), 0);
+  return [kv, prev_kv].reduce((sum, pair) => sum + (pair === null ? 0 : measureKeyValue(pair)), 0);
 }

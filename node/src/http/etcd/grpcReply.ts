@@ -26,11 +26,11 @@ import { sendBacklog } from "./sendBacklog.ts";
 /** The stream for a call's responses, with the metrics that count them. */
 export type ReplyChannel = { readonly stream: Stream; readonly count: Count };
 
-const head = Buffer.concat([
+const responseHeaders = Buffer.concat([
   literal(":status", "200"),
   literal("content-type", "application/grpc"),
 ]);
-const succeeded = literal("grpc-status", "0");
+const successTrailers = literal("grpc-status", "0");
 /** The trailers have to fit into one frame. */
 const messageCharactersMax = 8_192;
 
@@ -47,7 +47,7 @@ export function replyOnce(
   { hasRoom }: { readonly hasRoom: boolean },
 ): void {
   const { stream } = channel;
-  if (replyWhole(stream, { head, message, trailers: succeeded })) {
+  if (replyWhole(stream, { head: responseHeaders, message, trailers: successTrailers })) {
     countSent(channel, message);
     return;
   }
@@ -56,7 +56,7 @@ export function replyOnce(
     countSent(channel, message);
     send(stream, frameMessage(message));
   } else sendMessage(channel, message);
-  finish(stream, succeeded);
+  finish(stream, successTrailers);
 }
 
 /** A message that is encoded while it is sent, no faster than the client reads it. */
@@ -68,7 +68,7 @@ export type LongMessage = {
   readonly sent: Promise<void>;
 };
 
-/** As much as the response budget counts for a long response. */
+/** The same amount that the response budget reserves for a long response. */
 const bufferedBytesMax = 2 * 1_024 * 1_024;
 
 export function sendLong(
@@ -81,7 +81,10 @@ export function sendLong(
   let sentBytes = 0;
   let wake = (): void => undefined;
 
-  /** A message begins with its length. So it is encoded twice, unless it is short enough to keep. */
+  /**
+   * Sends the message's length prefix. To know the length, the message is encoded twice, unless it is short enough to
+   * buffer.
+   */
   function* sendHead(values: ReadAhead): Steps<void> {
     let length = 0;
     const measured = yield* values.blank();
@@ -91,7 +94,7 @@ export function sendLong(
       length += part.length;
       if (length > bufferedBytesMax) buffered = null;
       buffered?.push(part);
-      // Counts as progress: the client has nothing to read yet.
+      // Measuring counts as progress, because the client has nothing to read yet.
       sentBytes += 1;
       yield;
     }
@@ -137,7 +140,7 @@ export function sendLong(
 
 /** Sent before the first message of a call with several responses. */
 export function replyHead(stream: Stream): void {
-  reply(stream, head, { isLast: false });
+  reply(stream, responseHeaders, { isLast: false });
 }
 
 /** @returns false if the client lags; `drain` is called once it has caught up */
@@ -155,9 +158,9 @@ export function sendMessage(channel: ReplyChannel, message: Uint8Array): boolean
 
 /** @param failure null if the call succeeded */
 export function replyEnd(stream: Stream, failure: Failure | null): void {
-  const trailers = failure === null ? succeeded : encodeTrailers(failure);
+  const trailers = failure === null ? successTrailers : encodeTrailers(failure);
   if (stream.hasHead) finish(stream, trailers);
-  else reply(stream, Buffer.concat([head, trailers]), { isLast: true });
+  else reply(stream, Buffer.concat([responseHeaders, trailers]), { isLast: true });
 }
 
 export function countReceived({ count }: ReplyChannel, message: Uint8Array): void {

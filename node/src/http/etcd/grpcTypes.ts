@@ -13,7 +13,7 @@ export type GrpcOptions = {
 };
 
 export type AdmittedCaller = {
-  /** A user's name; null for nobody, or while permissions are not enabled. */
+  /** A user's name; null for an anonymous caller, or while auth is disabled. */
   readonly caller: string | null;
   readonly token: string | undefined;
   /** Counts a message towards the caller's rate limit. */

@@ -43,24 +43,24 @@ export function watchHealth(
   call: Call,
   responses: ResponseStream<Response>,
 ): StreamHandler<Request> {
-  let last: Response["status"] | null = null;
+  let lastStatus: Response["status"] | null = null;
 
   function poll(request: Request): void {
     const status = getServingStatus(call, request);
-    if (status !== last) responses.send({ status });
-    last = status;
+    if (status !== lastStatus) responses.send({ status });
+    lastStatus = status;
   }
 
   return {
     receive(request) {
-      if (last !== null || call.signal.aborted) return;
+      if (lastStatus !== null || call.signal.aborted) return;
       const timer = setInterval(poll, pollIntervalMs, request).unref();
       toAbortSignal(call.signal).addEventListener("abort", () => clearInterval(timer));
       poll(request);
     },
     drained: () => undefined,
     finished() {
-      if (last === null) responses.end(new EtcdError("noMessage"));
+      if (lastStatus === null) responses.end(new EtcdError("noMessage"));
     },
   };
 }

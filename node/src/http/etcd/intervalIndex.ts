@@ -16,7 +16,7 @@ type Tree<Item> = Node<Item> | null;
 type Node<Item> = Interval & {
   /** Never empty. */
   readonly items: Set<Item>;
-  /** At least that of the children. */
+  /** At least as high as the priorities of the node's children. */
   readonly priority: number;
   /** The greatest `to` in this subtree; null if an interval has no end. */
   end: Bytes | null;
@@ -48,17 +48,17 @@ export function removeItem<Item>(index: IntervalIndex<Item>, interval: Interval,
 
 /** The items whose interval contains `key`, each once for every such interval. */
 export function itemsAt<Item>({ byKey, root }: IntervalIndex<Item>, key: Bytes): Item[] {
-  const found = [...(byKey.get(key) ?? [])];
-  collect(root, key, found);
-  return found;
+  const matches = [...(byKey.get(key) ?? [])];
+  collect(root, key, matches);
+  return matches;
 }
 
-function collect<Item>(node: Tree<Item>, key: Bytes, found: Item[]): void {
+function collect<Item>(node: Tree<Item>, key: Bytes, matches: Item[]): void {
   if (node === null || (node.end !== null && node.end <= key)) return;
-  collect(node.left, key, found);
+  collect(node.left, key, matches);
   if (node.from > key) return;
-  if (node.to === null || key < node.to) for (const item of node.items) found.push(item);
-  collect(node.right, key, found);
+  if (node.to === null || key < node.to) for (const item of node.items) matches.push(item);
+  collect(node.right, key, matches);
 }
 
 function withItem<Item>(node: Tree<Item>, interval: Interval, item: Item): Node<Item> {

@@ -22,7 +22,7 @@ export function toJson<Value>({ fields }: Message<Value>, value: Value): object 
     const fieldValue = (value as Readonly<Record<string, unknown>>)[name];
     if (!isIncluded(field, fieldValue)) continue;
     json[name] = field.repeated
-      ? (fieldValue as readonly unknown[]).map((each) => fieldToJson(field, each))
+      ? (fieldValue as readonly unknown[]).map((item) => fieldToJson(field, item))
       : fieldToJson(field, fieldValue);
   }
   return json;
@@ -55,10 +55,10 @@ export function* jsonPieces(schema: Message<unknown>, value: unknown): Generator
 
 function* listPieces(field: Field, values: readonly unknown[]): Generator<string, void> {
   let separator = "[";
-  for (const each of values) {
+  for (const item of values) {
     yield separator;
     separator = ",";
-    yield* fieldPieces(field, each);
+    yield* fieldPieces(field, item);
   }
   yield "]";
 }
@@ -101,7 +101,7 @@ function parseMessage(
     if (fieldValue === undefined || fieldValue === null) value[name] = field.initial;
     else if (!field.repeated) value[name] = parseField(field, fieldValue, { name, depth });
     else if (Array.isArray(fieldValue)) {
-      value[name] = fieldValue.map((each) => parseField(field, each, { name, depth }));
+      value[name] = fieldValue.map((item) => parseField(field, item, { name, depth }));
     } else throw new MalformedError(`${name}: expected an array`);
   }
   return value;
@@ -155,8 +155,8 @@ function parseInteger(
 }
 
 function parseEnum(names: Names, json: unknown, name: string): string {
-  const known = typeof json === "number" ? names[json] : names.find((each) => each === json);
-  if (known !== undefined) return known;
+  const enumName = typeof json === "number" ? names[json] : names.find((item) => item === json);
+  if (enumName !== undefined) return enumName;
   throw new MalformedError(`${name}: expected one of ${names.join(", ")}`);
 }
 

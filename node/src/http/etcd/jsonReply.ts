@@ -18,10 +18,10 @@ export function createJsonConsumer(response: ServerResponse): JsonConsumer {
       return this.piecesWritten;
     },
     cut: () => response.destroy(slowReaderError),
-    onOver(leave) {
+    onOver(releaseBudget) {
       this.hasRoom = true;
-      if (response.destroyed) leave();
-      else response.once("close", leave);
+      if (response.destroyed) releaseBudget();
+      else response.once("close", releaseBudget);
     },
   };
 }
@@ -32,7 +32,7 @@ const drainTimeoutMs = 30_000;
 
 /** @returns once the client reads more, or is gone */
 async function untilDrained(response: ServerResponse): Promise<void> {
-  // It may have emitted `close` already.
+  // The response may have emitted `close` already.
   if (response.destroyed) return;
   const { promise, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(() => response.destroy(slowReaderError), drainTimeoutMs);
@@ -44,8 +44,8 @@ async function untilDrained(response: ServerResponse): Promise<void> {
 
 /** Largest piece that is written at once. */
 const pieceBytes = 131_072;
-/** About 0.3 ms of work. */
-const encodedAtOnce = 32_768;
+/** Characters encoded per step, which takes about 0.3 ms. */
+const charactersPerStep = 32_768;
 
 /** A response up to this size has its length in the headers. A longer one is encoded while it is sent. */
 const encodedAheadBytes = 2_097_152;
@@ -56,7 +56,7 @@ export function sendJsonInPieces(
   schema: Message<unknown>,
   value: unknown,
 ): Promise<void> {
-  return withTexts(schema, value, (texts) => writeResponse(destination, texts));
+  return withJsonSource(schema, value, (source) => writeResponse(destination, source));
 }
 
 /** Sends one long response of a streaming call. */
@@ -65,15 +65,15 @@ export function sendResult(
   schema: Message<unknown>,
   value: unknown,
 ): Promise<void> {
-  return withTexts(schema, value, (texts) => writeResult(response, texts));
+  return withJsonSource(schema, value, (source) => writeResult(response, source));
 }
 
-type Texts = { readonly pieces: Iterator<string>; readonly values: ReadAhead };
+type JsonSource = { readonly pieces: Iterator<string>; readonly values: ReadAhead };
 
-async function withTexts(
+async function withJsonSource(
   schema: Message<unknown>,
   value: unknown,
-  write: (texts: Texts) => Promise<void>,
+  write: (source: JsonSource) => Promise<void>,
 ): Promise<void> {
   const started = clientWork.runSteps(startReadAhead(value));
   const values = started instanceof Promise ? await started : started;
@@ -86,10 +86,10 @@ async function withTexts(
 
 async function writeResponse(
   { response, taker: consumer }: JsonDestination,
-  texts: Texts,
+  source: JsonSource,
 ): Promise<void> {
   for (;;) {
-    const encoded = clientWork.runSteps(encodePieces(texts, encodedAheadBytes));
+    const encoded = clientWork.runSteps(encodePieces(source, encodedAheadBytes));
     const { pieces, isLast } = encoded instanceof Promise ? await encoded : encoded;
     if (response.destroyed) return;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
@@ -108,10 +108,10 @@ async function writeResponse(
   }
 }
 
-async function writeResult(response: ServerResponse, texts: Texts): Promise<void> {
+async function writeResult(response: ServerResponse, source: JsonSource): Promise<void> {
   response.write('{"result":');
   for (let isDone = false; !isDone; ) {
-    const { pieces, isLast } = await clientWork.runSteps(encodePieces(texts, pieceBytes));
+    const { pieces, isLast } = await clientWork.runSteps(encodePieces(source, pieceBytes));
     if (response.destroyed || response.writableEnded) return;
     for (const piece of pieces) response.write(piece);
     if (isLast) response.write("}\n");
@@ -120,37 +120,37 @@ async function writeResult(response: ServerResponse, texts: Texts): Promise<void
   }
 }
 
-/** Takes texts until they have about `bytesMax`, or none is left. */
+/** Encodes JSON until about `bytesMax` bytes have been produced, or the response is complete. */
 function* encodePieces(
-  texts: Texts,
+  source: JsonSource,
   bytesMax: number,
 ): Steps<{ readonly pieces: Buffer[]; readonly isLast: boolean }> {
   const pieces: Buffer[] = [];
   let [text, yieldedAt, length] = ["", 0, 0];
-  const cut = (): void => {
+  const flushText = (): void => {
     const bytes = Buffer.from(text);
-    for (let at = 0; at < bytes.length; at += pieceBytes) {
-      pieces.push(bytes.subarray(at, at + pieceBytes));
+    for (let offset = 0; offset < bytes.length; offset += pieceBytes) {
+      pieces.push(bytes.subarray(offset, offset + pieceBytes));
     }
     [text, yieldedAt] = ["", 0];
   };
-  yield* texts.values.load();
+  yield* source.values.load();
   while (length < bytesMax) {
-    const next = texts.pieces.next();
+    const next = source.pieces.next();
     if (next.done === true) break;
     text += next.value;
     length += next.value.length;
-    if (text.length - yieldedAt < encodedAtOnce) continue;
+    if (text.length - yieldedAt < charactersPerStep) continue;
     yieldedAt = text.length;
-    if (text.length >= pieceBytes) cut();
+    if (text.length >= pieceBytes) flushText();
     yield;
-    yield* texts.values.load();
+    yield* source.values.load();
   }
-  cut();
+  flushText();
   return { pieces, isLast: length < bytesMax };
 }
 
 export function writeHead(response: ServerResponse, status: number, length: number | null): void {
-  const known = length === null ? {} : { "content-length": length };
-  response.writeHead(status, { "content-type": "application/json", ...known });
+  const lengthHeader = length === null ? {} : { "content-length": length };
+  response.writeHead(status, { "content-type": "application/json", ...lengthHeader });
 }

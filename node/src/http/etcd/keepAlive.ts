@@ -16,22 +16,22 @@ type Request = ValueOf<typeof leaseKeepAliveRequest>;
 type Response = ValueOf<typeof leaseKeepAliveResponse>;
 const messages = { request: leaseKeepAliveRequest, response: leaseKeepAliveResponse };
 
-/** Maximum number of pending requests of one client, which should wait for its responses. */
+/** Maximum number of pending requests of one client. A well-behaved client waits for its responses. */
 const waitingMax = 10_000;
 
 /**
- * Checks before anything is proposed. Anybody may send a keep-alive, so if a missing lease made a log entry, anonymous
- * clients could fill the log.
+ * Checks that the leases exist before anything is proposed. Anybody may send a keep-alive, so if one for a missing
+ * lease created a log entry, anonymous clients could fill the log.
  */
 export async function checkLeasesExist(call: Call, leases: readonly Bytes[]) {
   const read = (consistency: "local" | "linearizable") =>
     call.service.store.read(
       consistency,
-      ({ system }, at) => ({
+      ({ system }, index) => ({
         areGranted: leases.map(
-          (lease) => versionAt(system, leaseRecordKey(lease), at.system) !== null,
+          (lease) => versionAt(system, leaseRecordKey(lease), index.system) !== null,
         ),
-        revision: at.data,
+        revision: index.data,
       }),
       { waitsForLeader: false },
     );
@@ -41,56 +41,56 @@ export async function checkLeasesExist(call: Call, leases: readonly Bytes[]) {
     : await retryWithoutLeader(call, () => read("linearizable"));
 }
 
-/** Requests of one client that are handled together, so that they share the leader's confirmation. */
+/** Maximum number of one client's requests that are handled together, so that they share the leader's confirmation. */
 const batchMax = 256;
 
 export function keepAlive(
   call: Call,
   responseStream: ResponseStream<Response>,
 ): StreamHandler<Request> {
-  const waiting: Request[] = [];
-  // One batch after the other, so that answers come in the order of the requests.
-  let working: Promise<void> | null = null;
+  const pendingRequests: Request[] = [];
+  // Batches are handled one at a time, so that responses are sent in the order of the requests.
+  let currentRun: Promise<void> | null = null;
 
-  async function renewWaiting(): Promise<void> {
+  async function renewPending(): Promise<void> {
     try {
-      while (waiting.length > 0) {
-        // This ends the wait at a member that is cut off. The client then renews its lease elsewhere.
+      while (pendingRequests.length > 0) {
+        // The timeout ends the wait on a partitioned member. The client then renews its lease through another member.
         const signal = AbortSignal.any([
           toAbortSignal(call.signal),
           AbortSignal.timeout(callMsMax),
         ]);
-        const responses = await renewAll({ ...call, signal }, waiting.splice(0, batchMax));
+        const responses = await renewAll({ ...call, signal }, pendingRequests.splice(0, batchMax));
         for (const response of responses) responseStream.send(response);
       }
     } catch (error) {
-      waiting.length = 0;
+      pendingRequests.length = 0;
       responseStream.end(error);
     }
-    working = null;
+    currentRun = null;
   }
 
   return {
     receive(request) {
-      if (waiting.length >= waitingMax) {
+      if (pendingRequests.length >= waitingMax) {
         responseStream.end(new EtcdError("tooManyRequests"));
         return;
       }
-      waiting.push(request);
+      pendingRequests.push(request);
       // Starts after the other requests that have arrived with this one.
-      working ??= Promise.resolve().then(renewWaiting);
+      currentRun ??= Promise.resolve().then(renewPending);
     },
     drained: () => undefined,
-    finished: () => void Promise.resolve(working).then(() => responseStream.end()),
+    finished: () => void Promise.resolve(currentRun).then(() => responseStream.end()),
   };
 }
 
 async function renewAll(call: Call, requests: readonly Request[]): Promise<Response[]> {
   const leases = requests.map(({ ID }) => encodeLeaseId(ID));
   const { areGranted, revision } = await checkLeasesExist(call, leases);
-  const renewals = requests.map(async (request, at) => {
+  const renewals = requests.map(async (request, index) => {
     const { ID } = request;
-    if (!areGranted[at]) return { header: createResponseHeader(call, revision), ID, TTL: 0 };
+    if (!areGranted[index]) return { header: createResponseHeader(call, revision), ID, TTL: 0 };
     const { header, TTL } = await executeCommand(call, "etcd/lease-keep-alive", messages, request);
     return { header: createResponseHeader(call, header?.revision ?? 0), ID, TTL };
   });

@@ -47,22 +47,23 @@ export function getQueueInterval(name: Bytes): Interval {
 }
 
 /**
- * Waits until all earlier entries are gone. A lease has one entry, so a client that asks again gets the same one.
+ * Waits until all earlier entries are deleted. Each lease has one entry, so a client that repeats its request gets the
+ * same entry.
  *
- * @throws EtcdError `lost`, if the entry itself is gone, for example with its lease
+ * @throws EtcdError `lostError`, if the entry itself is deleted, for example because its lease expired
  */
 export async function enqueueAndWait(
   call: Call,
   request: QueueRequest,
-  lost: EtcdErrorName,
+  lostError: EtcdErrorName,
 ): Promise<QueueEntry> {
   const entry = await enqueue(call, request);
   try {
-    await waitUntilFirst(call, entry, lost);
+    await waitUntilFirst(call, entry, lostError);
     return entry;
   } catch (error) {
     const signal = AbortSignal.timeout(cleanupTimeoutMs);
-    // If this fails, the entry goes with its lease.
+    // If this fails, the entry is deleted when its lease ends.
     executeIfHeld({ ...call, signal }, entry, deleteOp(entry)).catch(() => undefined);
     throw error;
   }
@@ -108,7 +109,7 @@ export function deleteOp({ key }: Pick<QueueEntry, "key">): schema.RequestOp {
   return operation({ request_delete_range: create(schema.deleteRangeRequest, { key }) });
 }
 
-/** Without a lease in `entry`, the key keeps its own. */
+/** If the entry's lease is 0, the key keeps its current lease. */
 export function putOp({ key, lease }: Pick<QueueEntry, "key" | "lease">, value: Bytes) {
   const ignore_lease = lease === 0n;
   const request_put = create(schema.putRequest, { key, value, lease, ignore_lease });
@@ -119,37 +120,44 @@ function operation(op: Partial<schema.RequestOp>): schema.RequestOp {
   return create(schema.requestOp, op);
 }
 
-/** @throws EtcdError `lost`; deadline if the call ends first */
-async function waitUntilFirst(call: Call, entry: QueueEntry, lost: EtcdErrorName): Promise<void> {
+/** @throws EtcdError `lostError`; deadline if the call ends first */
+async function waitUntilFirst(
+  call: Call,
+  entry: QueueEntry,
+  lostError: EtcdErrorName,
+): Promise<void> {
   while (!call.signal.aborted) {
-    const awaited = await call.service.store.read("local", (store, at) =>
+    const keysToWatch = await call.service.store.read("local", (store, at) =>
       clientWork.runSteps(
-        runUnlessCompacted(findAwaited(entry, store.data, at, lost), { store, at }),
+        runUnlessCompacted(findKeysToWatch(entry, store.data, at, lostError), { store, at }),
       ),
     );
-    if (awaited === null) continue;
-    if (awaited.intervals.length === 0) return;
-    await waitForChange(call, awaited);
+    if (keysToWatch === null) continue;
+    if (keysToWatch.intervals.length === 0) return;
+    await waitForChange(call, keysToWatch);
   }
   throw new EtcdError("deadline");
 }
 
 /** @returns the keys that have to change before the entry can be first; none if it is first */
-function* findAwaited(
+function* findKeysToWatch(
   { queue, key, since }: QueueEntry,
   data: Keyspace,
   at: Moment,
-  lost: EtcdErrorName,
+  lostError: EtcdErrorName,
 ): Steps<ReadKeys> {
   const revision = at.data;
-  // This node may not have heard of the entry yet.
+  // This node may not have applied the entry yet.
   if (revision < since) return { intervals: [singleKey(key)], revision };
-  if (versionAt(data, key, revision)?.createRevision !== since) throw new EtcdError(lost);
-  const ahead = yield* findPredecessor(data, queue, at, since);
-  return { intervals: ahead === null ? [] : [singleKey(key), singleKey(ahead.key)], revision };
+  if (versionAt(data, key, revision)?.createRevision !== since) throw new EtcdError(lostError);
+  const predecessor = yield* findPredecessor(data, queue, at, since);
+  return {
+    intervals: predecessor === null ? [] : [singleKey(key), singleKey(predecessor.key)],
+    revision,
+  };
 }
 
-/** Waiting for a single predecessor means that each departure wakes few clients. */
+/** Each client watches only its direct predecessor, so that deleting an entry wakes few clients. */
 function* findPredecessor(
   data: Keyspace,
   queue: Interval,

@@ -56,7 +56,10 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
   ),
 };
 
-/** The version of etcd that nodes speak, and the one before it, which is all that etcd accepts as a target. */
+/**
+ * The etcd version that nodes implement, and the previous version, which is the only downgrade target that etcd
+ * accepts.
+ */
 const versions = { own: "3.5", before: "3.4" };
 
 /** Members are downgraded one by one without preparation, so a downgrade is never in progress. */
@@ -69,12 +72,12 @@ function downgrade({ action, version }: ValueOf<typeof schema.downgradeRequest>)
   return { version: versions.own };
 }
 
-/** About 0.3 ms of work. */
-const keysAtOnce = 256;
+/** Keys hashed per step, which takes about 0.3 ms. */
+const keysPerStep = 256;
 
 /** Hashes all keys at a revision, with the same result at every member. @param requested 0 for the newest revision */
 async function hashKeys({ service, signal }: Call, requested: number) {
-  const begin = (store: Store, at: Moment, lookup: Lookup) => {
+  const resolveSnapshot = (store: Store, at: Moment, lookup: Lookup) => {
     const revision = resolveRevision(readingAt(store, at), requested);
     return { store, revision, compacted: compactedBefore(lookup, requested) ?? at.compacted };
   };
@@ -82,8 +85,8 @@ async function hashKeys({ service, signal }: Call, requested: number) {
     // With a linearizable read, members that are queried in turn hash the same revision. A member that is cut off uses
     // its own store.
     const { store, compacted, revision } = await service.store
-      .read("linearizable", begin, { waitsForLeader: false })
-      .catch(() => service.store.read("local", begin));
+      .read("linearizable", resolveSnapshot, { waitsForLeader: false })
+      .catch(() => service.store.read("local", resolveSnapshot));
     const steps = runUnlessCompacted(hashSteps(store, revision, signal), {
       store,
       at: { data: revision },
@@ -97,14 +100,14 @@ async function hashKeys({ service, signal }: Call, requested: number) {
 
 function* hashSteps(store: Store, revision: number, signal: Call["signal"]): Steps<number> {
   let hash = 0;
-  let rest: Interval | null = prefixInterval(noBytes);
-  while (rest !== null) {
-    const page = readKeyPage(store.data, rest, revision, keysAtOnce);
+  let remainingRange: Interval | null = prefixInterval(noBytes);
+  while (remainingRange !== null) {
+    const page = readKeyPage(store.data, remainingRange, revision, keysPerStep);
     yield* visitLoaded(page.versions, (version) => {
       hash = crc32(encode(keyValue, toKeyValue(version)), hash);
       return !signal.aborted;
     });
-    rest = page.rest;
+    remainingRange = page.rest;
     yield;
     if (signal.aborted) throw new EtcdError("deadline");
   }
@@ -113,7 +116,7 @@ function* hashSteps(store: Store, revision: number, signal: Call["signal"]): Ste
 
 const pollIntervalMs = 20;
 
-/** Hands over by the contract, like an orderly shutdown. */
+/** Transfers leadership through the contract, as a graceful shutdown does. */
 async function moveLeader({ service, signal }: Call, target: bigint): Promise<void> {
   const member = service.members().find(({ wallet }) => toEtcdId(wallet) === target);
   if (service.status().role !== "leader") throw new EtcdError("notLeader");

@@ -10,8 +10,8 @@ import type { Call } from "./context.ts";
 /** Keys as they were read at `revision`. The intervals do not overlap. */
 export type ReadKeys = { readonly intervals: readonly Interval[]; readonly revision: number };
 
-/** About 0.2 ms of work. */
-const checkedMax = 2_000;
+/** Maximum number of changes that are checked, which takes about 0.2 ms. */
+const checkedChangesMax = 2_000;
 
 /**
  * Resolves once one of the keys has changed after they were read. It also resolves if that is no longer known, for
@@ -51,7 +51,8 @@ function mayHaveChanged({ intervals, revision }: ReadKeys, { data }: Store, at: 
   for (const { key, modRevision } of changesAfter(data, revision)) {
     if (modRevision > at.data) break;
     checked += 1;
-    if (checked > checkedMax || intervals.some((interval) => isWithin(key, interval))) return true;
+    if (checked > checkedChangesMax || intervals.some((interval) => isWithin(key, interval)))
+      return true;
   }
   return false;
 }

@@ -21,9 +21,12 @@ import { watch } from "./watch.ts";
 
 type Request = ValueOf<typeof leaderRequest>;
 
-/** About 0.2 ms of work. */
-const addedAtOnce = 500;
-/** The values of later candidates are read when they lead. */
+/** Candidates added per step, which takes about 0.2 ms. */
+const candidatesPerStep = 500;
+/**
+ * Number of candidates whose values are read in advance. The value of a later candidate is read when it becomes the
+ * leader.
+ */
 const readCandidatesMax = 16;
 const oldestFirst = (a: Version, b: Version): number => a.createRevision - b.createRevision;
 
@@ -31,20 +34,20 @@ export function observe(
   call: Call,
   responses: ResponseStream<ValueOf<typeof leaderResponse>>,
 ): StreamHandler<Request> {
-  /** The oldest comes first, because a map keeps the order of insertion. */
+  /** The candidates, oldest first, because a map keeps the order of insertion. */
   const candidates = new Map<Bytes, KeyValue>();
   let lastSent: KeyValue | null = null;
   let hasRequest = false;
-  const watching = watch(call, { send: onWatchResponse, end: responses.end });
+  const watchHandler = watch(call, { send: onWatchResponse, end: responses.end });
 
   /** @returns whether the client keeps up */
   function sendLeader(revision: number): boolean {
-    const [first] = candidates.values();
-    const isNew = first !== undefined && first !== lastSent;
-    lastSent = first ?? null;
+    const [leaderEntry] = candidates.values();
+    const isNew = leaderEntry !== undefined && leaderEntry !== lastSent;
+    lastSent = leaderEntry ?? null;
     if (!isNew) return true;
     const header = createResponseHeader(call, revision);
-    return responses.send(create(leaderResponse, { header, kv: first }));
+    return responses.send(create(leaderResponse, { header, kv: leaderEntry }));
   }
 
   function onWatchResponse({ header, events, canceled }: WatchResponse): boolean {
@@ -69,7 +72,7 @@ export function observe(
       candidates.clear();
       for (const version of yield* sortSteps(versions, oldestFirst)) {
         candidates.set(version.key, toKeyValue(version));
-        if (candidates.size % addedAtOnce === 0) yield;
+        if (candidates.size % candidatesPerStep === 0) yield;
       }
       yield* readValues([...candidates.values()].slice(0, readCandidatesMax));
       return { revision: at.data };
@@ -80,7 +83,7 @@ export function observe(
       range_end: queue.to ?? toBytes("\0"),
       start_revision: revision + 1,
     });
-    watching.receive(create(watchRequest, { create_request }));
+    watchHandler.receive(create(watchRequest, { create_request }));
   }
 
   return {
@@ -89,7 +92,7 @@ export function observe(
       hasRequest = true;
       start(request).catch(responses.end);
     },
-    drained: watching.drained,
+    drained: watchHandler.drained,
     finished() {
       if (!hasRequest) responses.end(new EtcdError("noMessage"));
     },

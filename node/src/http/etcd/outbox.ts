@@ -21,7 +21,7 @@ export type Outbox = Required<Pick<ResponseStream<unknown>, "send" | "sendLong" 
   drained(): void;
 };
 
-/** Separate from the budget for ranges, which have deadlines. */
+/** The memory budget for streams. It is separate from the budget for range requests, which have deadlines. */
 const streamBudget = createResponseBudget({
   bytesMax: 32 * 1_024 * 1_024,
   waitingMax: 10_000,
@@ -30,49 +30,49 @@ const streamBudget = createResponseBudget({
 
 export function createOutbox(transport: Transport, budget = streamBudget): Outbox {
   const { address, disconnect: cut, progress, signal } = transport;
-  const afterSending: (() => void)[] = [];
-  const waiting: (() => unknown)[] = [];
+  const pendingReleases: (() => void)[] = [];
+  const queuedSends: (() => unknown)[] = [];
   let bytes = 0;
 
   async function sendAll(): Promise<void> {
     try {
-      for (const send of waiting) await send();
+      for (const send of queuedSends) await send();
     } catch {
       cut();
     }
-    waiting.length = 0;
+    queuedSends.length = 0;
     bytes = 0;
-    sendBacklog.release(waiting);
-    for (const free of afterSending.splice(0)) free();
+    sendBacklog.release(queuedSends);
+    for (const releaseReservation of pendingReleases.splice(0)) releaseReservation();
     transport.drained();
   }
 
   return {
     send(response) {
-      if (waiting.length === 0) return transport.send(response);
-      waiting.push(() => transport.send(response));
+      if (queuedSends.length === 0) return transport.send(response);
+      queuedSends.push(() => transport.send(response));
       return false;
     },
     sendLong(response, heldBytes) {
       bytes += heldBytes;
-      if (bytes > 0) sendBacklog.track(waiting, { address, bytes, disconnect: cut });
-      if (waiting.push(() => transport.sendLong(response)) === 1) void sendAll();
+      if (bytes > 0) sendBacklog.track(queuedSends, { address, bytes, disconnect: cut });
+      if (queuedSends.push(() => transport.sendLong(response)) === 1) void sendAll();
     },
     reserve(reservedBytes) {
-      let free = (): void => undefined;
+      let releaseReservation = (): void => undefined;
       const onDone = (callback: () => void) => {
-        free = callback;
+        releaseReservation = callback;
       };
       return {
         turn: budget.enter({ progress, cut, onOver: onDone }, reservedBytes, signal),
         release() {
-          if (waiting.length === 0) free();
-          else afterSending.push(free);
+          if (queuedSends.length === 0) releaseReservation();
+          else pendingReleases.push(releaseReservation);
         },
       };
     },
     drained() {
-      if (waiting.length === 0) transport.drained();
+      if (queuedSends.length === 0) transport.drained();
     },
   };
 }

@@ -1,9 +1,11 @@
 /**
- * Checks passwords, at about 50 ms of a core each. Guessing must not keep others from signing in.
+ * Checks passwords, which takes about 50 ms of CPU time each. Password guessing must not keep other users from signing
+ * in.
  *
- * Checks take turns, and a wrong password is reported late, one after another. So most guesses from one address wait
- * for that report, and few for a check. Once a user's password was right here, checking it costs next to nothing until
- * it changes. So a flood of guesses at `root` soon no longer delays whoever knows the password.
+ * Checks go through a fair queue, and wrong passwords are reported after a delay, one at a time. So most guesses from
+ * one address wait for their failure report, and few occupy the queue. Once this node has seen a user's correct
+ * password, further checks are almost free until the password changes. So a flood of guesses for `root` soon stops
+ * delaying the user who knows the password.
  */
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
@@ -16,20 +18,23 @@ export type Credentials = { readonly name: string; readonly password: string };
 
 const derive = promisify<string, Buffer, number, Buffer>(scrypt);
 const hashBytes = 32;
-/** Longest name and password together, because they are held until their turn. */
+/** Maximum combined length of name and password, because both stay in memory while they are queued. */
 const lengthMax = 1_024;
 const hashQueue = createFairQueue(2_000);
-/** Pause before a check that costs nothing: at most 500 guesses a second. */
-const guessMs = 2;
-/** Delay before a wrong password is reported, also for cheap checks, and between reports for one name and address. */
+/** Pause before a check against the cache, which allows at most 500 guesses a second. */
+const cachedCheckDelayMs = 2;
+/**
+ * Delay before a wrong password is reported, even after a cached check. It is also the minimum time between reports for
+ * one name and address.
+ */
 const failureDelayMs = 250;
-/** Longest delay, for the last of many guesses. */
+/** Maximum delay of a report, however many guesses are waiting. */
 const failureDelayMsMax = 15_000;
 /** When the last report for each name and address is due. */
 const failureDueMs = new Map<string, number>();
 
 /** The users who signed in here, each with a MAC of the right password. */
-const verified = new Map<string, { readonly storedHash: string; readonly mark: Buffer }>();
+const verifiedUsers = new Map<string, { readonly storedHash: string; readonly mark: Buffer }>();
 const macSecret = randomBytes(32);
 
 /** The stored form of a password: hashed and salted. */
@@ -55,35 +60,40 @@ export async function verifyPassword(
   storedHash: string | null,
 ): Promise<boolean> {
   const { name, password } = checkLength(credentials);
-  const soonestMs = performance.now() + failureDelayMs;
-  // Made-up names share one turn; otherwise they would have most of the turns.
+  const earliestReportMs = performance.now() + failureDelayMs;
+  // All unknown names share one lane of the queue. Otherwise they would get most of the turns.
   const requester = { ...call, name: storedHash === null ? "" : name };
-  const isCorrect = await hashQueue(requester, () => check(name, password, storedHash ?? ""));
-  if (!isCorrect) await delayFailure(`${call.address} ${name}`, soonestMs);
+  const isCorrect = await hashQueue(requester, () =>
+    checkPassword(name, password, storedHash ?? ""),
+  );
+  if (!isCorrect) await delayFailure(`${call.address} ${name}`, earliestReportMs);
   return isCorrect;
 }
 
-async function delayFailure(guesser: string, soonestMs: number): Promise<void> {
+async function delayFailure(clientKey: string, earliestReportMs: number): Promise<void> {
   const nowMs = performance.now();
-  const turnMs = Math.max(soonestMs, (failureDueMs.get(guesser) ?? 0) + failureDelayMs);
-  const dueMs = Math.min(turnMs, nowMs + failureDelayMsMax);
-  failureDueMs.set(guesser, dueMs);
+  const nextSlotMs = Math.max(
+    earliestReportMs,
+    (failureDueMs.get(clientKey) ?? 0) + failureDelayMs,
+  );
+  const dueMs = Math.min(nextSlotMs, nowMs + failureDelayMsMax);
+  failureDueMs.set(clientKey, dueMs);
   await pause(Math.max(0, dueMs - nowMs), undefined, { ref: false });
-  if (failureDueMs.get(guesser) === dueMs) failureDueMs.delete(guesser);
+  if (failureDueMs.get(clientKey) === dueMs) failureDueMs.delete(clientKey);
 }
 
-async function check(name: string, password: string, storedHash: string): Promise<boolean> {
+async function checkPassword(name: string, password: string, storedHash: string): Promise<boolean> {
   const mac = createHmac("sha256", macSecret).update(password).digest();
-  const known = verified.get(name);
-  if (known?.storedHash === storedHash) {
-    await pause(guessMs);
-    return timingSafeEqual(known.mark, mac);
+  const cached = verifiedUsers.get(name);
+  if (cached?.storedHash === storedHash) {
+    await pause(cachedCheckDelayMs);
+    return timingSafeEqual(cached.mark, mac);
   }
   const [, salt = "00", hash = ""] = storedHash.split(":");
   const expected = Buffer.from(hash, "hex");
-  const found = await derive(password, Buffer.from(salt, "hex"), hashBytes);
-  const isCorrect = expected.length === found.length && timingSafeEqual(expected, found);
-  if (isCorrect) verified.set(name, { storedHash, mark: mac });
+  const actual = await derive(password, Buffer.from(salt, "hex"), hashBytes);
+  const isCorrect = expected.length === actual.length && timingSafeEqual(expected, actual);
+  if (isCorrect) verifiedUsers.set(name, { storedHash, mark: mac });
   return isCorrect;
 }
 

@@ -24,7 +24,8 @@ function relay(call: Call, request: Uint8Array): Promise<Uint8Array> {
   return sendTransaction(call, wrapPut(encoded)).then(
     ({ result }) => withMemberHeader(call, unwrapPutResponse(result)),
     (error: unknown) => {
-      // If the leader cannot read a request, its refusal lacks etcd's code. Decoding it here gives the fault its code.
+      // If the leader cannot decode a request, its error lacks etcd's status code. Decoding the request here throws the
+      // error with the right code.
       decode(putRequest, encodeLatin1(encoded));
       throw error;
     },

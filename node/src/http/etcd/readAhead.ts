@@ -9,27 +9,29 @@ import type { Steps } from "../../store/steps.ts";
 import { loadAhead, needsLoading, type StoredVersion } from "../../store/storedValues.ts";
 
 export type ReadAhead = {
-  /** Take these steps before each 32 KiB that are encoded. */
+  /** Run this before encoding each 32 KiB of the response. */
   load(): Steps<void>;
   /** The response with zeros in place of the values that are in files. Its encoding is as long as the real one. */
   blank(): Steps<unknown>;
   release(): void;
 };
 
-/** The responses of a range and of a watch. No other has values that are still unread. */
+/**
+ * The response of a range or of a watch. Only these responses can contain values that have not been read from disk yet.
+ */
 type LongResponse = { readonly kvs?: readonly KeyValue[]; readonly events?: readonly Event[] };
 
-/** An encoder takes this much, and one more event with two values. */
-const neededBytes = 32_768;
+/** Bytes consumed per encoding step. A step may exceed this by one event, which has two values. */
+const bytesPerEncodingStep = 32_768;
 const valuesInEvent = 2;
-const listedAtOnce = 2_000;
+const itemsPerStep = 2_000;
 
 export function* startReadAhead(message: unknown): Steps<ReadAhead> {
   const response = message as LongResponse;
   const unread: StoredKeyValue[] = [];
   const versions: StoredVersion[] = [];
   let release: (() => void) | null = null;
-  let next = 0;
+  let nextIndex = 0;
 
   function add(kv: KeyValue | null): void {
     if (!isUnread(kv)) return;
@@ -43,13 +45,17 @@ export function* startReadAhead(message: unknown): Steps<ReadAhead> {
 
   return {
     *load() {
-      while (unread[next]?.isTaken === true) next += 1;
-      let [bytes, beyond] = [0, 0];
-      for (let at = next; at < versions.length && beyond < valuesInEvent; at += 1) {
-        const version = versions[at] ?? null;
-        if (needsLoading(version)) yield* loadAhead(versions, at);
-        if (bytes >= neededBytes) beyond += 1;
-        bytes += versions[at]?.valueBytes ?? 0;
+      while (unread[nextIndex]?.isTaken === true) nextIndex += 1;
+      let [bytes, extraValues] = [0, 0];
+      for (
+        let index = nextIndex;
+        index < versions.length && extraValues < valuesInEvent;
+        index += 1
+      ) {
+        const version = versions[index] ?? null;
+        if (needsLoading(version)) yield* loadAhead(versions, index);
+        if (bytes >= bytesPerEncodingStep) extraValues += 1;
+        bytes += versions[index]?.valueBytes ?? 0;
       }
     },
     *blank() {
@@ -84,6 +90,6 @@ function* mapInSteps<Item, Result>(
   map: (item: Item) => Result,
 ): Steps<Result[]> {
   const results: Result[] = [];
-  for (const item of items) if (results.push(map(item)) % listedAtOnce === 0) yield;
+  for (const item of items) if (results.push(map(item)) % itemsPerStep === 0) yield;
   return results;
 }

@@ -26,17 +26,17 @@ export function sendTransaction(call: Call, command: Bytes): Promise<CommandResu
 export function withMemberHeader(call: Call, response: string): Uint8Array {
   const memberHeader = encodedMemberHeader(call);
   const end = headerEnd(response);
-  const whole = Buffer.allocUnsafe(response.length + memberHeader.length);
-  whole.write(response.slice(0, end), 0, "latin1");
-  whole[1] = end - 2 + memberHeader.length;
-  whole.set(memberHeader, end);
-  whole.write(response.slice(end), end + memberHeader.length, "latin1");
-  return whole;
+  const combined = Buffer.allocUnsafe(response.length + memberHeader.length);
+  combined.write(response.slice(0, end), 0, "latin1");
+  combined[1] = end - 2 + memberHeader.length;
+  combined.set(memberHeader, end);
+  combined.write(response.slice(end), end + memberHeader.length, "latin1");
+  return combined;
 }
 
 let lastEncoded: { readonly of: Header; readonly bytes: Uint8Array } | null = null;
 
-/** Encoded once for all answers of a term. */
+/** The header is encoded once for all responses of a term. */
 function encodedMemberHeader({ service }: Call): Uint8Array {
   const member = getMemberHeader(service);
   if (lastEncoded?.of !== member) lastEncoded = { of: member, bytes: encode(header, member) };

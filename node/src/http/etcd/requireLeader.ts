@@ -6,20 +6,20 @@
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 
-type End = (error: EtcdError) => void;
+type EndStream = (error: EtcdError) => void;
 /** All streams of a member share one timer. */
-type Monitor = { readonly streams: Set<End>; readonly timer: NodeJS.Timeout };
+type Monitor = { readonly streams: Set<EndStream>; readonly timer: NodeJS.Timeout };
 
 const monitors = new WeakMap<NodeApi, Monitor>();
 const checkEveryMs = 250;
 
-/** @param value of the metadata `hasleader`. As in etcd, only this spelling counts. */
+/** @param value the value of the metadata `hasleader`. As in etcd, only the exact string "true" counts. */
 export function requiresLeader(value: unknown): boolean {
   return value === "true";
 }
 
 /** Calls `end` once, when the member has lost its leader, unless `signal` aborts before. */
-export function endOnLeaderLoss(service: NodeApi, signal: AbortSignal, end: End): void {
+export function endOnLeaderLoss(service: NodeApi, signal: AbortSignal, end: EndStream): void {
   if (signal.aborted) return;
   const { streams } = monitors.get(service) ?? startMonitor(service);
   streams.add(end);
@@ -27,7 +27,7 @@ export function endOnLeaderLoss(service: NodeApi, signal: AbortSignal, end: End)
 }
 
 function startMonitor(service: NodeApi): Monitor {
-  const streams = new Set<End>();
+  const streams = new Set<EndStream>();
 
   function check(): void {
     if (streams.size > 0 && !service.isLeaderLost()) return;

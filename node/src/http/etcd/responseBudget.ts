@@ -1,9 +1,9 @@
 /**
- * A memory budget for large responses: together they fit into `bytesMax`, and further ones wait until one has been
- * sent.
+ * A memory budget for large responses. Together they use at most `bytesMax`, and further responses wait until an
+ * earlier one has been sent.
  *
- * A client that reads nothing for a while is disconnected if others wait for its memory. The kernel's buffers hide
- * megabytes, so a very slow client looks the same.
+ * A client that reads nothing for a while is disconnected if other clients are waiting for memory. The kernel buffers
+ * megabytes, so a very slow client cannot be told apart from one that has stalled.
  */
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { measureKeyValues } from "../../stateMachine/etcd/keyValues.ts";
@@ -22,10 +22,10 @@ export type ResponseBudget = {
 };
 
 export type BudgetLimits = {
-  /** A single response may exceed it if it is the only one. */
+  /** A single response may exceed this limit if it is the only one. */
   readonly bytesMax: number;
   readonly waitingMax: number;
-  /** Time in which a client must read part of its response while others wait. */
+  /** Time in which a client must read part of its response while other clients are waiting. */
   readonly stallTimeoutMs: number;
 };
 
@@ -43,29 +43,29 @@ export function createResponseBudget({
 }: BudgetLimits): ResponseBudget {
   const consumers = new Map<ResponseConsumer, ConsumerProgress>();
   const waiting = new Set<Waiter>();
-  let total = 0;
+  let totalBytes = 0;
   let timer: NodeJS.Timeout | undefined;
 
   function hasRoom(bytes: number): boolean {
-    return consumers.size === 0 || total + bytes <= bytesMax;
+    return consumers.size === 0 || totalBytes + bytes <= bytesMax;
   }
 
   function allocate(consumer: ResponseConsumer, bytes: number): void {
-    total += bytes;
+    totalBytes += bytes;
     consumers.set(consumer, { progress: null, sinceMs: 0 });
     consumer.onOver(() => {
       if (!consumers.delete(consumer)) return;
-      total -= bytes;
+      totalBytes -= bytes;
       admitWaiters();
     });
   }
 
   function admitWaiters(): void {
-    for (const next of waiting) {
-      if (!hasRoom(next.bytes)) break;
-      waiting.delete(next);
-      allocate(next.taker, next.bytes);
-      next.begin();
+    for (const waiter of waiting) {
+      if (!hasRoom(waiter.bytes)) break;
+      waiting.delete(waiter);
+      allocate(waiter.taker, waiter.bytes);
+      waiter.begin();
     }
     if (waiting.size > 0) timer ??= setInterval(disconnectIdle, stallTimeoutMs / 4).unref();
     else {
@@ -94,18 +94,18 @@ export function createResponseBudget({
       if (waiting.size >= waitingMax) return Promise.reject(new EtcdError("noAnswerRoom"));
       return new Promise((resolve, reject) => {
         const abortSignal = toAbortSignal(signal);
-        const leave = (): void => {
-          waiting.delete(next);
+        const onAbort = (): void => {
+          waiting.delete(waiter);
           reject(new EtcdError("noAnswerRoom"));
           admitWaiters();
         };
         const begin = (): void => {
-          abortSignal.removeEventListener("abort", leave);
+          abortSignal.removeEventListener("abort", onAbort);
           resolve();
         };
-        const next = { taker: consumer, bytes, begin };
-        abortSignal.addEventListener("abort", leave, { once: true });
-        waiting.add(next);
+        const waiter = { taker: consumer, bytes, begin };
+        abortSignal.addEventListener("abort", onAbort, { once: true });
+        waiting.add(waiter);
         admitWaiters();
       });
     },
@@ -123,12 +123,15 @@ const largeBytes = largeResponseBytes;
 /** A longer response takes no more memory, because it is encoded while it is sent. */
 const encodedBytesMax = 2 * 1_024 * 1_024;
 /**
- * The memory for one key in a response that is not encoded yet. Its name is the store's own, and so is its value unless
- * that is in a file.
+ * The memory for one key in a response that is not encoded yet. The key itself is shared with the store, and so is its
+ * value unless the value is in a file.
  */
 const keyBytes = 100;
 
-/** After a wait it reads again, so that the first result is not held in memory meanwhile. */
+/**
+ * Runs `read` within the budget. If the response has to wait for memory, it is read again afterwards, so that the first
+ * result is not held in memory meanwhile.
+ */
 export async function readWithinBudget(
   { taker: consumer, signal }: Call,
   read: () => Promise<RangeResponse>,
@@ -137,8 +140,8 @@ export async function readWithinBudget(
   const response = await read();
   if (consumer === undefined) return response;
   const bytes = measureKeyValues(response.kvs, encodedBytesMax) + keyBytes * response.kvs.length;
-  const turn = bytes < largeBytes ? null : budget.enter(consumer, bytes, signal);
-  return turn === null ? response : turn.then(read);
+  const budgetWait = bytes < largeBytes ? null : budget.enter(consumer, bytes, signal);
+  return budgetWait === null ? response : budgetWait.then(read);
 }
 
 /** Whether the response should be encoded while it is sent. */

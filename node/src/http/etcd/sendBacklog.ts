@@ -1,8 +1,8 @@
 /**
  * Bounds the bytes that are buffered for clients: responses until they are read, and messages until they are complete.
  *
- * Beyond the bound, the address with the most bytes loses the call that has lagged for longest. etcd's clients then
- * resume the watch from where it stood, so they miss nothing.
+ * When the limit is exceeded, the address with the most buffered bytes has its longest-lagging call closed. etcd's
+ * clients then resume their watch from the last revision they received, so they miss nothing.
  */
 import type { ServerResponse } from "node:http";
 import { toClientNetwork } from "../load/fairQueue.ts";
@@ -23,33 +23,35 @@ export type SendBacklog = {
   release(client: object): void;
 };
 
-/** @param bytesMax a single client may exceed it: one answer may be larger */
+/**
+ * @param bytesMax the limit for all clients together. A single client may exceed it, because one response may be larger
+ */
 export function createSendBacklog(bytesMax: number): SendBacklog {
   const entries = new Map<object, BacklogEntry>();
-  /** Within each address, the client that has lagged for longest comes first. */
+  /** The buffered bytes and the clients (`who`) of each address. The client that has lagged for longest comes first. */
   const addresses = new Map<string, { bytes: number; readonly who: Set<object> }>();
-  let total = 0;
+  let totalBytes = 0;
 
   function add({ address, bytes }: BacklogEntry, sign: 1 | -1): Set<object> {
-    const held = addresses.get(address) ?? { bytes: 0, who: new Set() };
-    addresses.set(address, held);
-    held.bytes += sign * bytes;
-    total += sign * bytes;
-    return held.who;
+    const usage = addresses.get(address) ?? { bytes: 0, who: new Set() };
+    addresses.set(address, usage);
+    usage.bytes += sign * bytes;
+    totalBytes += sign * bytes;
+    return usage.who;
   }
 
   function release(client: object): void {
     const entry = entries.get(client);
     if (entry === undefined) return;
     entries.delete(client);
-    const others = add(entry, -1);
-    others.delete(client);
-    if (others.size === 0) addresses.delete(entry.address);
+    const addressClients = add(entry, -1);
+    addressClients.delete(client);
+    if (addressClients.size === 0) addresses.delete(entry.address);
   }
 
   function makeRoom(): void {
     let largest = { bytes: -1, who: new Set<object>() };
-    for (const held of addresses.values()) if (held.bytes > largest.bytes) largest = held;
+    for (const usage of addresses.values()) if (usage.bytes > largest.bytes) largest = usage;
     for (const slowest of largest.who) {
       const entry = entries.get(slowest);
       release(slowest);
@@ -61,12 +63,12 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
   return {
     release,
     track(client, entry) {
-      const known = entries.get(client);
-      if (known !== undefined) add(known, -1);
+      const previousEntry = entries.get(client);
+      if (previousEntry !== undefined) add(previousEntry, -1);
       entries.set(client, entry);
       add(entry, 1).add(client);
-      while (total > bytesMax && entries.size > 1) makeRoom();
-      return known === undefined;
+      while (totalBytes > bytesMax && entries.size > 1) makeRoom();
+      return previousEntry === undefined;
     },
   };
 }
@@ -83,16 +85,16 @@ export function send(
   { track, release }: SendBacklog = sendBacklog,
 ): boolean {
   if (response.destroyed || response.write(piece)) return true;
-  const leave = () => {
+  const untrack = () => {
     release(response);
-    response.off("drain", leave).off("close", leave);
+    response.off("drain", untrack).off("close", untrack);
   };
-  const why = new Error("the client did not take its answers");
+  const slowReaderError = new Error("the client did not take its answers");
   const isFirst = track(response, {
     address: toClientNetwork(response.socket?.remoteAddress),
     bytes: response.writableLength,
-    disconnect: () => response.destroy(why),
+    disconnect: () => response.destroy(slowReaderError),
   });
-  if (isFirst) response.on("drain", leave).on("close", leave);
+  if (isFirst) response.on("drain", untrack).on("close", untrack);
   return false;
 }

@@ -1,6 +1,7 @@
 /**
- * A copy of all clients' keys, in the form in which etcd's clients save one: this cluster's own snapshot, zeros up to a
- * multiple of 512 bytes, and the SHA-256 of both, which clients check.
+ * etcd's Snapshot call: streams a copy of all clients' keys in the framing that etcd's clients expect. It consists of a
+ * snapshot in this cluster's own format, zero padding to a multiple of 512 bytes, and the SHA-256 of both, which
+ * clients check.
  */
 import { createHash } from "node:crypto";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
@@ -17,11 +18,13 @@ import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
 
 const sectorBytes = 512;
 const pieceBytes = 65_536;
-/** Each copy keeps its versions and their files until its client has read it. */
+/**
+ * Maximum number of concurrent copies. Each copy retains its key versions and their files until its client has read it.
+ */
 const copiesMax = 4;
 /** Time for a client to read the next piece. */
 const timeoutMs = 30_000;
-let copies = 0;
+let activeCopies = 0;
 
 export function snapshot(
   call: Call,
@@ -58,8 +61,8 @@ export function snapshot(
     }
 
     function* sendPart(part: Uint8Array): Steps<void> {
-      for (let at = 0; at < part.length; at += pieceBytes) {
-        const blob = Buffer.from(part.subarray(at, at + pieceBytes));
+      for (let offset = 0; offset < part.length; offset += pieceBytes) {
+        const blob = Buffer.from(part.subarray(offset, offset + pieceBytes));
         hash.update(blob);
         remainingBytes -= blob.length;
         yield* sendBlob(blob, remainingBytes);
@@ -72,13 +75,13 @@ export function snapshot(
   }
 
   async function untilDrained(): Promise<void> {
-    const leave = () => drained.resolve();
+    const onAbort = () => drained.resolve();
     const signal = toAbortSignal(call.signal);
     const timer = setTimeout(() => drained.reject(new EtcdError("deadline")), timeoutMs);
-    signal.addEventListener("abort", leave);
+    signal.addEventListener("abort", onAbort);
     await drained.promise.finally(() => {
       clearTimeout(timer);
-      signal.removeEventListener("abort", leave);
+      signal.removeEventListener("abort", onAbort);
     });
   }
 
@@ -86,15 +89,15 @@ export function snapshot(
     receive() {
       if (hasRequest) return;
       hasRequest = true;
-      if (copies >= copiesMax) {
+      if (activeCopies >= copiesMax) {
         responses.end(new EtcdError("tooManyRequests"));
         return;
       }
-      copies += 1;
+      activeCopies += 1;
       send()
         .catch(responses.end)
         .finally(() => {
-          copies -= 1;
+          activeCopies -= 1;
         });
     },
     drained: () => drained.resolve(),

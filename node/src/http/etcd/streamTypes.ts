@@ -1,7 +1,7 @@
 /** The two directions of a streaming call, independent of gRPC and JSON. */
 
 export type Reservation = {
-  /** null if the memory is available now. Rejects with EtcdError noAnswerRoom. */
+  /** Resolves when the memory is reserved; null if it is available now. Rejects with EtcdError noAnswerRoom. */
   readonly turn: Promise<void> | null;
   /** Takes effect once the responses queued so far are sent. */
   release(): void;
@@ -12,7 +12,7 @@ export type ResponseStream<Response> = {
   /** @returns false once the client lags; then wait for `drained` */
   send(response: Response): boolean;
   /**
-   * For a response that is encoded while it is sent. The client lags until `drained`.
+   * Sends a response that is encoded while it is sent. The client counts as lagging until `drained` is called.
    *
    * @param heldBytes the memory that the response holds until then
    */

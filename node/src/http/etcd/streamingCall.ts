@@ -30,13 +30,13 @@ export function openStreamingCall(
   const countEnd = countCall(options, path);
   const { onClose } = stream;
   let isEnded = false;
-  let long: LongMessage | null = null;
+  let longMessage: LongMessage | null = null;
   stream.onClose = () => {
     onClose(stream);
     sendBacklog.release(stream);
     countEnd(canceled);
     signal.abort();
-    long?.resume();
+    longMessage?.resume();
   };
 
   function end(failure: Failure | null): void {
@@ -67,14 +67,14 @@ export function openStreamingCall(
       disconnect: () => reset(stream, codes.internal),
       progress() {
         const waitingBytes = countQueuedBytes(stream);
-        return waitingBytes === 0 ? null : (long?.sentBytes() ?? 0) - waitingBytes;
+        return waitingBytes === 0 ? null : (longMessage?.sentBytes() ?? 0) - waitingBytes;
       },
       send,
       sendLong(response) {
         pause(stream);
-        long = sendLong(channel, streaming.response, response);
-        return long.sent.then(() => {
-          long = null;
+        longMessage = sendLong(channel, streaming.response, response);
+        return longMessage.sent.then(() => {
+          longMessage = null;
         });
       },
       drained() {
@@ -100,7 +100,7 @@ export function openStreamingCall(
       end: handler.finished,
       drain() {
         sendBacklog.release(stream);
-        long?.resume();
+        longMessage?.resume();
         outbox.drained();
       },
     });

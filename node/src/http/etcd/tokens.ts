@@ -1,10 +1,11 @@
 /**
- * Identifies callers. A password or a wallet's signature gives a token, which every member can check by itself.
+ * Identifies callers. A caller exchanges a password or a wallet's signature for a token, which every member can verify
+ * by itself.
  *
- * A token has a name, an expiry and a mark of the credential it was given for, signed with a secret that the members
- * share. It becomes invalid when it expires, when the password changes, when the user is deleted, and with the secret,
- * which changes with the password of any root user. A host can slow its clocks, so a token may live longer than it
- * says.
+ * A token contains a user name, an expiry time, and a fingerprint (`mark`) of the credential that it was issued for. It
+ * is signed with a secret that the members share. It becomes invalid when it expires, when the password changes, when
+ * the user is deleted, or when the secret changes, which happens whenever the password of any root user changes. A host
+ * can slow down its clocks, so a token may outlive its expiry time.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
@@ -65,7 +66,10 @@ export async function issuePasswordlessToken(
 
 const passwordlessPrefix = "proven";
 
-/** The mark in tokens without a password; no password's mark equals it. It changes if the user is created again. */
+/**
+ * The fingerprint in tokens that were issued without a password. It never equals the fingerprint of a password, and it
+ * changes if the user is created again.
+ */
 function getPasswordlessMark(lookup: Lookup, name: string): string {
   return `${passwordlessPrefix} ${readUser(lookup, name)?.since ?? 0}`;
 }
@@ -88,13 +92,14 @@ function readLatest({ service }: Call): Promise<Lookup> {
 }
 
 /**
- * The first member that needs the secret generates it for all. If two do so at the same time, the first one counts.
+ * The first member that needs the secret generates it for all members. If two do so at the same time, the first write
+ * wins.
  *
  * Rejects with EtcdError authNotEnabled.
  */
 export async function ensureSharedSecret(call: Call): Promise<Bytes> {
-  const known = (await readLatest(call))(secretKey);
-  if (known !== null) return known;
+  const existing = (await readLatest(call))(secretKey);
+  if (existing !== null) return existing;
   const secret = toBytes(randomBytes(32).toString("latin1"));
   const messages = { request: authSecretCommand, response: headerResponse };
   await executeCommand(call, "etcd/auth-secret", messages, { secret });
@@ -112,13 +117,14 @@ export function verifyToken(lookup: Lookup, token: string | null, nowMs: number)
 }
 
 /**
- * Whether a stream that began with this token may continue. The token may have expired, but its credential must hold.
+ * Whether a stream that began with this token may continue. The token may have expired, but its credential must still
+ * be valid.
  */
 export function isCredentialValid(lookup: Lookup, token = ""): boolean {
   return token === "" || !isEnabled(lookup) || readValidClaims(lookup, token) !== null;
 }
 
-/** @returns null if the token is not ours, or its credential no longer holds */
+/** @returns null if this cluster did not sign the token, or its credential is no longer valid */
 function readValidClaims(lookup: Lookup, token: string): TokenClaims | null {
   const secret = lookup(secretKey);
   const claims = secret === null ? null : readSignedClaims(secret, token);
@@ -130,15 +136,15 @@ function readValidClaims(lookup: Lookup, token: string): TokenClaims | null {
   return isValid ? claims : null;
 }
 
-/** Tokens whose signature was right. A client sends the same one with every call. */
-const verified = new Map<string, { readonly secret: Bytes; readonly claims: TokenClaims }>();
+/** Cache of tokens with a valid signature. A client sends the same token with every call. */
+const verifiedTokens = new Map<string, { readonly secret: Bytes; readonly claims: TokenClaims }>();
 const verifiedMax = 1_000;
 const verifiedCharactersMax = 1_024;
 
 /** @returns null unless the secret signed the token */
 function readSignedClaims(secret: Bytes, token: string): TokenClaims | null {
-  const known = verified.get(token);
-  if (known?.secret === secret) return known.claims;
+  const cached = verifiedTokens.get(token);
+  if (cached?.secret === secret) return cached.claims;
   const [payload = "", signature = ""] = token.replace(/^Bearer /i, "").split(".");
   const expected = Buffer.from(sign(secret, payload));
   const supplied = Buffer.from(signature);
@@ -146,13 +152,13 @@ function readSignedClaims(secret: Bytes, token: string): TokenClaims | null {
   const text = Buffer.from(payload, "base64url").toString();
   const [name, endsMs, mark] = JSON.parse(text) as [string, number, string];
   const claims = { name, endsMs, mark };
-  if (verified.size >= verifiedMax) verified.clear();
-  if (token.length <= verifiedCharactersMax) verified.set(token, { secret, claims });
+  if (verifiedTokens.size >= verifiedMax) verifiedTokens.clear();
+  if (token.length <= verifiedCharactersMax) verifiedTokens.set(token, { secret, claims });
   return claims;
 }
 
 /**
- * Calls that need no valid token, as in etcd: clients use them to get a token, or with one that has expired. Patroni
+ * Calls that need no valid token, as in etcd. Clients make them to get a token, or with an expired token. Patroni
  * renews its lock without checking its token, and would step down if refused.
  */
 export const publicMethods: ReadonlySet<string> = new Set([
@@ -177,7 +183,10 @@ type Headers = {
   readonly origin?: string | undefined;
 };
 
-/** Browsers send their certificate for any page that makes a request. So web pages need a token. */
+/**
+ * Browsers send their client certificate on behalf of any page that makes a request. So the certificate is ignored for
+ * web pages, which need a token.
+ */
 export function getRequestCredentials(
   { authorization: token, origin }: Headers,
   socket: unknown,
@@ -188,7 +197,7 @@ export function getRequestCredentials(
 /**
  * Finds the user who sends a request. As in etcd, a token takes precedence over the connection's certificate.
  *
- * @param consistency "uncommitted" reads what this node holds, and asks no other
+ * @param consistency "uncommitted" reads this node's state, and contacts no other node
  * @param mayAskLeader whether a node that does not know the credential first catches up with the leader
  * @returns null for an anonymous caller Rejects with EtcdError invalidToken
  */
@@ -217,7 +226,10 @@ function sign(secret: Bytes, payload: string): string {
   return createHmac("sha256", Buffer.from(secret, "latin1")).update(payload).digest("base64url");
 }
 
-/** The start of the salt: it distinguishes one password from the next, and reveals nothing about either. */
+/**
+ * The fingerprint of a stored password, which is the start of its salt. It distinguishes one password from the next,
+ * and reveals nothing about either.
+ */
 function getPasswordMark(password: string): string {
   return password.slice(0, 23);
 }

@@ -59,7 +59,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     this.channel = { stream, count: options.count };
     this.method = method;
     this.countEnd = countCall(options, path);
-    // Node keeps its list of such timers between calls only if they are unreferenced.
+    // Node.js reuses its internal list for timers of this duration only if they are unreferenced.
     this.timer = waitMs === null ? undefined : setTimeout(onDeadline, waitMs, this).unref();
     const { onClose } = stream;
     stream.onClose = () => {
@@ -78,7 +78,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
       this.message(piece.subarray(messageHeadBytes));
       return;
     }
-    // The time for the response begins when the message is whole, however slow the client's connection is.
+    // The response timeout starts when the message is complete, however slow the client's connection is.
     if (!this.hasRequest) this.timer?.refresh();
     this.readPiece ??= createMessageReader(this.channel.stream, this);
     this.readPiece(piece);
@@ -133,9 +133,9 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     reset(this.channel.stream, codes.internal);
   }
 
-  onOver(leave: () => void): void {
-    if (this.channel.stream.isClosed) leave();
-    else this.releaseBudget = leave;
+  onOver(release: () => void): void {
+    if (this.channel.stream.isClosed) release();
+    else this.releaseBudget = release;
   }
 
   private answer(message: Uint8Array | LongResponse): void {
@@ -161,16 +161,17 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     this.releaseBudget?.();
     this.long?.resume();
     this.countEnd(canceled);
-    // Aborting a call that already has its response would cost as much as the response did.
+    // A call that already has its response is not aborted, because aborting would cost as much time as the response
+    // did.
     if (!this.isEnded) this.signal.abort();
   }
 }
 
-/** Not encoded yet. */
+/** A response that is not encoded yet. */
 type LongResponse = { readonly answer: unknown };
 
 /** Longer messages are decoded later, so they are copied: a view is only valid during the call. */
-const viewMax = 16_384;
+const viewBytesMax = 16_384;
 
 async function run(
   method: Method,
@@ -178,7 +179,7 @@ async function run(
   message: Uint8Array,
 ): Promise<Uint8Array | LongResponse> {
   const { request, response } = method;
-  const bytes = message.length > viewMax ? message.slice() : message;
+  const bytes = message.length > viewBytesMax ? message.slice() : message;
   const parsed =
     bytes === message ? decode(request, bytes) : clientWork.run(() => decode(request, bytes));
   const decoded = parsed instanceof Promise ? await parsed : parsed;

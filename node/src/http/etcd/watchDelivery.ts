@@ -1,4 +1,7 @@
-/** Sends a stream's due watches their events, in passes that give each watch one response. */
+/**
+ * Delivers events to the watches of a stream that have pending changes. It works in passes, each of which sends one
+ * response per watch.
+ */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
@@ -14,9 +17,14 @@ import { changesAtOnce, collectEvents, type EventBatch, isLong } from "./watchEv
 import { reportProgress } from "./watchProgress.ts";
 import { cancel, isEnded, readForStream, type Watch, type WatchStream } from "./watchStream.ts";
 
-/** The memory for an event before it is encoded. Its key and value are the store's own, or in a file. */
+/**
+ * The memory for an event before it is encoded. Its key and value are not counted, because they are shared with the
+ * store, or are in a file.
+ */
 const heldEventBytes = 256;
-/** One revision may change a million keys. With more events than this, a watch waits for room to build them. */
+/**
+ * One revision may change a million keys. With more events than this, a watch reserves memory before it builds them.
+ */
 const unreservedEventsMax = 2_000;
 /** Encoding this many bytes takes as long as reading a change. */
 const bytesPerChange = 200;
@@ -42,7 +50,8 @@ async function runPass(stream: WatchStream): Promise<void> {
   stream.isDue = false;
   await readForStream(stream, ({ data }, at) => clientWork.runSteps(pass(stream, data, at)));
   if (stream.owesProgress) await readForStream(stream, (_store, at) => reportProgress(stream, at));
-  // Collected changes would stay in memory after their compaction, for as long as the client lags.
+  // A lagging client's watches leave the feed. Otherwise their collected changes would stay in memory after a
+  // compaction, for as long as the client lags.
   if (stream.isLagging) for (const watch of stream.due) stream.feed.leave(watch);
   const isDue = stream.isDue || stream.due.size > 0;
   if (isDue && !stream.isLagging && !isEnded(stream))

@@ -12,9 +12,9 @@ import { measureEvent } from "./fragments.ts";
 /** Maximum number of events in one response; the rest follows in the next. A revision is never split. */
 const eventsMax = 1_000;
 const eventBytesMax = 1_048_576;
-/** Changes that one watch reads before the next one has its turn. */
+/** Maximum number of changes that one watch reads before the next watch has its turn. */
 const changesMax = 10_000;
-/** About 0.2 ms of work. */
+/** Changes read per step, which takes about 0.2 ms. */
 export const changesAtOnce = 500;
 
 /** The events that a watch wants, and how far it has got. */
@@ -31,18 +31,21 @@ export type History = {
   readonly revision: number;
   /** The watch's own changes after `seen`, if they are known. Otherwise all changes are read. */
   readonly matched?: readonly Version[] | null;
-  /** Further events are only counted. Without it, all are built. */
+  /** Maximum number of events to build. Further events are only counted. By default, all events are built. */
   readonly builtMax?: number;
 };
 
 /** The next events of a watch. */
 export type EventBatch = {
   readonly events: readonly Event[];
-  /** More than the length of `events` if there are over `builtMax`. These events must not be sent then. */
+  /**
+   * The number of matching events. It exceeds the length of `events` if there are more than `builtMax`, in which case
+   * the batch must not be sent.
+   */
   readonly count: number;
-  /** The size of their keys and values. */
+  /** The size of the events' keys and values. */
   readonly bytes: number;
-  /** The revision up to which they are complete. */
+  /** The revision up to which the events are complete. */
   readonly upTo: number;
   /** The number of changes that were read. */
   readonly scanned: number;
@@ -70,13 +73,13 @@ export function* collectEvents(
     }
     upTo = version.modRevision;
     const filter = version.version === 0 ? "NODELETE" : "NOPUT";
-    if (!isAmong(version.key, intervals) || options.filters.includes(filter)) continue;
+    if (!isInIntervals(version.key, intervals) || options.filters.includes(filter)) continue;
     count += 1;
     if (count > builtMax) continue;
     const previous = options.prev_kv ? versionAt(data, version.key, upTo - 1) : null;
-    const built = toEvent(version, previous);
-    bytes += measureEvent(built);
-    events.push(built);
+    const newEvent = toEvent(version, previous);
+    bytes += measureEvent(newEvent);
+    events.push(newEvent);
   }
   return { events, count, bytes, upTo: Math.max(upTo, revision), scanned };
 }
@@ -94,7 +97,7 @@ export function isLong({ events, bytes }: EventBatch): boolean {
   return events.length > eventsMax || bytes > 2 * eventBytesMax;
 }
 
-function isAmong(key: Bytes, intervals: readonly Interval[]): boolean {
+function isInIntervals(key: Bytes, intervals: readonly Interval[]): boolean {
   for (const interval of intervals) if (isWithin(key, interval)) return true;
   return false;
 }

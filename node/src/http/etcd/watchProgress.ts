@@ -27,9 +27,9 @@ export function notifyOfProgress(stream: WatchStream, at: Moment): void {
 }
 
 /**
- * Whether a report of progress at `at` is true for this watch. Clients resume from the reported revision: a higher
- * one than they have seen would lose events, and a lower one would repeat them. A watch is ahead if it was resumed at
- * a member that lags.
+ * Whether it is correct to report progress at `at` for this watch. Clients resume from the reported revision: a
+ * revision higher than they have seen would lose events, and a lower revision would repeat events. A watch can be ahead
+ * of this member if it was resumed here while the member lags.
  */
 function isSynced({ feed }: WatchStream, watch: Watch, at: Moment): boolean {
   return feed.seenBy(watch) === at.data;

@@ -1,8 +1,8 @@
 /**
  * The open watch streams of each member.
  *
- * A stream checks its rights before it sends anything. An idle stream must lose its watches too, so all streams are
- * checked shortly after a commit, once for all commits in that time.
+ * A stream checks its caller's rights before it sends anything. An idle stream must also lose its watches when the
+ * rights are revoked, so all streams are checked shortly after a commit, once for all commits in that time.
  */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
@@ -17,8 +17,8 @@ type Registry = { readonly streams: Set<WatchStream>; readonly close: () => void
 const registries = new WeakMap<NodeApi, Registry>();
 
 const checkAfterMs = 500;
-/** About 0.2 ms of work. */
-const checkedAtOnce = 100;
+/** Streams checked per step, which takes about 0.2 ms. */
+const streamsPerStep = 100;
 
 export type WatchCounts = { readonly calls: number; readonly watches: number };
 
@@ -80,6 +80,6 @@ function* wakeOutdated(streams: ReadonlySet<WatchStream>, lookup: Lookup): Steps
   for (const { rights, wake } of streams) {
     if (rights === null || !areCurrent(rights, lookup)) wake();
     checked += 1;
-    if (checked % checkedAtOnce === 0) yield;
+    if (checked % streamsPerStep === 0) yield;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The rights of a watch stream's caller. They are kept with the records that they came from, so a few lookups show
- * whether they still hold, however many watches the stream has and whatever else is written.
+ * The rights of a watch stream's caller, cached with the auth records that they were derived from. So a few lookups
+ * show whether the rights are still current, however many watches the stream has and whatever else is written.
  */
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { toInterval } from "../../stateMachine/etcd/range.ts";
@@ -18,13 +18,13 @@ export type WatchRights = {
 /** @throws EtcdError tokenEnded */
 export function readRights({ caller, token }: Call, lookup: Lookup): WatchRights {
   const records = new Map<Bytes, Bytes | null>();
-  const recording: Lookup = (key) => {
+  const recordingLookup: Lookup = (key) => {
     const value = lookup(key);
     records.set(key, value);
     return value;
   };
-  if (!isCredentialValid(recording, token)) throw new EtcdError("tokenEnded");
-  return { rights: resolveRights(recording, caller), records };
+  if (!isCredentialValid(recordingLookup, token)) throw new EtcdError("tokenEnded");
+  return { rights: resolveRights(recordingLookup, caller), records };
 }
 
 export function areCurrent({ records }: WatchRights, lookup: Lookup): boolean {

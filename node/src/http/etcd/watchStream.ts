@@ -14,7 +14,7 @@ import { areCurrent, findDenialReason, readRights, type WatchRights } from "./wa
 export type Watch = ChangeReader & {
   readonly id: number;
   readonly options: WatchCreateRequest;
-  /** When it last got events or a progress notification. */
+  /** When the watch was last sent events or a progress notification. */
   sentMs: number;
 };
 

@@ -1,11 +1,12 @@
 /**
- * Decides when clients' calls start: at once while nobody waits, and otherwise in turn.
+ * Decides when clients' calls start: immediately while the queue is empty, and otherwise in round-robin order.
  *
- * A client can send and cancel thousands of calls in one go, for less than it costs to begin one of them
- * (CVE-2023-44487). So only a few calls that arrive together begin at once. If there are more, they wait, and so does
- * everybody once a turn of the event loop has begun enough calls. Then each address has its turn, and within it each of
- * its connections, so that others' calls begin between its own. A call that is cancelled by then never begins. Resets
- * are not counted against an address, because all clients behind a gateway share one.
+ * A client can send and cancel thousands of calls in one go, for less than it costs the server to start one of them
+ * (CVE-2023-44487). So calls that arrive together start immediately only if there are few of them. Otherwise they are
+ * queued, as are all calls once a turn of the event loop has started enough calls. The queue rotates between addresses,
+ * and between the connections of each address, so that the calls of different clients are interleaved. A call that is
+ * cancelled while queued never starts. Resets are not counted against an address, because all clients behind a gateway
+ * share one address.
  */
 import { createRoundRobin } from "../load/roundRobin.ts";
 import type { Stream, Wire } from "./stream.ts";
@@ -15,13 +16,16 @@ export type WaitingCall = { readonly stream: Stream; readonly begin: () => void 
 /** Takes the calls that one connection sent together. */
 export type CallQueue = (calls: readonly WaitingCall[]) => void;
 
-/** About as many as the leader takes at once: some milliseconds of work. */
+/**
+ * Calls started per turn of the event loop. This is about as many as the leader accepts at once, and takes a few
+ * milliseconds.
+ */
 const callsPerTurn = 256;
 /**
- * Maximum number of calls from one piece that begin at once. Clients with more open calls rarely send them in one
- * piece.
+ * Maximum number of calls from one chunk of input that start immediately. Clients with more open calls rarely send them
+ * in one chunk.
  */
-const atOnceMax = 8;
+const immediateCallsMax = 8;
 /** The share of a turn's calls that earlier turns may have used up. */
 const carriedShareMax = 1 / 8;
 
@@ -29,20 +33,21 @@ export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
   const waiting = createRoundRobin<Wire, WaitingCall>();
   /** How many calls may still begin in this turn of the event loop. */
   let remaining = perTurn;
-  let isDue = false;
+  let isTurnScheduled = false;
 
-  function turn(): void {
+  function runTurn(): void {
     for (remaining = perTurn; remaining > 0; remaining -= 1) {
       const call = waiting.next(takeFirstOpen);
       if (call === undefined) break;
       call.begin();
     }
-    isDue = waiting.size() > 0;
-    if (isDue) setImmediate(turn);
+    isTurnScheduled = waiting.size() > 0;
+    if (isTurnScheduled) setImmediate(runTurn);
   }
 
   return (calls) => {
-    const startsAtOnce = waiting.size() === 0 && calls.length <= Math.min(atOnceMax, remaining);
+    const startsAtOnce =
+      waiting.size() === 0 && calls.length <= Math.min(immediateCallsMax, remaining);
     for (const call of calls) {
       if (startsAtOnce) {
         remaining -= 1;
@@ -50,14 +55,14 @@ export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
       } else waiting.add(call.stream.wire.address, call.stream.wire, call);
     }
     // A few calls count towards later turns too, so that a single call needs no callback.
-    if (isDue || (startsAtOnce && remaining > perTurn * (1 - carriedShareMax))) return;
-    isDue = true;
-    setImmediate(turn);
+    if (isTurnScheduled || (startsAtOnce && remaining > perTurn * (1 - carriedShareMax))) return;
+    isTurnScheduled = true;
+    setImmediate(runTurn);
   };
 }
 
-/** Drops the cancelled calls before it. */
+/** Removes and returns the first open call, and drops the cancelled calls before it. */
 function takeFirstOpen(calls: WaitingCall[]): WaitingCall | undefined {
-  const first = calls.findIndex(({ stream }) => !stream.isClosed);
-  return calls.splice(0, first < 0 ? calls.length : first + 1)[first];
+  const firstOpenIndex = calls.findIndex(({ stream }) => !stream.isClosed);
+  return calls.splice(0, firstOpenIndex < 0 ? calls.length : firstOpenIndex + 1)[firstOpenIndex];
 }

@@ -20,7 +20,10 @@ export type Table = { readonly entries: Header[]; size: number; sizeMax: number 
 export const tableBytesMax = 4_096;
 /** Counted for each header besides its text (§4.1). */
 const overheadBytes = 32;
-/** Largest decoded headers of one request, with the overhead: a single byte can stand for a header of thousands. */
+/**
+ * Maximum size of one request's decoded headers, including the overhead. A limit is needed because a single encoded
+ * byte can refer to a header of thousands of bytes.
+ */
 export const headersBytesMax = 16_384;
 
 export class CompressionError extends Error {
@@ -34,27 +37,29 @@ export function newTable(): Table {
 type Block = { readonly bytes: Buffer; at: number };
 
 /**
- * Must get every block of a connection, in order, even if its request is refused.
+ * Decodes a header block. It must be called for every block of a connection, in order, even if the request is refused.
  *
- * @returns null for more headers than a request may have
- * @throws CompressionError the table is then out of step, and no later block can be read
+ * @returns null if the headers exceed the limit for a request
+ * @throws CompressionError the table is then out of sync, and no later block can be read
  */
 export function decodeHeaders(table: Table, bytes: Buffer): Headers | null {
   const block = { bytes, at: 0 };
   const headers: Header[] = [];
-  let listedBytes = 0;
+  let headerListBytes = 0;
   while (block.at < bytes.length) {
-    const first = bytes[block.at] ?? 0;
-    if (first >> 5 === 1) {
-      if (listedBytes > 0) throw new CompressionError("table size update after the first header");
+    const firstByte = bytes[block.at] ?? 0;
+    if (firstByte >> 5 === 1) {
+      if (headerListBytes > 0)
+        throw new CompressionError("table size update after the first header");
       resize(table, readInteger(block, 5));
       continue;
     }
-    const header = first >= 128 ? entryAt(table, readInteger(block, 7)) : readLiteral(table, block);
-    listedBytes += entrySize(header);
-    if (listedBytes <= headersBytesMax) headers.push(header);
+    const header =
+      firstByte >= 128 ? entryAt(table, readInteger(block, 7)) : readLiteral(table, block);
+    headerListBytes += entrySize(header);
+    if (headerListBytes <= headersBytesMax) headers.push(header);
   }
-  return listedBytes > headersBytesMax ? null : headers;
+  return headerListBytes > headersBytesMax ? null : headers;
 }
 
 function readLiteral(table: Table, block: Block): Header {
@@ -133,8 +138,8 @@ function readText(block: Block): string {
 }
 
 /**
- * Precedes the next headers to a client that wants a table below the default size (RFC 7541 §4.2). It declares that
- * this side uses no table, which is true from the start.
+ * Sent before the next headers to a client that wants a table below the default size (RFC 7541 §4.2). It declares that
+ * the server uses no dynamic table, which it never does.
  */
 export const zeroTableSizeUpdate = Buffer.from([0x20]);
 

@@ -8,7 +8,7 @@
  * The length in bits of each byte's code, in base 36; the last one is the end symbol's. The codes follow from these:
  * they are assigned by length, and for equal lengths in the order of the bytes.
  */
-const lengths = [
+const encodedLengths = [
   "dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca",
   "d67777777777777777777777878djde6f56565666577666567655677777fbeds",
   "kmkkmmmnmnnnnnonoomnonnnnlmnmnnomlkmmnnlnmmolmnnllmlnmnnkmmmnmmn",
@@ -20,24 +20,25 @@ const [lengthMin, lengthMax] = [5, 30];
 
 /** The codes of one length: `symbols[code - first]`. */
 type Row = { readonly first: number; readonly symbols: readonly number[] };
-const rows = buildRows(lengths);
+const rows = buildRows(encodedLengths);
 
-function buildRows(all: string): readonly Row[] {
-  const built: Row[] = [];
+function buildRows(codeLengths: string): readonly Row[] {
+  const table: Row[] = [];
   let first = 0;
   for (let length = 0; length <= lengthMax; length += 1) {
-    const symbols = [...all].flatMap((digit, symbol) =>
+    const symbols = [...codeLengths].flatMap((digit, symbol) =>
       Number.parseInt(digit, 36) === length ? [symbol] : [],
     );
-    built.push({ first, symbols });
+    table.push({ first, symbols });
     first = (first + symbols.length) * 2;
   }
-  return built;
+  return table;
 }
 
 /** @returns one character for each byte; null if the bytes are not valid in this code */
 export function decodeHuffman(bytes: Uint8Array): string | null {
-  // Built character by character, a string would take thirty times its length until it is read.
+  // Decode into a buffer. A string that is built character by character would take thirty times its length in memory
+  // until it is read.
   const text = Buffer.allocUnsafe(Math.floor((bytes.length * 8) / lengthMin));
   let end = 0;
   let code = 0;

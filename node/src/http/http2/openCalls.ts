@@ -1,11 +1,14 @@
-/** Bounds the number of open calls of all clients. Beyond it, the address with the most calls loses its oldest one. */
+/**
+ * Limits the number of open calls of all clients. When the limit is exceeded, the oldest call of the address with the
+ * most calls is reset.
+ */
 import { codes } from "./frames.ts";
 import { reset, type Stream } from "./stream.ts";
 
 export type OpenCalls = { add(stream: Stream): void; delete(stream: Stream): void };
 
 export function createOpenCalls(callsMax: number): OpenCalls {
-  /** The oldest call comes first. */
+  /** The open calls of each address, oldest first. */
   const addresses = new Map<string, Set<Stream>>();
   let count = 0;
 

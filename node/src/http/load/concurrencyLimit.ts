@@ -2,8 +2,7 @@
  * Adapts how many calls may be open at once: as many as can be served without queueing for long.
  *
  * The limit reacts to a standing queue, which is detected as in CoDel: a burst lengthens some waits in an interval, but
- * a queue that never empties lengthens even the shortest one. Then the limit falls by a share. If calls are refused
- * without such a queue, it rises by a smaller share.
+ * a queue that never empties lengthens even the shortest one. Then the limit is lowered by a fixed fraction. If calls are refused without such a queue, it is raised by a smaller fraction.
  *
  * @see RFC 8289 (CoDel), section 3.1; additive increase and multiplicative decrease as in RFC 5681
  */
@@ -19,8 +18,8 @@ export type ConcurrencyBounds = {
 };
 
 /**
- * How a call ended: it got its response; it was refused because the leader's queues are full; or there was no leader,
- * which says nothing about queues.
+ * How a call ended. "answered": it got its response. "turned-away": it was refused because the leader's queues are
+ * full. "leaderless": there was no leader, which says nothing about queues.
  */
 export type CallOutcome = "answered" | "turned-away" | "leaderless";
 
@@ -28,13 +27,13 @@ export type ConcurrencyLimit = {
   /** Whether one more call may begin. A refusal is noted. */
   hasCapacity(): boolean;
   start(): void;
-  end(sinceMs: number, outcome: CallOutcome): void;
+  end(startedMs: number, outcome: CallOutcome): void;
   inFlight(): number;
   allowed(): number;
 };
 
-const shrinkBy = 0.8;
-const growBy = 1.1;
+const shrinkFactor = 0.8;
+const growthFactor = 1.1;
 
 export function createConcurrencyLimit(
   limits: ConcurrencyBounds,
@@ -46,32 +45,33 @@ export function createConcurrencyLimit(
   let intervalSinceMs = nowMs();
   let shortestMs = Number.POSITIVE_INFINITY;
   let wasOverloaded = false;
-  let refused = false;
+  let hasRefused = false;
 
   function adjust(now: number): void {
-    const isStanding = shortestMs > targetMs && shortestMs !== Number.POSITIVE_INFINITY;
-    if (isStanding || wasOverloaded) allowed = Math.max(callsMin, Math.floor(allowed * shrinkBy));
-    else if (refused) allowed = Math.min(callsMax, Math.ceil(allowed * growBy));
+    const hasStandingQueue = shortestMs > targetMs && shortestMs !== Number.POSITIVE_INFINITY;
+    if (hasStandingQueue || wasOverloaded)
+      allowed = Math.max(callsMin, Math.floor(allowed * shrinkFactor));
+    else if (hasRefused) allowed = Math.min(callsMax, Math.ceil(allowed * growthFactor));
     intervalSinceMs = now;
     shortestMs = Number.POSITIVE_INFINITY;
     wasOverloaded = false;
-    refused = false;
+    hasRefused = false;
   }
 
   return {
     hasCapacity() {
       if (inFlight < allowed) return true;
-      refused = true;
+      hasRefused = true;
       return false;
     },
     start() {
       inFlight += 1;
     },
-    end(sinceMs, outcome) {
+    end(startedMs, outcome) {
       inFlight -= 1;
       const now = nowMs();
       if (outcome === "turned-away") wasOverloaded = true;
-      else if (outcome === "answered") shortestMs = Math.min(shortestMs, now - sinceMs);
+      else if (outcome === "answered") shortestMs = Math.min(shortestMs, now - startedMs);
       if (now - intervalSinceMs >= intervalMs) adjust(now);
     },
     inFlight: () => inFlight,

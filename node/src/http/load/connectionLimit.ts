@@ -1,8 +1,8 @@
 /**
- * Limits the number of connections, whatever their protocol. Idle ones are closed to make room.
+ * Limits the number of connections, whatever their protocol. Idle connections are closed to make room.
  *
- * The address with the most idle connections loses its oldest ones first. So an attacker with thousands of connections
- * keeps nobody else out, and a new connection has time for its first request.
+ * The oldest idle connections of the address that has the most are closed first. So an attacker with thousands of
+ * connections cannot lock out other clients, and a new connection has time for its first request.
  */
 import type { Socket } from "node:net";
 import type { Count } from "../../runtime/ports.ts";
@@ -11,7 +11,10 @@ import { toClientNetwork } from "./fairQueue.ts";
 export type ConnectionLimit = {
   /** Adds a new connection. */
   add(socket: Socket): void;
-  /** Sets how to tell whether the connection is busy. @param socket the same, or TLS over it */
+  /**
+   * Sets the function that checks whether the connection is busy.
+   * @param socket the socket that was passed to `add`, or a TLS socket on top of it
+   */
   setBusyCheck(socket: Socket, isBusy: () => boolean): void;
   /** Closes a few idle connections. */
   makeRoom(): void;
@@ -25,16 +28,25 @@ type TrackedConnection = {
   isBusy: () => boolean;
 };
 
-/** Closing all at once would hold up everybody else, because each takes its time. */
-const closedAtOnce = 64;
-/** Searching for idle connections takes a millisecond, and clients may connect as often as they like. */
-const everyMs = 20;
-
-/** Slots that are kept free for new connections, but at most an eighth of all: a full server would refuse them. */
-const freeMax = 1_024;
+/**
+ * Maximum number of connections closed in one scan. Each close takes time, so closing all at once would delay other
+ * clients.
+ */
+const closedPerScanMax = 64;
+/**
+ * Minimum time between scans for idle connections. A scan takes a millisecond, and clients may connect as often as they
+ * like.
+ */
+const scanIntervalMs = 20;
 
 /**
- * @param connectionsMax beyond it, the server refuses new connections
+ * Number of slots that are kept free for new connections, which a full server would refuse. At most an eighth of all
+ * slots are kept free.
+ */
+const reservedSlotsMax = 1_024;
+
+/**
+ * @param connectionsMax above this number, the server refuses new connections
  * @param graceMs time for a new connection to send a request before it may be closed
  */
 export function createConnectionLimit(
@@ -42,9 +54,9 @@ export function createConnectionLimit(
   graceMs: number,
   count: Count,
 ): ConnectionLimit {
-  const softLimit = connectionsMax - Math.min(freeMax, Math.floor(connectionsMax / 8));
+  const softLimit = connectionsMax - Math.min(reservedSlotsMax, Math.floor(connectionsMax / 8));
   const connections = new Map<string, TrackedConnection>();
-  let scannedMs = Number.NEGATIVE_INFINITY;
+  let lastScanMs = Number.NEGATIVE_INFINITY;
 
   /** Idle connections by address, oldest first. */
   function listIdle(nowMs: number): Socket[][] {
@@ -60,9 +72,9 @@ export function createConnectionLimit(
 
   function makeRoom(): void {
     const nowMs = performance.now();
-    if (nowMs - scannedMs < everyMs) return;
-    scannedMs = nowMs;
-    for (const socket of pickFromLongest(listIdle(nowMs), closedAtOnce)) {
+    if (nowMs - lastScanMs < scanIntervalMs) return;
+    lastScanMs = nowMs;
+    for (const socket of pickFromLongest(listIdle(nowMs), closedPerScanMax)) {
       socket.destroy();
       count("http_connections_dropped_total", { reason: "idle" });
     }
@@ -89,15 +101,15 @@ function connectionKey({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }
 
-/** Takes one from each of the longest lists, then from those that are now as long. */
-function pickFromLongest(lists: readonly Socket[][], atMost: number): readonly Socket[] {
+/** Picks up to `countMax` sockets, always from the front of the lists that are currently the longest. */
+function pickFromLongest(lists: readonly Socket[][], countMax: number): readonly Socket[] {
   const chosen: Socket[] = [];
-  let longest = lists.reduce((most, { length }) => Math.max(most, length), 0);
+  let longest = lists.reduce((maxLength, { length }) => Math.max(maxLength, length), 0);
   for (; longest > 0; longest -= 1) {
     for (const list of lists) {
       if (list.length < longest) continue;
       chosen.push(...list.splice(0, 1));
-      if (chosen.length === atMost) return chosen;
+      if (chosen.length === countMax) return chosen;
     }
   }
   return chosen;

@@ -1,9 +1,9 @@
 /**
- * Runs slow work that unauthenticated clients can cause: one task at a time, in turns.
+ * Runs slow work that unauthenticated clients can cause, one task at a time.
  *
- * Each address has its turn, and within it one of the names that are requested from there. So a flood only delays
- * requests from the same address for the same name. Among those the newest is next, so that a burst of requests does
- * not keep out later requests.
+ * The queue rotates between addresses, and between the names that each address requests. So a flood only delays
+ * requests from the same address for the same name. Among those requests the newest runs first, so that a burst does
+ * not block later requests.
  */
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { createRoundRobin } from "./roundRobin.ts";
@@ -24,7 +24,7 @@ export type FairQueue = <Result>(
 
 type Task = { readonly run: () => Promise<void>; readonly refuse: (error: Error) => void };
 
-/** @param waitingMax beyond it, a request from whoever has the most waiting is refused */
+/** @param waitingMax when more requests are queued, one from the address with the most queued requests is refused */
 export function createFairQueue(waitingMax: number): FairQueue {
   const waiting = createRoundRobin<string, Task>();
   let isBusy = false;
@@ -50,7 +50,9 @@ export function createFairQueue(waitingMax: number): FairQueue {
     });
 }
 
-/** The client's network: the address, or for IPv6 its first 64 bits, because one client usually has them all. */
+/**
+ * The client's network: the address, or for IPv6 its first 64 bits, because one client usually controls a whole /64.
+ */
 export function toClientNetwork(address = ""): string {
   if (!address.includes(":") || address.includes(".")) return address;
   const [head = ""] = address.split("::");

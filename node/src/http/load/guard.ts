@@ -10,7 +10,7 @@ import {
   createConcurrencyLimit,
 } from "./concurrencyLimit.ts";
 
-/** The minimum still keeps a cluster busy. An idle machine serves the maximum within the target. */
+/** `callsMin` is enough to keep a cluster busy. An idle machine serves `callsMax` calls within `targetMs`. */
 export const callLimits: ConcurrencyBounds = {
   callsMin: 64,
   callsInitial: 256,
@@ -20,8 +20,8 @@ export const callLimits: ConcurrencyBounds = {
 };
 
 /**
- * The host makes quotes one after the other, at a few hundred milliseconds each. This node's own proof waits among
- * those that anyone may request, so there must not be many.
+ * Maximum number of concurrent quote requests. The host generates quotes one at a time, at a few hundred milliseconds
+ * each. This node's own proof queues behind the quotes that anyone may request, so the limit must be low.
  */
 const quotesMax = 4;
 const fixedLimit = (calls: number): ConcurrencyBounds => ({
@@ -31,17 +31,20 @@ const fixedLimit = (calls: number): ConcurrencyBounds => ({
   callsMax: calls,
 });
 
-/** A proof waits for a checkpoint whatever the load, so its waiting time says nothing about the load. */
+/**
+ * A fixed limit for proofs. A proof waits for a checkpoint whatever the load, so its waiting time says nothing about
+ * the load.
+ */
 const proofsMax = 32;
 
-/** Each has its own limit: writes wait for disks, reads for peers, quotes for the host. */
+/** Each kind of call has its own limit: writes wait for disks, reads for peers, and quotes for the host. */
 export type Guard = {
   readonly service: NodeApi;
   readonly writes: ConcurrencyLimit;
   readonly reads: ConcurrencyLimit;
 };
 
-/** @throws through the service: CallError overloaded, before anything was begun */
+/** Wraps the service in concurrency limits. Its methods throw CallError overloaded before they start any work. */
 export function guardService(service: NodeApi, limits: ConcurrencyBounds = callLimits): Guard {
   const nowMs = () => performance.now();
   const writes = createConcurrencyLimit(limits, nowMs);
@@ -60,7 +63,7 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
   ): Promise<T> {
     if (!limit.hasCapacity()) throw overloaded(`${limit.allowed()} calls are under way already`);
     if (bytes > 0) budget.take(bytes);
-    const sinceMs = nowMs();
+    const startedMs = nowMs();
     let outcome: CallOutcome = "answered";
     limit.start();
     try {
@@ -72,8 +75,8 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
       budget.release(bytes);
       // A call that an election made slow is not a sign of a queue.
       const wasLeaderless =
-        outcome === "answered" && service.wasLeaderlessSince?.(sinceMs) === true;
-      limit.end(sinceMs, wasLeaderless ? "leaderless" : outcome);
+        outcome === "answered" && service.wasLeaderlessSince?.(startedMs) === true;
+      limit.end(startedMs, wasLeaderless ? "leaderless" : outcome);
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * Runs jobs that take milliseconds and that unauthenticated clients can cause. However many there are, all together get
- * one slice of a turn, like other long work for clients.
+ * Runs jobs that take milliseconds and that unauthenticated clients can cause. However many jobs there are, together
+ * they get one time slice per turn of the event loop, like other long-running work for clients.
  */
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
@@ -16,7 +16,7 @@ export type JobQueue = {
 export function createJobQueue(waitingMax: number): JobQueue {
   const waiting: Steps<void>[] = [];
 
-  function* inOrder(): Steps<void> {
+  function* runJobsInOrder(): Steps<void> {
     for (let [job] = waiting; job !== undefined; [job] = waiting) {
       yield* job;
       waiting.shift();
@@ -30,15 +30,16 @@ export function createJobQueue(waitingMax: number): JobQueue {
       return Promise.reject(overloaded(`${waitingMax} such requests are waiting already`));
     }
     return new Promise((resolve, reject) => {
-      waiting.push(settling(steps, resolve, reject));
-      if (waiting.length === 1) void clientWork.runLater(() => clientWork.runSteps(inOrder()));
+      waiting.push(runAndSettle(steps, resolve, reject));
+      if (waiting.length === 1)
+        void clientWork.runLater(() => clientWork.runSteps(runJobsInOrder()));
     });
   }
 
   return Object.assign(<Result>(work: () => Result) => inSteps(inOneStep(work)), { inSteps });
 }
 
-function* settling<Result>(
+function* runAndSettle<Result>(
   steps: Steps<Result>,
   resolve: (result: Result) => void,
   reject: (error: unknown) => void,

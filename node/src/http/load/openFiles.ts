@@ -1,7 +1,9 @@
 /** How many connections fit into the process's limit on open files. */
 import { readFileSync } from "node:fs";
 
-/** Files for the journal, peers, the chain and the guest agent, which must never run out of them. */
+/**
+ * File descriptors reserved for the journal, peers, the chain and the guest agent, which must never run out of them.
+ */
 const reserved = 512;
 
 /**

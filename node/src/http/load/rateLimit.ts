@@ -15,10 +15,11 @@ export type RateLimit = {
   /** Returns a promise only if the user has to be looked up. */
   check(request: IncomingMessage): RequestError | null | Promise<RequestError | null>;
   /**
-   * For a gRPC call: resolves once it may begin.
+   * Admits a gRPC call, and resolves once it may begin. Rejects with RequestError request.tooMany, unless the call
+   * waits.
    *
-   * @returns a function that counts further messages of the call, and refuses none: with the call, clients would lose
-   * their leases Rejects with RequestError request.tooMany, unless the call waits
+   * @returns a function that counts further messages of the call. It refuses none, because that would end the call, and
+   * clients would lose their leases
    */
   admit(call: GrpcCallInfo): Promise<() => void>;
 };
@@ -35,11 +36,11 @@ type GrpcCallInfo = {
 };
 
 const secondMs = 1_000;
-/** Monitoring polls most often when a node is in trouble. */
-const uncounted = /^\/(health|metrics)(\?|$)/;
+/** These paths are not rate-limited, because monitoring polls most often when a node is in trouble. */
+const exemptPaths = /^\/(health|metrics)(\?|$)/;
 
 const clock = {
-  // Whole milliseconds, because a fractional rest just over a second would be reported as two seconds.
+  // Rounded to whole milliseconds, because a remaining time of just over a second would be reported as two seconds.
   nowMs: () => Math.floor(performance.now()),
   pause: (ms: number, signal: AbortSignal): Promise<void> => pause(ms, undefined, { signal }),
 };
@@ -50,19 +51,19 @@ export function createRateLimit(
   { nowMs, pause }: typeof clock = clock,
 ): RateLimit {
   const counts = new Map<string, number>();
-  let endsMs = 0;
+  let windowEndsMs = 0;
 
-  /** @returns how long until more requests are accepted; 0 if this one is */
-  function take(caller: string): number {
+  /** @returns the time until more requests are accepted; 0 if this request is accepted */
+  function countRequest(caller: string): number {
     const now = nowMs();
-    if (now >= endsMs) {
+    if (now >= windowEndsMs) {
       // All counts start again together, so there is nothing to sweep, and only callers of the last second are stored.
       counts.clear();
-      endsMs = now + secondMs;
+      windowEndsMs = now + secondMs;
     }
     const count = (counts.get(caller) ?? 0) + 1;
     counts.set(caller, count);
-    return count <= requestsMax ? 0 : endsMs - now;
+    return count <= requestsMax ? 0 : windowEndsMs - now;
   }
 
   function tooManyRequests(retryAfterMs: number): RequestError {
@@ -86,29 +87,29 @@ export function createRateLimit(
             verifyToken(lookup, token, service.timeMs()),
           );
     // An invalid token is refused later. Here it counts as anonymous.
-    const known = user.catch(() => null);
-    return known.then((name) => (name === null ? address : `user ${name}`));
+    const validUser = user.catch(() => null);
+    return validUser.then((name) => (name === null ? address : `user ${name}`));
   }
 
   return {
     check(request) {
       const { url = "", headers, socket } = request;
-      if (uncounted.test(url)) return null;
+      if (exemptPaths.test(url)) return null;
       const network = getClientNetwork(request);
       const caller = identifyCaller(headers.authorization, getConnection(socket), network);
-      const decide = (known: string) => {
-        const waitMs = take(known);
+      const decide = (callerKey: string) => {
+        const waitMs = countRequest(callerKey);
         return waitMs > 0 ? tooManyRequests(waitMs) : null;
       };
       return typeof caller === "string" ? decide(caller) : caller.then(decide);
     },
     async admit({ token, socket, client = socket.remoteAddress, waits, signal }) {
       const caller = await identifyCaller(token, socket, toClientNetwork(client));
-      for (let waitMs = take(caller); waitMs > 0; waitMs = take(caller)) {
+      for (let waitMs = countRequest(caller); waitMs > 0; waitMs = countRequest(caller)) {
         if (!waits) throw tooManyRequests(waitMs);
         await pause(waitMs, signal);
       }
-      return () => void take(caller);
+      return () => void countRequest(caller);
     },
   };
 }

@@ -1,17 +1,17 @@
 /**
- * Items that wait in turns: each address has its turn, and within it each of its lanes, such as a connection or a user's
- * name. So a flood delays only its own lane, and the other lanes of its address a little.
+ * A two-level round-robin queue. It rotates between addresses, and between the lanes of each address, such as
+ * connections or user names. So a flood delays its own lane, and only slightly delays the other lanes of its address.
  */
 export type RoundRobin<Lane, Item> = {
   add(address: string, lane: Lane, item: Item): void;
   /**
    * Takes an item from the lane whose turn it is.
    *
-   * @param take removes it from the lane's items, which are in the order of arrival. It may remove others too, and
-   * return nothing once it has removed all.
+   * @param take removes an item from the lane's items, which are in the order of arrival. It may remove other items
+   * too, and may return undefined once it has emptied the lane.
    */
   next(take: (items: Item[]) => Item | undefined): Item | undefined;
-  /** Takes the oldest item from the longest lane of the address that has the most. */
+  /** Takes the oldest item from the longest lane of the address that has the most items. */
   takeFromLargest(): Item | undefined;
   size(): number;
 };
@@ -21,7 +21,7 @@ export function createRoundRobin<Lane, Item>(): RoundRobin<Lane, Item> {
   const addresses = new Map<string, Lanes>();
   let size = 0;
 
-  /** The rest of the address and of the lane goes behind all others. */
+  /** Takes an item, and moves its address and its lane to the back of the rotation. */
   function takeFrom(
     [address, lanes]: readonly [string, Lanes],
     [lane, items]: readonly [Lane, Item[]],
@@ -55,18 +55,22 @@ export function createRoundRobin<Lane, Item>(): RoundRobin<Lane, Item> {
       return undefined;
     },
     takeFromLargest() {
-      const address = longest(addresses, (lanes) =>
+      const address = findLongest(addresses, (lanes) =>
         [...lanes.values()].reduce((sum, { length }) => sum + length, 0),
       );
-      const lane = address && longest(address[1], ({ length }) => length);
+      const lane = address && findLongest(address[1], ({ length }) => length);
       return address && lane && takeFrom(address, lane, (items) => items.shift());
     },
     size: () => size,
   };
 }
 
-function longest<Key, Value>(all: ReadonlyMap<Key, Value>, lengthOf: (value: Value) => number) {
-  let most: readonly [Key, Value] | undefined;
-  for (const each of all) if (!most || lengthOf(each[1]) > lengthOf(most[1])) most = each;
-  return most;
+function findLongest<Key, Value>(
+  entries: ReadonlyMap<Key, Value>,
+  getLength: (value: Value) => number,
+) {
+  let longestEntry: readonly [Key, Value] | undefined;
+  for (const entry of entries)
+    if (!longestEntry || getLength(entry[1]) > getLength(longestEntry[1])) longestEntry = entry;
+  return longestEntry;
 }

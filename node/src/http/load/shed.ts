@@ -24,7 +24,7 @@ export function createShed(
     problemResponse(overloaded("more calls are under way than are answered in good time")),
   );
   const rotation = createSocketRotation(turnLimits);
-  let last = 0;
+  let preparedIndex = 0;
   return (request, response) => {
     const [path = "", search = ""] = (request.url ?? "").split("?", 2);
     const limit = limitsByRoute.get(`${request.method} ${path}`);
@@ -33,8 +33,8 @@ export function createShed(
     if (!hasRoom) rotation.refused();
     rotation.arrived(request.socket);
     if (hasRoom) return false;
-    last = (last + 1) % prepared.length;
-    const refusal = prepared[last];
+    preparedIndex = (preparedIndex + 1) % prepared.length;
+    const refusal = prepared[preparedIndex];
     if (refusal === undefined) return false;
     count("http_requests_total", { path, status: "503" });
     writeResponse(response, refusal);
@@ -49,9 +49,11 @@ function mapLimitsByRoute(
   reads: ConcurrencyLimit,
 ) {
   const calls = services.flatMap((definition) => definition.calls);
-  const plain = calls.filter(({ path }) => !path.includes(":"));
+  const callsWithoutParams = calls.filter(({ path }) => !path.includes(":"));
   return new Map(
-    plain.map(({ kind, route }) => [route, kind === "command" ? writes : reads] as const),
+    callsWithoutParams.map(
+      ({ kind, route }) => [route, kind === "command" ? writes : reads] as const,
+    ),
   );
 }
 

@@ -14,21 +14,21 @@ import type { Count } from "../../runtime/ports.ts";
 import { type LingerLimits, linger } from "./linger.ts";
 
 export type ConnectionLimits = {
-  /** Unanswered requests on one connection. */
+  /** Maximum number of unanswered requests on one connection. */
   readonly aheadMax: number;
   /** Time for a client to read a response once it is ready. */
   readonly readTimeoutMs: number;
-  /** Bytes of responses that no client has read, over all connections. */
+  /** Maximum number of unread response bytes, over all connections. */
   readonly unsentBytesMax: number;
   readonly checkMs: number;
 } & LingerLimits;
 
 export type Connections = {
-  /** Returns false if the client was too far ahead, and its connection was closed. */
+  /** Returns false if the client has pipelined too many requests, and its connection was closed. */
   admit(response: ServerResponse, socket: Socket): boolean;
   /** Call it after a response of `bytes` was handed over for sending. */
   recordResponse(bytes: number): void;
-  /** The request whose answer comes next on this connection; `null` if all are answered. */
+  /** The response that is sent next on this connection; `null` if all requests are answered. */
   currentResponse(socket: Socket): ServerResponse | null;
   drop(socket: Socket, reason: DropReason): void;
 };
@@ -39,13 +39,15 @@ export type DropReason =
   | "ahead"
   /** A response was not read in time. */
   | "stalled"
-  /** Too many bytes wait for all clients together, and this one has more of them than others. */
+  /** The unread bytes of all clients together exceeded the limit, and this client had the most. */
   | "unsent"
   /** Invalid HTTP came after a request that is still being answered. */
   | "broken";
 
 type Connection = {
-  /** The unanswered requests, in order. Some that are already answered may come before them. */
+  /**
+   * The responses to the unanswered requests, in order. The list may still begin with responses that have been sent.
+   */
   readonly responses: ServerResponse[];
   /** The response to the newest request. */
   last: ServerResponse | null;
@@ -65,21 +67,21 @@ export function watchConnections(
     bytesUnchecked = 0;
     const nowMs = performance.now();
     const unsent: { readonly socket: Socket; readonly bytes: number }[] = [];
-    let total = 0;
+    let totalBytes = 0;
     for (const [socket, connection] of connections) {
       if (isStalled(connection, nowMs, limits.readTimeoutMs)) {
         drop(socket, "stalled");
         continue;
       }
       const bytes = unsentBytes(socket, connection);
-      total += bytes;
+      totalBytes += bytes;
       if (bytes > 0) unsent.push({ socket, bytes });
     }
-    if (total <= limits.unsentBytesMax) return;
+    if (totalBytes <= limits.unsentBytesMax) return;
     for (const { socket, bytes } of unsent.sort((a, b) => b.bytes - a.bytes)) {
       drop(socket, "unsent");
-      total -= bytes;
-      if (total <= limits.unsentBytesMax) return;
+      totalBytes -= bytes;
+      if (totalBytes <= limits.unsentBytesMax) return;
     }
   }
 
@@ -134,14 +136,14 @@ function dropSent(responses: ServerResponse[]): void {
 
 function isStalled(connection: Connection, nowMs: number, readTimeoutMs: number): boolean {
   dropSent(connection.responses);
-  const [first] = connection.responses;
+  const [oldestResponse] = connection.responses;
   // If the response is not ready yet, that is not the client's fault.
-  if (first === undefined || !first.writableEnded) {
+  if (oldestResponse === undefined || !oldestResponse.writableEnded) {
     connection.waiting = null;
     return false;
   }
-  if (connection.waiting?.response !== first) {
-    connection.waiting = { response: first, sinceMs: nowMs };
+  if (connection.waiting?.response !== oldestResponse) {
+    connection.waiting = { response: oldestResponse, sinceMs: nowMs };
   }
   return nowMs - connection.waiting.sinceMs >= readTimeoutMs;
 }

@@ -2,22 +2,22 @@
  * Limits how many clients are read from in one turn of the event loop while calls are being refused.
  *
  * A refused call still has to be parsed, and clients that do not wait can send more calls than a node can even refuse.
- * Node.js reads from every connection that has bytes before it does anything else. So the connections with clients'
- * calls take turns: most are paused, and TCP leaves their data with the sender. Requests for the node's status, and the
- * members, are always read, and wait for few others.
+ * Node.js reads from every connection that has bytes before it does anything else. So the connections that carry
+ * clients' calls take turns: most are paused, and TCP backpressure holds their data at the sender. Status requests and
+ * connections from members are always read, and wait behind few other connections.
  *
- * Once calls are refused, at most `readingMax` of the connections that brought a call are read, plus those on which
- * Node.js has just sent a response, until their next call.
+ * Once calls are refused, at most `readingMax` of the connections that have carried a call are read. Connections on
+ * which Node.js has just sent a response are also read, until their next call.
  */
 import type { Socket } from "node:net";
 
 export type TurnLimits = {
-  /** The fewest and the most connections that are read at a time. */
+  /** The minimum and maximum number of connections that are read at a time. */
   readonly readingMin: number;
   readonly readingMax: number;
-  /** If calls take longer than this in a turn of the loop, the next turn has fewer. */
+  /** If calls take longer than this in one turn of the event loop, fewer connections are read in the next turn. */
   readonly callsMs: number;
-  /** A connection that brings nothing for this long makes room for the next. */
+  /** A connection that sends nothing for this long gives up its turn to the next connection. */
   readonly turnMs: number;
   /** How long connections still take turns after the last refusal. */
   readonly cooldownMs: number;
@@ -42,33 +42,33 @@ export type SocketRotation = {
 export function createSocketRotation(limits: TurnLimits): SocketRotation {
   const readLimit = createAdaptiveLimit(limits);
   const queue = createQueue(readLimit.allowed);
-  /** Connections that brought a call in this turn of the loop. They are paused at its end. */
+  /** Connections on which a call arrived in this turn of the event loop. They are paused at the end of the turn. */
   let arrivals: Socket[] = [];
-  let refusedMs = Number.NEGATIVE_INFINITY;
-  let rotating: NodeJS.Timeout | null = null;
+  let lastRefusalMs = Number.NEGATIVE_INFINITY;
+  let rotationTimer: NodeJS.Timeout | null = null;
 
   /** Runs after the turn's reads, because until then Node.js itself resumes answered connections. */
   function endTurn(): void {
     const arrived = arrivals;
     arrivals = [];
-    if (rotating === null) return;
+    if (rotationTimer === null) return;
     readLimit.end();
     queue.putBack(arrived);
   }
 
   function rotate(): void {
-    if (performance.now() - refusedMs <= limits.cooldownMs) {
+    if (performance.now() - lastRefusalMs <= limits.cooldownMs) {
       queue.rotate();
       return;
     }
-    if (rotating !== null) clearInterval(rotating);
-    rotating = null;
+    if (rotationTimer !== null) clearInterval(rotationTimer);
+    rotationTimer = null;
     queue.clear();
   }
 
   return {
     arrived(socket) {
-      if (rotating === null) return;
+      if (rotationTimer === null) return;
       if (arrivals.length === 0) {
         readLimit.start();
         setImmediate(endTurn);
@@ -76,8 +76,8 @@ export function createSocketRotation(limits: TurnLimits): SocketRotation {
       arrivals.push(socket);
     },
     refused() {
-      refusedMs = performance.now();
-      rotating ??= setInterval(rotate, limits.turnMs).unref();
+      lastRefusalMs = performance.now();
+      rotationTimer ??= setInterval(rotate, limits.turnMs).unref();
     },
   };
 }
@@ -88,7 +88,7 @@ function createQueue(allowed: () => number) {
   const waiting = new Set<Socket>();
   const reading = new Set<Socket>();
   /** Connections in `reading` that were added since the last rotation. */
-  let fresh = new Set<Socket>();
+  let recentlyResumed = new Set<Socket>();
 
   function pause(socket: Socket): void {
     reading.delete(socket);
@@ -104,20 +104,20 @@ function createQueue(allowed: () => number) {
       if (socket.destroyed) continue;
       socket.resume();
       reading.add(socket);
-      fresh.add(socket);
+      recentlyResumed.add(socket);
     }
   }
 
   return {
-    /** Moves connections to the end, because they had their turn. */
+    /** Moves connections that have had their turn to the back of the queue. */
     putBack(sockets: readonly Socket[]): void {
       for (const socket of sockets) pause(socket);
       fill();
     },
-    /** Moves connections that brought nothing since the last rotation to the end. */
+    /** Moves connections that have sent nothing since the last rotation to the back of the queue. */
     rotate(): void {
-      for (const socket of reading) if (!fresh.has(socket)) pause(socket);
-      fresh = new Set();
+      for (const socket of reading) if (!recentlyResumed.has(socket)) pause(socket);
+      recentlyResumed = new Set();
       fill();
     },
     /** Reads from all connections again. */
@@ -125,25 +125,25 @@ function createQueue(allowed: () => number) {
       for (const socket of waiting) socket.resume();
       waiting.clear();
       reading.clear();
-      fresh.clear();
+      recentlyResumed.clear();
     },
   };
 }
 
-const shrinkBy = 0.7;
+const shrinkFactor = 0.7;
 
 /** Adapts how many connections are read at a time: as many as a short turn can handle. */
 function createAdaptiveLimit({ readingMin, readingMax, callsMs }: TurnLimits) {
   let allowed = readingMax;
-  let sinceMs = 0;
+  let turnStartedMs = 0;
   return {
     start() {
-      sinceMs = performance.now();
+      turnStartedMs = performance.now();
     },
     end() {
       allowed =
-        performance.now() - sinceMs > callsMs
-          ? Math.max(readingMin, Math.floor(allowed * shrinkBy))
+        performance.now() - turnStartedMs > callsMs
+          ? Math.max(readingMin, Math.floor(allowed * shrinkFactor))
           : Math.min(readingMax, allowed + 1);
     },
     allowed: () => allowed,

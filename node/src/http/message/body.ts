@@ -1,4 +1,4 @@
-/** Reads request bodies, up to a bound, so that no client makes a node hold more. */
+/** Reads request bodies up to a size limit, so that no client can make a node buffer more. */
 
 import { quoted } from "../../errors.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
@@ -28,7 +28,7 @@ export async function readBytes(
   if (length === "0") return new Uint8Array(0);
   if (length !== null && Number(length) > bytesMax) throw tooLarge(bytesMax);
   // The HTTP parser enforces the length that the client declared.
-  const isShort = length !== null && Number(length) <= copiedAtOnce;
+  const isShort = length !== null && Number(length) <= copiedBytesPerStep;
   if (isShort && takePiece === undefined) return await rejectIfTruncated(readWhole(request));
   const pieces: Uint8Array[] = [];
   await rejectIfTruncated(
@@ -37,8 +37,8 @@ export async function readBytes(
   return clientWork.runSteps(joinSteps(pieces));
 }
 
-/** The first use of new memory takes up to 4 ms a MB. */
-const copiedAtOnce = 131_072;
+/** Longer bodies are copied in steps, because the first write to newly allocated memory takes up to 4 ms per MB. */
+const copiedBytesPerStep = 131_072;
 
 async function readWhole(request: Request): Promise<Uint8Array> {
   return new Uint8Array(await request.arrayBuffer());
@@ -60,14 +60,14 @@ async function readPieces(
 function* joinSteps(pieces: readonly Uint8Array[]): Steps<Uint8Array> {
   const [first = new Uint8Array(0)] = pieces;
   if (pieces.length <= 1) return first;
-  const whole = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
+  const joined = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
+  let offset = 0;
   for (const piece of pieces) {
-    whole.set(piece, at);
-    at += piece.length;
+    joined.set(piece, offset);
+    offset += piece.length;
     yield;
   }
-  return whole;
+  return joined;
 }
 
 /** A client may disconnect in the middle of its body. That is not this node's fault. */

@@ -1,10 +1,10 @@
 /**
  * CORS and cross-site request protection: web pages of other sites may read, but not change anything.
  *
- * For any page, browsers send whatever a form could send, without asking first. They name the page's site in `Origin`,
- * which other programs leave out. A site may change things if it is listed, or if it is this node.
+ * Browsers let any page send, without a preflight request, whatever an HTML form could send. They name the page's site
+ * in `Origin`, which other programs leave out. A site may make changes if it is listed, or if it is this node.
  *
- * Safety assumes: the operator trusts everything that a listed site shows.
+ * Safety assumes: the operator trusts all content on a listed site.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isIP } from "node:net";

@@ -17,7 +17,9 @@ export async function readFields<Name extends string>(
     const message = `the body: expected a JSON object such as ${example}, got ${quoted(value)}`;
     throw invalid("body", message);
   }
-  const unknown = Object.keys(value).find((name) => !names.some((known) => known === name));
+  const unknown = Object.keys(value).find(
+    (name) => !names.some((allowedName) => allowedName === name),
+  );
   if (unknown === undefined) return value;
   const expected = names.map((name) => `"${name}"`).join(" or ");
   throw invalid(unknown, `unknown field ${quoted(unknown)}: expected only ${expected}`);
@@ -39,8 +41,8 @@ export async function readStringFields<Name extends string>(
 }
 
 /**
- * @returns a promise if it takes longer than this turn of the event loop has time for
- * @throws RequestError request.notJson; request.invalid if it is nested too deeply
+ * @returns a promise if parsing does not fit into this turn of the event loop
+ * @throws RequestError request.notJson; request.invalid if the body is nested too deeply
  */
 export function parseJsonBody(body: string): unknown {
   return clientWork.runSteps(bodySteps(body));
@@ -48,7 +50,7 @@ export function parseJsonBody(body: string): unknown {
 
 function* bodySteps(body: string): Steps<unknown> {
   try {
-    // No text has more levels than characters.
+    // A short body cannot be nested too deeply, because each level takes at least one character.
     return body.length <= levelsMax ? JSON.parse(body) : yield* parseSteps(body, Number);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);

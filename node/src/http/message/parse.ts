@@ -4,7 +4,7 @@
  */
 import type { Steps } from "../../store/steps.ts";
 
-/** How deep lists and objects may be nested. A transaction with 128 nested ones has about 400 levels. */
+/** How deep lists and objects may be nested. A transaction with 128 nested transactions has about 400 levels. */
 export const levelsMax = 1_000;
 export const tooDeepMessage = `nested too deep, expected at most ${levelsMax} levels`;
 
@@ -24,8 +24,8 @@ type Fields = Record<string, unknown>;
 type Container = { readonly fields: Fields | null; readonly begin: number; name: string };
 type Cursor = { readonly json: string; at: number };
 
-/** About 0.1 ms of work. */
-const valuesAtOnce = 500;
+/** Values parsed per step, which takes about 0.1 ms. */
+const valuesPerStep = 500;
 
 /**
  * Returns what `JSON.parse` would, except for numbers.
@@ -40,8 +40,8 @@ export function* parseSteps(
   const cursor = { json, at: 0 };
   const listValues: unknown[] = [];
   const containers: Container[] = [];
-  for (let read = 1; ; read += 1) {
-    if (read % valuesAtOnce === 0) yield;
+  for (let valueCount = 1; ; valueCount += 1) {
+    if (valueCount % valuesPerStep === 0) yield;
     const opened = readOpening(cursor, listValues.length);
     if (opened !== null) {
       containers.push(opened);
@@ -54,16 +54,16 @@ export function* parseSteps(
     let value =
       opened === null ? readScalar(cursor, parseNumber) : close(containers, listValues, cursor);
     while (containers.length > 0) {
-      const open = containers[containers.length - 1] as Container;
-      if (open.fields === null) listValues.push(value);
-      else put(open.fields, open.name, value);
+      const container = containers[containers.length - 1] as Container;
+      if (container.fields === null) listValues.push(value);
+      else setField(container.fields, container.name, value);
       const code = nextCode(cursor);
       if (code === comma) {
         cursor.at += 1;
-        open.name = readName(open, cursor);
+        container.name = readName(container, cursor);
         break;
       }
-      if (code !== closingCode(open)) throw unexpected(cursor);
+      if (code !== closingCode(container)) throw unexpected(cursor);
       value = close(containers, listValues, cursor);
     }
     if (containers.length > 0) continue;
@@ -112,7 +112,7 @@ function readOpening(cursor: Cursor, begin: number): Container | null {
   return { fields: code === objectBegin ? {} : null, begin, name: "" };
 }
 
-function put(fields: Fields, name: string, value: unknown): void {
+function setField(fields: Fields, name: string, value: unknown): void {
   if (name !== "__proto__") fields[name] = value;
   else {
     const field = { value, configurable: true, enumerable: true, writable: true };
@@ -130,16 +130,16 @@ function readName({ fields }: Container, cursor: Cursor): string {
   return name;
 }
 
-const plain = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
-const words: Readonly<Record<string, unknown>> = { true: true, false: false, null: null };
+const scalarPattern = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+const literals: Readonly<Record<string, unknown>> = { true: true, false: false, null: null };
 
 function readScalar(cursor: Cursor, parseNumber: (digits: string) => unknown): unknown {
   if (nextCode(cursor) === quote) return readText(cursor);
-  plain.lastIndex = cursor.at;
-  const [text] = plain.exec(cursor.json) ?? [];
+  scalarPattern.lastIndex = cursor.at;
+  const [text] = scalarPattern.exec(cursor.json) ?? [];
   if (text === undefined) throw unexpected(cursor);
   cursor.at += text.length;
-  return text in words ? words[text] : parseNumber(text);
+  return text in literals ? literals[text] : parseNumber(text);
 }
 
 function readText(cursor: Cursor): string {

@@ -123,7 +123,7 @@ export function problemResponse(error: unknown, path = "/"): HttpResponse {
 
 export const problemType = "application/problem+json";
 
-/** Whether the error is one of the faults above, not another adapter's and not undeclared. */
+/** Whether the error is one of the faults above, as opposed to another adapter's fault or an undeclared error. */
 export function isDeclared(error: unknown): error is ClusterError<Fault> {
   return error instanceof ClusterError && error.fault.code in problems;
 }

@@ -1,4 +1,7 @@
-/** Reads the parameters of a URL: only known ones, also in snake_case, once each, with valid values. */
+/**
+ * Reads the query parameters of a URL. Each parameter must be known (its snake_case spelling is accepted too), appear
+ * only once, and have a valid value.
+ */
 import { quoted } from "../../errors.ts";
 import { snakeCase } from "../../framework/alias.ts";
 import { type Bytes, toBytes } from "../../store/bytes.ts";
@@ -9,22 +12,24 @@ export type Query = ReadonlyMap<string, string>;
 
 /**
  * @param search the URL's query without its question mark
- * @param isOtherName tells whether a name that is not known stands for a known one
+ * @param isOtherName returns whether an unknown name is an alias of a known name
  * @throws RequestError request.invalid for an unknown or a repeated parameter
  */
 export function readQuery(
   search: string,
-  known: readonly string[],
-  isOtherName = (_sent: string, _own: string) => false,
+  knownNames: readonly string[],
+  isOtherName = (_sentName: string, _knownName: string) => false,
 ): Query {
   const query = new Map<string, string>();
   if (search === "") return query;
-  for (const [sent, value] of new URLSearchParams(search)) {
-    const name = known.includes(sent)
-      ? sent
-      : (known.find((own) => snakeCase(own) === sent || isOtherName(sent, own)) ?? sent);
-    if (!known.includes(name)) {
-      const expected = known.length === 0 ? "none" : known.join(" or ");
+  for (const [sentName, value] of new URLSearchParams(search)) {
+    const name = knownNames.includes(sentName)
+      ? sentName
+      : (knownNames.find(
+          (knownName) => snakeCase(knownName) === sentName || isOtherName(sentName, knownName),
+        ) ?? sentName);
+    if (!knownNames.includes(name)) {
+      const expected = knownNames.length === 0 ? "none" : knownNames.join(" or ");
       throw invalid(name, `unknown query parameter ${quoted(name)}: expected ${expected}`);
     }
     if (query.has(name)) throw invalid(name, `query parameter ${name}: expected it only once`);
@@ -40,7 +45,7 @@ export function readChoice<Value extends string>(
   values: readonly [Value, ...Value[]],
 ): Value {
   const text = query.get(name);
-  const value = text === undefined ? values[0] : values.find((one) => one === text);
+  const value = text === undefined ? values[0] : values.find((choice) => choice === text);
   if (value !== undefined) return value;
   throw invalidParameter(query, name, values.join(" or "));
 }

@@ -8,10 +8,10 @@ const header = "x-request-id";
 /** Characters that a URN may have, and that are harmless in a log. */
 const validId = /^[\w.~:/+=@-]{1,128}$/;
 
-/** Takes the client's id if it is valid, else a new one. The response has it from here on. */
+/** Uses the client's request id if it is valid, or else generates one, and sets it on the response. */
 export function assignRequestId({ headers }: IncomingMessage, response: ServerResponse): void {
-  const sent = headers[header];
-  const id = typeof sent === "string" && validId.test(sent) ? sent : randomUUID();
+  const clientId = headers[header];
+  const id = typeof clientId === "string" && validId.test(clientId) ? clientId : randomUUID();
   response.setHeader(header, id);
 }
 

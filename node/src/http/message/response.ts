@@ -32,22 +32,22 @@ export function jsonResponse(value: unknown): HttpResponse {
   return { status: 200, type: jsonType, headers: noStore, body: printable(JSON.stringify(value)) };
 }
 
-/** About 0.2 ms of work. */
-const entriesAtOnce = 50;
+/** Entries serialised per step, which takes about 0.2 ms. */
+const entriesPerStep = 50;
 
-/** The same in steps, for a large list or object. */
+/** Like `jsonResponse`, but in steps, for a large list or object. */
 export function* jsonResponseInSteps(value: unknown): Steps<HttpResponse> {
   if (typeof value !== "object" || value === null || "toJSON" in value) return jsonResponse(value);
   const names = Array.isArray(value) ? null : Object.keys(value);
   const count = names?.length ?? (value as readonly unknown[]).length;
-  if (count <= entriesAtOnce) return jsonResponse(value);
+  if (count <= entriesPerStep) return jsonResponse(value);
   const texts: string[] = [];
-  for (let at = 0; at < count; at += 1) {
-    const name = names?.[at] ?? at;
+  for (let index = 0; index < count; index += 1) {
+    const name = names?.[index] ?? index;
     const text = JSON.stringify((value as Readonly<Record<string | number, unknown>>)[name]);
     if (names === null) texts.push(printable(text ?? "null"));
     else if (text !== undefined) texts.push(printable(`${JSON.stringify(name)}:${text}`));
-    if (at % entriesAtOnce === 0) yield;
+    if (index % entriesPerStep === 0) yield;
   }
   const body = names === null ? `[${texts.join(",")}]` : `{${texts.join(",")}}`;
   return { status: 200, type: jsonType, headers: noStore, body };

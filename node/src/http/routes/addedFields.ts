@@ -7,14 +7,14 @@ import { runWithServiceDeadline } from "../../runtime/hosting/serviceHost.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 
-/** A request at this node. `credentials` has the caller's credentials. */
+/** A request that this node is handling, with the caller's credentials. */
 export type RouteRequest = {
   readonly service: NodeApi;
   readonly route: string;
   readonly credentials: RequestCredentials;
 };
 
-/** @returns the fields that these services add to the route's response, except those that it has already */
+/** @returns the fields that these services add to the route's response, except fields that the response already has */
 export async function computeAddedFields(
   services: readonly AnyService[],
   request: RouteRequest,
@@ -82,7 +82,9 @@ async function queryLocally(
   definition: AnyService,
   { service, route, credentials }: RouteRequest,
 ): Promise<unknown> {
-  const call = definition.calls.find((one) => one.kind === "query" && one.route === route);
+  const call = definition.calls.find(
+    (candidate) => candidate.kind === "query" && candidate.route === route,
+  );
   if (call === undefined) return null;
   const caller = await identify(service, credentials, "local", { mayAskLeader: false });
   const { term, appliedIndex } = service.status();

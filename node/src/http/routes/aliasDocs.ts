@@ -10,12 +10,14 @@ export function describeAlias(
   describeRoute: (to: string) => OperationSchema,
 ): OperationSchema {
   if ("to" in alias) return describeTarget(alias.route, alias, describeRoute(alias.to));
-  const choices = Object.entries(alias.each).flatMap(([value, meaning]) => {
-    const [, other] = meaning.fallback ?? [];
-    return (other === undefined ? [meaning] : [meaning, other]).map((one) => [value, one] as const);
+  const choices = Object.entries(alias.each).flatMap(([value, target]) => {
+    const [, fallbackTarget] = target.fallback ?? [];
+    return (fallbackTarget === undefined ? [target] : [target, fallbackTarget]).map(
+      (item) => [value, item] as const,
+    );
   });
-  const each: Json[] = choices.map(([value, meaning]) => {
-    const operation = describeTarget(alias.route, meaning, describeRoute(meaning.to));
+  const bodySchemas: Json[] = choices.map(([value, target]) => {
+    const operation = describeTarget(alias.route, target, describeRoute(target.to));
     const { properties = {}, required = [], ...schema } = getBodySchema(operation);
     return {
       type: "object",
@@ -24,36 +26,38 @@ export function describeAlias(
       properties: { [alias.by]: { const: value }, ...properties },
     };
   });
-  if (alias.otherwise !== undefined) each.push(getBodySchema(describeRoute(alias.otherwise.to)));
+  if (alias.otherwise !== undefined)
+    bodySchemas.push(getBodySchema(describeRoute(alias.otherwise.to)));
   const [first = ""] = Object.values(alias.each).map(({ to }) => to);
   return {
     parameters: describeRoute(first).parameters,
-    body: toRequestBody({ oneOf: each }, true),
+    body: toRequestBody({ oneOf: bodySchemas }, true),
     responses: { 200: { description: "The response of the call that this route stands for." } },
   };
 }
 
-const reshaped = {
+const reshapedResponses = {
   200: { description: "In the form that its clients expect.", content: { [jsonType]: {} } },
 };
 
 function describeTarget(
   route: string,
-  meaning: AliasTarget,
-  own: OperationSchema,
+  target: AliasTarget,
+  original: OperationSchema,
 ): OperationSchema {
-  const { to, names = {}, defaults = {}, values = {} } = meaning;
-  const operation = meaning.mapResponse === undefined ? own : { ...own, answers: reshaped };
-  const clientNames = new Map(Object.entries(names).map(([name, own]) => [own, name]));
-  const toClientName = (own: string) => clientNames.get(own) ?? own;
+  const { to, names = {}, defaults = {}, values = {} } = target;
+  const operation =
+    target.mapResponse === undefined ? original : { ...original, answers: reshapedResponses };
+  const clientNames = new Map(Object.entries(names).map(([name, original]) => [original, name]));
+  const toClientName = (original: string) => clientNames.get(original) ?? original;
   const parameters = operation.parameters
     .filter(({ name }) => !route.includes(`:${name}`))
-    .flatMap((one) => {
-      const name = toClientName(one.name);
-      // In another unit it is another parameter.
+    .flatMap((item) => {
+      const name = toClientName(item.name);
+      // A parameter that the alias takes in another unit is listed as a separate parameter.
       const description = values[name]?.unit;
-      if (description === undefined) return [{ ...one, name }];
-      return [one, { ...one, name, schema: { type: "number", description } }];
+      if (description === undefined) return [{ ...item, name }];
+      return [item, { ...item, name, schema: { type: "number", description } }];
     });
   const inPath = [...to.matchAll(/:(\w+)/g)].map(([, name = ""]) => name);
   const missing = inPath
@@ -68,9 +72,9 @@ function describeTarget(
     return { ...operation, parameters: [...missing, ...parameters] };
   }
   const { properties = {}, required, ...schema } = getBodySchema(operation);
-  const renamed = Object.entries(properties).map(([own, one]) => {
-    const withDefault = Object.hasOwn(defaults, own) ? { default: defaults[own] } : {};
-    return [toClientName(own), { ...(one as Json), ...withDefault }] as const;
+  const renamed = Object.entries(properties).map(([original, item]) => {
+    const withDefault = Object.hasOwn(defaults, original) ? { default: defaults[original] } : {};
+    return [toClientName(original), { ...(item as Json), ...withDefault }] as const;
   });
   const body = {
     ...schema,

@@ -1,6 +1,6 @@
 /**
- * Routes that stand for others. A command goes to the leader as it was sent, because it may be signed. Any other
- * request is rewritten for the route that it means, and handled by that route.
+ * Alias routes. A command goes to the leader as it was sent, because it may be signed. Any other request is rewritten
+ * for the alias's target route, and handled by that route.
  */
 import type { Context } from "hono";
 import { type Alias, type Fields, resolveAlias, translateFields } from "../../framework/alias.ts";
@@ -119,7 +119,7 @@ function rewriteRequest(
     // Translated separately first: merging a body of 100,000 fields takes long.
     const inBody = translateFields(alias, querySchema, fields) as Fields | undefined;
     const inQuery = translateFields(alias, querySchema, inUrl) as Fields | undefined;
-    // Both have the defaults, which must not replace what the other one was given.
+    // Both objects include the default values, which must not overwrite a value that was given in the other object.
     const query = Object.keys(fields).length === 0 ? { ...inQuery } : { ...inQuery, ...inBody };
     // Parameters of the alias's path that the call's own path lacks belong into its query.
     const entries = Object.entries({ ...query, ...req.param() }).filter(
@@ -131,8 +131,14 @@ function rewriteRequest(
     return new Request(url, { method: isHead ? "HEAD" : "GET", headers });
   }
   headers.set("content-type", "application/json");
-  const sent = unlessTooDeep(() => JSON.stringify(translateFields(alias, bodySchema, fields)));
-  return new Request(url, { method, headers, ...(sent !== undefined && { body: sent }) });
+  const translatedBody = unlessTooDeep(() =>
+    JSON.stringify(translateFields(alias, bodySchema, fields)),
+  );
+  return new Request(url, {
+    method,
+    headers,
+    ...(translatedBody !== undefined && { body: translatedBody }),
+  });
 }
 
 /** Parameters that the alias's path lacks come from the query or the body. @throws RequestError request.invalid */
@@ -149,15 +155,15 @@ function resolvePathParams(
   }
   const texts = names.map((name) => [name, toParamText(lookUp(name))] as const);
   // URLs would resolve these as path segments.
-  const dots = texts.find(([, text]) => /^\.\.?$/.test(text));
-  if (dots !== undefined) {
-    const message = `${dots[0]}: expected one, got "${dots[1]}"`;
-    throw new RequestError({ code: "request.invalid", name: dots[0] }, message);
+  const dotSegment = texts.find(([, text]) => /^\.\.?$/.test(text));
+  if (dotSegment !== undefined) {
+    const message = `${dotSegment[0]}: expected one, got "${dotSegment[1]}"`;
+    throw new RequestError({ code: "request.invalid", name: dotSegment[0] }, message);
   }
   return Object.fromEntries(texts);
 }
 
-/** If the value is neither text nor a number, the route itself refuses this text. */
+/** If the value is neither a string nor a number, the target route rejects the resulting text. */
 function toParamText(value: unknown): string {
   return typeof value === "object" ? unlessTooDeep(() => JSON.stringify(value)) : String(value);
 }
@@ -165,8 +171,9 @@ function toParamText(value: unknown): string {
 /** Rejects with RequestError request.malformed; request.invalid if it is nested too deeply */
 async function parseFields(body: string): Promise<Fields> {
   try {
-    const read: unknown = body === "" ? {} : await parseJsonBody(body);
-    if (typeof read === "object" && read !== null && !Array.isArray(read)) return read as Fields;
+    const parsed: unknown = body === "" ? {} : await parseJsonBody(body);
+    if (typeof parsed === "object" && parsed !== null && !Array.isArray(parsed))
+      return parsed as Fields;
   } catch (error) {
     if (!(error instanceof RequestError) || error.fault.code !== "request.notJson") throw error;
     // The error below covers this case.

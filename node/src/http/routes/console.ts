@@ -75,7 +75,7 @@ function readConsoleFile(name: Name): string {
   return body;
 }
 
-/** Browsers accept HTML by name. Programs that accept anything get JSON. */
+/** Browsers list HTML explicitly in `Accept`. Programs that accept any type get JSON. */
 export function wantsPage(accept = ""): boolean {
   return accept.includes("text/html");
 }
@@ -106,20 +106,23 @@ function isName(name: string): name is Name {
   return Object.hasOwn(files, name);
 }
 
-/** The members' origins, for when this node goes down. Members write their URLs, so only origins pass. */
+/**
+ * The members' origins, to which the page connects if this node goes down. Members choose their own URLs, so only the
+ * origin of each URL is used.
+ */
 function listMemberOrigins({ live }: Pick<NodeApi, "live">): readonly string[] {
   const urls = live().members?.map(({ endpoint }) => URL.parse(endpoint)) ?? [];
   return urls.flatMap((url) => (url !== null && /^https?:$/.test(url.protocol) ? url.origin : []));
 }
 
 function buildSecurityPolicy(origins: readonly string[]): string {
-  const reached = origins.flatMap((origin) => [origin, origin.replace(/^http/, "ws")]);
+  const allowedOrigins = origins.flatMap((origin) => [origin, origin.replace(/^http/, "ws")]);
   return [
     "default-src 'none'",
     "script-src 'self'",
     "style-src 'self'",
     "img-src 'self' data:",
-    `connect-src ${["'self'", ...reached].join(" ")}`,
+    `connect-src ${["'self'", ...allowedOrigins].join(" ")}`,
     "base-uri 'none'",
     "form-action 'none'",
     "frame-ancestors 'none'",

@@ -13,12 +13,12 @@ import { quoted } from "../../errors.ts";
 import { RequestError } from "../message/problem.ts";
 import type { HttpResponse } from "../message/response.ts";
 
-const script = "text/javascript; charset=utf-8";
-const style = "text/css; charset=utf-8";
+const scriptType = "text/javascript; charset=utf-8";
+const styleType = "text/css; charset=utf-8";
 
 const files: Readonly<Record<string, { readonly type: string; readonly file: string }>> = {
-  "swagger-ui.css": { type: style, file: "swagger-ui-dist/swagger-ui.css" },
-  "swagger-ui.js": { type: script, file: "swagger-ui-dist/swagger-ui-bundle.js" },
+  "swagger-ui.css": { type: styleType, file: "swagger-ui-dist/swagger-ui.css" },
+  "swagger-ui.js": { type: scriptType, file: "swagger-ui-dist/swagger-ui-bundle.js" },
 };
 
 /** The policy forbids inline scripts, so this line has its own file. */
@@ -68,18 +68,18 @@ const securityHeaders = {
 } as const;
 
 type Asset = { readonly type: string; readonly body: string; readonly etag: string };
-/** Read on the first request: about 3 MB, which a node without readers does not hold. */
-const known = new Map<string, Promise<Asset>>();
+/** Assets are read on the first request. They take about 3 MB, which a node saves if nobody opens the page. */
+const assetCache = new Map<string, Promise<Asset>>();
 
 /**
  * @param cachedEtags the ETags that the browser has, from `If-None-Match`
  * @throws RequestError request.unknownPath
  */
 export async function docsFile(name: string, cachedEtags = ""): Promise<HttpResponse> {
-  const asset = known.get(name) ?? read(name);
-  known.set(name, asset);
+  const asset = assetCache.get(name) ?? readAsset(name);
+  assetCache.set(name, asset);
   const { type, body, etag } = await asset.catch((error: unknown) => {
-    known.delete(name);
+    assetCache.delete(name);
     throw error;
   });
   const headers = { ...securityHeaders, etag, "cache-control": "no-cache" };
@@ -87,8 +87,8 @@ export async function docsFile(name: string, cachedEtags = ""): Promise<HttpResp
   return { status: 200, type, headers, body };
 }
 
-async function read(name: string): Promise<Asset> {
-  if (name === "begin-swagger-ui.js") return toAsset(script, initScript);
+async function readAsset(name: string): Promise<Asset> {
+  if (name === "begin-swagger-ui.js") return toAsset(scriptType, initScript);
   const known = Object.hasOwn(files, name) ? files[name] : undefined;
   if (known === undefined) {
     const message = `no such file: ${quoted(name)}; expected one that /docs names`;

@@ -22,7 +22,10 @@ export function isLiveStreamRequest({ url = "", headers }: IncomingMessage): boo
 }
 
 export type LiveLimits = {
-  /** Maximum number of streams at once. Beyond it, the network with the most streams loses its oldest one. */
+  /**
+   * Maximum number of streams at once. When it is exceeded, the oldest stream of the network with the most streams is
+   * closed.
+   */
   readonly streamsMax: number;
   /** Documents in a row that a client may fail to read. */
   readonly missedMax: number;
@@ -55,16 +58,16 @@ export function serveLive(
   const sockets = new WebSocketServer({ noServer: true, maxPayload: 1, perMessageDeflate: false });
   const clients = new Set<Client>();
   let timer: NodeJS.Timeout | null = null;
-  let sent = { atMs: Number.NEGATIVE_INFINITY, leading: "" };
+  let lastSent = { atMs: Number.NEGATIVE_INFINITY, leading: "" };
 
   function poll(): void {
     const report = live();
     const leading = leadershipKey(report);
     const nowMs = performance.now();
-    // A timer that fires a little early must not cost a whole round.
-    const isDue = nowMs - sent.atMs >= limits.everyMs - limits.pollIntervalMs / 2;
-    if (!isDue && leading === sent.leading) return;
-    sent = { atMs: nowMs, leading };
+    // A timer that fires slightly early must not delay the document by a whole poll interval.
+    const hasIntervalPassed = nowMs - lastSent.atMs >= limits.everyMs - limits.pollIntervalMs / 2;
+    if (!hasIntervalPassed && leading === lastSent.leading) return;
+    lastSent = { atMs: nowMs, leading };
     const text = formatReport(report);
     for (const client of clients) sendTo(client, text);
   }
@@ -124,8 +127,8 @@ function leadershipKey({ status, health }: LiveReport): string {
 /** The oldest client of the network with the most streams. */
 function findClientToDrop(clients: ReadonlySet<Client>): Client {
   const networks = Map.groupBy(clients, ({ network }) => network);
-  const [client] = [...networks.values()].reduce((most, sockets) =>
-    sockets.length > most.length ? sockets : most,
+  const [client] = [...networks.values()].reduce((largest, sockets) =>
+    sockets.length > largest.length ? sockets : largest,
   );
   if (client === undefined) throw new Error("there is no stream to end");
   return client;

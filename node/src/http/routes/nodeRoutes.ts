@@ -205,26 +205,32 @@ async function log(
 ): Promise<HttpResponse> {
   const query = readQuery(getQueryString(context), ["from", "limit"]);
   const limit = readInteger(query, "limit", { min: 1, max: 1_000, otherwise: 100 });
-  const latest = Math.max(1, (service.status().commitIndex ?? 0) - limit + 1);
+  const latestPageStart = Math.max(1, (service.status().commitIndex ?? 0) - limit + 1);
   const from = readInteger(query, "from", {
     min: 1,
     max: Number.MAX_SAFE_INTEGER,
-    otherwise: latest,
+    otherwise: latestPageStart,
   });
   const credentials = getCredentials(context);
   const mayRead = createReadFilter(await readCallerRights(service, credentials));
   const read = () => service.log(from, limit, mayRead);
-  // Clients of earlier systems send no parameters. Their fields would make a large page a third larger.
+  // Fields for clients of earlier systems are added only if the request has no parameters, as those clients send none.
+  // The fields would make a large page a third larger.
   if (getQueryString(context) !== "") return jobs.inSteps(logSteps(read));
   const entries: LogRecord[] = [];
   const response = await jobs.inSteps(logSteps(read, (entry) => entries.push(entry)));
   const request = { service, route: "GET /log", credentials };
-  const added = jsonResponse(await computeAddedFields(services, request, { entries })).body;
-  if (added === "{}") return response;
-  return { ...response, body: `${response.body.slice(0, -1)},${added.slice(1)}` };
+  const addedFieldsJson = jsonResponse(
+    await computeAddedFields(services, request, { entries }),
+  ).body;
+  if (addedFieldsJson === "{}") return response;
+  return { ...response, body: `${response.body.slice(0, -1)},${addedFieldsJson.slice(1)}` };
 }
 
-/** A page ends early, after the entry with which it has grown as long as the longest answer of the store. */
+/**
+ * Encodes a page of the log. The page ends early, after the entry that makes it exceed the store's maximum response
+ * size.
+ */
 function* logSteps(read: () => LogPage, onEntry?: (entry: LogRecord) => void): Steps<HttpResponse> {
   const { entries, ...bounds } = read();
   const texts: string[] = [];
@@ -255,15 +261,15 @@ async function proof(
   context: Context<Bindings>,
 ): Promise<HttpResponse> {
   const key = readBytesParameter(getQueryString(context), "key");
-  const isOpen = listKeysWithOption("provable", dependencies.services).some((keys) =>
+  const isPublic = listKeysWithOption("provable", dependencies.services).some((keys) =>
     isWithin(key, keys),
   );
-  if (!isOpen) await requireReadable(dependencies, context, key);
+  if (!isPublic) await requireReadable(dependencies, context, key);
   const release = dependencies.proofShares.take(getClientNetwork(context.env?.incoming));
   if (release === null) throw overloaded("too many proofs are asked for already");
   const signed = await dependencies.service.proof(key).finally(release);
-  // The proof may be of a later moment, when this caller may no longer read the key.
-  if (!isOpen) await requireReadable(dependencies, context, key);
+  // Check again, because the proof may be for a later state, in which this caller may no longer read the key.
+  if (!isPublic) await requireReadable(dependencies, context, key);
   return dependencies.jobs(() => jsonResponse(toProofJson(signed)));
 }
 
@@ -282,7 +288,7 @@ async function requireReadable(
 }
 
 async function health({ service, services }: AppOptions, context: Context): Promise<HttpResponse> {
-  // Other parameters are ignored: monitors add some to get past caches, and etcd's have their own.
+  // Other parameters are ignored: monitors add parameters to bypass caches, and etcd monitors send etcd's parameters.
   const verbose = new URLSearchParams(getQueryString(context)).get("verbose");
   const isVerbose = verbose !== null && verbose !== "false" && verbose !== "0";
   const details = isVerbose && {
@@ -292,12 +298,13 @@ async function health({ service, services }: AppOptions, context: Context): Prom
   };
   const away = service.status().away?.map(({ part }) => part);
   const more = { ...(away && { away }), ...details };
-  const now = service.health();
-  if (!now.ok) throw new RequestError({ code: "node.unhealthy", more }, now.reason);
+  const currentHealth = service.health();
+  if (!currentHealth.ok)
+    throw new RequestError({ code: "node.unhealthy", more }, currentHealth.reason);
   const request = { service, route: "GET /health", credentials: getCredentials(context) };
-  // The field `health` is for monitors of etcd.
+  // The field `health` is for tools that monitor etcd.
   return jsonResponse(
-    await withAddedFields(services, request, { ...now, health: "true", ...more }),
+    await withAddedFields(services, request, { ...currentHealth, health: "true", ...more }),
   );
 }
 
@@ -321,7 +328,7 @@ async function login(
   const body = await readBody(context.req.raw);
   const fields = await readStringFields(body, names, '{"address": "0x…"}');
   if (Object.keys(fields).length === 0) {
-    // Only a certificate is accepted here, because a token must not prolong itself.
+    // Only a certificate is accepted here, because a token must not be usable to obtain a newer token.
     const { socket } = getCredentials(context);
     const user = await findCertificateUser(service, socket);
     if (user !== null) {
@@ -341,23 +348,24 @@ async function admission(
   const body = await readBody(context.req.raw, proofBytesMax);
   const proof = await readFields(body, proofFields, "{}");
   if (Object.keys(proof).length === 0) return jsonResponse(admission.offer());
-  // Reading an event log takes milliseconds, before anything is known about the sender.
+  // Parsing an event log takes milliseconds and the sender is not authenticated yet, so this goes through the job
+  // queue.
   return jsonResponse(await jobs(() => admission.accept(proof)));
 }
 
-/** Maximum number of of a proof is the event log. */
+/** Maximum size of a workload's proof. Most of a proof is its event log. */
 const proofBytesMax = 256 * 1_024;
 
 async function metrics({ service }: AppOptions): Promise<HttpResponse> {
   return textResponse(await service.metrics());
 }
 
-/** Cached for each list of routes: a description takes some ten milliseconds to make. */
+/** OpenAPI documents, cached for each list of routes, because generating one takes tens of milliseconds. */
 const descriptions = new WeakMap<RouteDependencies["endpoints"], HttpResponse>();
 
 function openapi({ endpoints, service }: RouteDependencies): HttpResponse {
-  const known = descriptions.get(endpoints);
-  if (known !== undefined) return known;
+  const cached = descriptions.get(endpoints);
+  if (cached !== undefined) return cached;
   const response = jsonResponse(describeApi(endpoints, service.status().node.version));
   descriptions.set(endpoints, response);
   return response;

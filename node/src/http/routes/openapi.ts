@@ -25,9 +25,9 @@ export type RouteDescription = {
   readonly body?: Texts;
   /** The media type of the response; JSON by default. */
   readonly type?: string;
-  /** The service's call behind it; unset for the node's own routes. */
+  /** The service call that handles the route; unset for the node's own routes. */
   readonly declared?: { readonly definition: AnyService; readonly call: Call };
-  /** Set if the route stands for another one, which has the rest of the description. */
+  /** Set if the route is an alias. The rest of the description then comes from its target route. */
   readonly alias?: Alias;
 };
 
@@ -45,7 +45,7 @@ export function describeApi(routes: readonly RouteDescription[], version: string
     info: { title: "dstack-cluster", version, description },
     // Relative to the origin that served this document.
     servers: [{ url: "/" }],
-    // Permissions can be off in the store, so a request may need neither.
+    // Auth can be disabled in the store, so a request may need neither a token nor a certificate.
     security: [{}, { token: [] }, { certificate: [] }],
     paths: Object.fromEntries(paths),
     components: { securitySchemes, responses: { Problem: problem } },
@@ -102,16 +102,16 @@ const problem = {
 function describeOperation(route: RouteDescription, routes: readonly RouteDescription[]): Json {
   const { path, about, alias, declared } = route;
   // References are relative to their place in the document.
-  const operationSchema = (to: string) =>
-    describeRoute({ ...findRoute(routes, to), method: route.method, path });
-  const own =
+  const operationSchema = (targetRoute: string) =>
+    describeRoute({ ...findRoute(routes, targetRoute), method: route.method, path });
+  const routeSchema =
     alias === undefined
       ? describeAddedFields(describeRoute(route), route, routes)
       : describeAlias(alias, operationSchema);
   const names = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name);
   const inPath = names.map((name) => ({ name, in: "path", required: true, schema: text }));
-  const parameters = [...inPath, ...own.parameters];
-  const { body, responses } = own;
+  const parameters = [...inPath, ...routeSchema.parameters];
+  const { body, responses } = routeSchema;
   return {
     tags: [alias === undefined ? (declared?.definition.name ?? "node") : "other names"],
     summary: declared?.call.options.about ?? about,
@@ -131,7 +131,7 @@ function describeAddedFields(
   const { method, path, declared } = route;
   const name = declared?.call.route ?? `${method} ${path}`;
   const sources = declared === undefined ? routes : [route];
-  const services = new Set(sources.flatMap((one) => one.declared?.definition ?? []));
+  const services = new Set(sources.flatMap((source) => source.declared?.definition ?? []));
   const shapes = [...services].flatMap(({ options }) => {
     return options.addedFields?.[name]?.schema.shape ?? [];
   });
@@ -139,17 +139,19 @@ function describeAddedFields(
   const pointer = ["paths", path, method.toLowerCase(), "responses", "200", "content", jsonType];
   const returns = declared?.call.options.returns;
   const added = z.looseObject(Object.assign({}, ...shapes));
-  const whole = returns instanceof z.ZodObject ? added.extend(returns.shape) : added;
-  const content = { [jsonType]: { schema: toJsonSchema(whole, "output", [...pointer, "schema"]) } };
+  const combinedSchema = returns instanceof z.ZodObject ? added.extend(returns.shape) : added;
+  const content = {
+    [jsonType]: { schema: toJsonSchema(combinedSchema, "output", [...pointer, "schema"]) },
+  };
   const description = "Its own fields, and those that clients of an earlier system read.";
   return { ...operationSchema, responses: { 200: { description, content } } };
 }
 
-function findRoute(routes: readonly RouteDescription[], to: string): RouteDescription {
-  const [method, path] = to.replace(/:(\w+)/g, "{$1}").split(" ");
-  const found = routes.find((route) => route.method === method && route.path === path);
+function findRoute(routes: readonly RouteDescription[], targetRoute: string): RouteDescription {
+  const [method, path] = targetRoute.replace(/:(\w+)/g, "{$1}").split(" ");
+  const matchingRoute = routes.find((route) => route.method === method && route.path === path);
   // The node may run without the service that the alias stands for.
-  return found ?? { method: "", path: "", about: "" };
+  return matchingRoute ?? { method: "", path: "", about: "" };
 }
 
 function describeRoute(route: RouteDescription): OperationSchema {
@@ -162,7 +164,7 @@ function describeNodeRoute({
   body,
   type = jsonType,
 }: RouteDescription): OperationSchema {
-  const described = ([name, about]: [string, string]) => ({
+  const describeParameter = ([name, about]: [string, string]) => ({
     name,
     in: "query",
     description: about,
@@ -173,7 +175,10 @@ function describeNodeRoute({
   ]);
   const schema = { type: "object", properties: Object.fromEntries(properties) };
   return {
-    parameters: Object.entries(query).map((each) => ({ ...described(each), schema: text })),
+    parameters: Object.entries(query).map((entry) => ({
+      ...describeParameter(entry),
+      schema: text,
+    })),
     body: body === undefined ? null : { content: { [jsonType]: { schema } } },
     responses: { 200: { description: "Success.", content: { [type]: {} } } },
   };
@@ -226,14 +231,17 @@ function describeResponses(
 ): Json {
   const pointer = [...operation, "responses", "200", "content", jsonType, "schema"];
   const schema = returns === undefined ? {} : toJsonSchema(returns, "output", pointer);
-  const done = { description: "The call's result.", content: { [jsonType]: { schema } } };
+  const successResponse = {
+    description: "The call's result.",
+    content: { [jsonType]: { schema } },
+  };
   if (kind === "watch") {
     const events = { "text/event-stream": { schema: text } };
-    return { 200: { ...done, content: { ...done.content, ...events } } };
+    return { 200: { ...successResponse, content: { ...successResponse.content, ...events } } };
   }
   // Unless it declares `returns`, only the call itself knows whether it returns anything.
-  if (kind !== "command" || returns !== undefined) return { 200: done };
-  return { 200: done, 204: { description: "Success, without a result." } };
+  if (kind !== "command" || returns !== undefined) return { 200: successResponse };
+  return { 200: successResponse, 204: { description: "Success, without a result." } };
 }
 
 const commandParameters = [

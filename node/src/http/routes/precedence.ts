@@ -7,12 +7,12 @@ export function byPrecedence(one: { readonly path: string }, other: { readonly p
   return a < b ? -1 : 1;
 }
 
-/** @param path its parameters are in braces */
+/** @param path a route's path, with its parameters in braces */
 export function matchesPath(path: string, requested: string): boolean {
-  const [segments, sent] = [path.split("/"), requested.split("/")];
+  const [segments, requestedSegments] = [path.split("/"), requested.split("/")];
   return (
-    segments.length === sent.length &&
-    segments.every((segment, at) => isParameter(segment) || segment === sent[at])
+    segments.length === requestedSegments.length &&
+    segments.every((segment, index) => isParameter(segment) || segment === requestedSegments[index])
   );
 }
 

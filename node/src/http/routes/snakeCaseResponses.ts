@@ -1,6 +1,6 @@
 /**
- * With `SNAKE_CASE=on`, responses have each field's name in snake_case beside ours. Clients of earlier systems share
- * some paths with our own programs, and nothing in a request tells the two apart.
+ * With `SNAKE_CASE=on`, responses contain each field under both its snake_case and its camelCase name. Clients of
+ * earlier systems use some of the same paths as our own programs, and nothing in a request tells the two apart.
  */
 import { snakeCase } from "../../framework/alias.ts";
 import type { AnyService } from "../../framework/anyService.ts";
@@ -9,7 +9,10 @@ import type { Steps } from "../../store/steps.ts";
 import { type HttpResponse, jsonResponseInSteps, jsonType } from "../message/response.ts";
 import type { Endpoint } from "./endpoint.ts";
 
-/** The services that those clients call. Others respond with users' files, or with tables by users' names. */
+/**
+ * The services that clients of earlier systems call. Other services respond with users' files, or with tables whose
+ * keys users have chosen.
+ */
 const snakeCaseServices = new Set([
   "workers",
   "jobs",
@@ -18,11 +21,14 @@ const snakeCaseServices = new Set([
   "privacy",
   "benchmark",
 ]);
-/** Users or their contracts choose the names inside these fields, or a wallet takes them as they are. */
+/**
+ * Fields whose contents stay unchanged, because users or their contracts choose the names inside them, or they are
+ * passed to a wallet as they are.
+ */
 const verbatimFields = new Set(["env", "args", "parameters", "transactions"]);
 const camelCase = /^[a-z][a-z0-9]*[A-Z][a-zA-Z0-9]*$/;
-/** About 0.2 ms of work. */
-const itemsAtOnce = 10;
+/** Items converted per step, which takes about 0.2 ms. */
+const itemsPerStep = 10;
 
 export const usesSnakeCase = ({ name }: AnyService): boolean => snakeCaseServices.has(name);
 
@@ -47,7 +53,7 @@ async function addSnakeCase(original: HttpResponse | Response): Promise<HttpResp
   return isResponse ? extended : { ...original, body: extended.body };
 }
 
-/** Each piece of a watch's stream has whole events. WebSockets are made from the same stream. */
+/** Each chunk of a watch's stream contains only complete events. WebSocket messages are made from the same stream. */
 function createSnakeCaseTransform(): TransformStream<Uint8Array, Uint8Array> {
   return new TransformStream({
     async transform(piece, controller) {
@@ -58,10 +64,11 @@ function createSnakeCaseTransform(): TransformStream<Uint8Array, Uint8Array> {
 }
 
 function* addSnakeCaseToLines(lines: string[]): Steps<string> {
-  const start = "data: ";
-  for (const [at, line] of lines.entries()) {
-    if (!line.startsWith(start)) continue;
-    lines[at] = start + JSON.stringify(inBothCases(JSON.parse(line.slice(start.length))));
+  const dataPrefix = "data: ";
+  for (const [index, line] of lines.entries()) {
+    if (!line.startsWith(dataPrefix)) continue;
+    lines[index] =
+      dataPrefix + JSON.stringify(inBothCases(JSON.parse(line.slice(dataPrefix.length))));
     yield;
   }
   return lines.join("\n");
@@ -71,18 +78,20 @@ function* addSnakeCaseInSteps(text: string): Steps<HttpResponse> {
   const value: unknown = JSON.parse(text);
   if (!Array.isArray(value)) return yield* jsonResponseInSteps(inBothCases(value));
   const items: unknown[] = [];
-  for (const item of value) if (items.push(inBothCases(item)) % itemsAtOnce === 0) yield;
+  for (const item of value) if (items.push(inBothCases(item)) % itemsPerStep === 0) yield;
   return yield* jsonResponseInSteps(items);
 }
 
 export function inBothCases(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(inBothCases);
-  // Typed data (EIP-712) is signed with all its names.
+  // Typed data (EIP-712) stays unchanged, because its field names are part of what is signed.
   if (typeof value !== "object" || value === null || "primaryType" in value) return value;
   const fields = Object.entries(value).flatMap(([name, original]) => {
-    const inner = verbatimFields.has(name) ? original : inBothCases(original);
-    const isNew = camelCase.test(name) && !Object.hasOwn(value, snakeCase(name));
-    return (isNew ? [name, snakeCase(name)] : [name]).map((each) => [each, inner] as const);
+    const converted = verbatimFields.has(name) ? original : inBothCases(original);
+    const needsSnakeCase = camelCase.test(name) && !Object.hasOwn(value, snakeCase(name));
+    return (needsSnakeCase ? [name, snakeCase(name)] : [name]).map(
+      (spelling) => [spelling, converted] as const,
+    );
   });
   return Object.fromEntries(fields);
 }

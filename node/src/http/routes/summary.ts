@@ -1,4 +1,4 @@
-/** The node and all its services in one call. Each service is queried with the caller's permissions. */
+/** Reports on the node and all its services in one call. Each service is queried with the caller's permissions. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Context } from "hono";
 import type { Summary } from "../../framework/summary.ts";
@@ -13,12 +13,15 @@ type ServiceFigures = {
   readonly reason?: string;
 };
 
-/** Some services query all members, and a silent one must not hold up the rest. */
+/**
+ * Timeout for the services' figures. Some services query all members, and an unresponsive member must not delay the
+ * other services.
+ */
 const timeoutMs = 2_000;
 
 /** @param dispatch the app's own handler for requests */
 export function summaryRoute(summaries: readonly Summary[], dispatch: FetchHandler): Endpoint {
-  async function read(
+  async function fetchFigures(
     { name, path, sum }: Summary,
     { req, env }: Context<Bindings>,
   ): Promise<ServiceFigures> {
@@ -38,10 +41,10 @@ export function summaryRoute(summaries: readonly Summary[], dispatch: FetchHandl
       "the console's data and each service's figures, with the reason for each part that is null",
     async handle({ service }, context) {
       const timeout = pause(timeoutMs, `no answer within ${timeoutMs} ms`, { ref: false });
-      const parts = await Promise.all(
+      const serviceFigures = await Promise.all(
         summaries.map((summary) =>
           Promise.race([
-            read(summary, context),
+            fetchFigures(summary, context),
             timeout.then(
               (reason): ServiceFigures => ({ name: summary.name, figures: null, reason }),
             ),
@@ -49,10 +52,10 @@ export function summaryRoute(summaries: readonly Summary[], dispatch: FetchHandl
         ),
       );
       const report = service.live();
-      const reasons = parts.map(({ name, reason }) => [name, reason]);
+      const reasons = serviceFigures.map(({ name, reason }) => [name, reason]);
       return jsonResponse({
         ...report,
-        services: Object.fromEntries(parts.map(({ name, figures }) => [name, figures])),
+        services: Object.fromEntries(serviceFigures.map(({ name, figures }) => [name, figures])),
         reasons: { ...explainNullFields(report), ...Object.fromEntries(reasons) },
       });
     },

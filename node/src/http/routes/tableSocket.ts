@@ -1,18 +1,18 @@
 /**
- * A watched table over a WebSocket, for clients that read no server-sent events. Each of those events is one message:
- * `{"event": "change", "id": 17, "changes": […]}`. The route itself checks permissions and makes the events.
+ * A watched table over a WebSocket, for clients that cannot read server-sent events. Each event becomes one message:
+ * `{"event": "change", "id": 17, "changes": […]}`. The route itself checks permissions and produces the events.
  *
- * Liveness assumes: a client that reads nothing loses its stream when others need the room.
+ * Liveness assumes: a client that reads nothing loses its stream when other clients need the memory.
  */
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { getClientNetwork } from "../clientAddress.ts";
 
-/** For all streams together. */
+/** Maximum number of unsent bytes, for all streams together. */
 const unsentBytesMax = 32 * 1_024 * 1_024;
 /** Close codes (RFC 6455 §7.4.1). */
-const [ended, goingAway] = [1000, 1001];
+const [normalClosure, goingAway] = [1000, 1001];
 
 export type TableSockets = ReturnType<typeof serveTableSockets>;
 
@@ -25,13 +25,16 @@ export function serveTableSockets(
   /** The network of each client, oldest client first. */
   const networks = new Map<WebSocket, string>();
 
-  /** At the limit, a network with at least two streams more than this one loses its oldest. */
+  /**
+   * Returns whether `network` may open another stream. At the limit, the network with the most streams loses its oldest
+   * stream, provided that it has at least two more than `network`.
+   */
   function makeRoomFor(network: string): boolean {
     if (networks.size < streamsMax) return true;
     const byNetwork = Map.groupBy(networks.keys(), (client) => networks.get(client));
-    const most = [...byNetwork.values()].reduce((a, b) => (b.length > a.length ? b : a));
-    const [oldest] = most;
-    if (oldest === undefined || most.length < (byNetwork.get(network)?.length ?? 0) + 2)
+    const largestGroup = [...byNetwork.values()].reduce((a, b) => (b.length > a.length ? b : a));
+    const [oldest] = largestGroup;
+    if (oldest === undefined || largestGroup.length < (byNetwork.get(network)?.length ?? 0) + 2)
       return false;
     networks.delete(oldest);
     oldest.terminate();
@@ -39,25 +42,27 @@ export function serveTableSockets(
   }
 
   /** The clients with the most unsent bytes are cut off first. */
-  function makeRoom(): void {
-    const behind = [...server.clients].filter(
+  function dropLaggingClients(): void {
+    const laggingClients = [...server.clients].filter(
       (client) => client.readyState === client.OPEN && client.bufferedAmount > 0,
     );
     let unsent = 0;
-    for (const client of behind.sort((one, other) => one.bufferedAmount - other.bufferedAmount)) {
+    for (const client of laggingClients.sort(
+      (one, other) => one.bufferedAmount - other.bufferedAmount,
+    )) {
       unsent += client.bufferedAmount;
       if (unsent > unsentBytesMax) client.terminate();
     }
   }
 
   async function forwardEvents(reader: ReadableStreamDefaultReader<Uint8Array>, client: WebSocket) {
-    // Each piece of the stream has whole events.
+    // Each chunk of the stream contains only complete events.
     for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
-      makeRoom();
+      dropLaggingClients();
       const events = Buffer.from(piece.value).toString().split("\n\n").slice(0, -1);
       await Promise.all(events.map((event) => send(client, event)));
     }
-    client.close(ended);
+    client.close(normalClosure);
   }
 
   return {
@@ -77,7 +82,7 @@ export function serveTableSockets(
       if (socket.destroyed) return stop();
       socket.once("close", stop);
       const network = getClientNetwork(request);
-      if (!makeRoomFor(network)) return refuse(socket, 503, tooMany);
+      if (!makeRoomFor(network)) return refuse(socket, 503, tooManySocketsProblem);
       server.handleUpgrade(request, socket, head, (client) => {
         networks.set(client, network);
         client.once("close", () => networks.delete(client));
@@ -91,14 +96,14 @@ export function serveTableSockets(
   };
 }
 
-const tooMany = JSON.stringify({
+const tooManySocketsProblem = JSON.stringify({
   status: 503,
   code: "node.overloaded",
   outcome: "definite",
   detail: "there are too many such WebSockets: expected another member, or server-sent events",
 });
 
-/** Resolves once the connection has taken it. */
+/** Resolves once the event has been written to the connection. */
 function send(client: WebSocket, event: string): Promise<unknown> {
   const [, kind, id, data] = /^event: (\w+)\nid: (\d+)\ndata: \{(.*)$/s.exec(event) ?? [];
   return new Promise((resolve) => {

@@ -6,7 +6,7 @@ import { overloaded } from "./calls.ts";
 export const budgetBytes = 64 * commandBytesMax;
 
 export type CommandBudget = {
-  /** @throws CallError overloaded if the budget is used up; then nothing is taken */
+  /** @throws CallError overloaded if the budget is used up; in that case no bytes are reserved */
   take(bytes: number): void;
   release(bytes: number): void;
 };

@@ -35,7 +35,8 @@ export type NodeApiOptions = {
 
 export function createNodeApi(options: NodeApiOptions): NodeApi {
   const { nodeState, nowMs } = options;
-  // Reads in one turn share a request. Otherwise each would cost the leader and this node a request and a response.
+  // Reads in the same turn of the event loop share one read-index request. Otherwise each read would cost the leader
+  // and this node a request and a response.
   const readIndex = coalesce(() => fetchReadIndex(options, requireMember(nodeState)));
   let lastRetryMs = Number.NEGATIVE_INFINITY;
   const waitForLeader = createLeaderWait({
@@ -56,8 +57,8 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
   const forwardKeepAlive = buildKeepAliveForwarder(options);
   const throttle = createThrottle();
   /**
-   * Includes all entries that this node holds: after a restart there may be
-   * thousands, applied in one turn.
+   * An uncommitted read includes all entries that this node holds. After a restart there may be thousands of them, all
+   * applied in one turn of the event loop.
    */
   const readUncommitted = <Value>(query: Query<Value>) =>
     throttle(() => queryUncommitted(options, query));
@@ -151,7 +152,7 @@ const handOverEveryMs = 600_000;
 type ForwardOptions = {
   readonly forward: boolean;
   readonly signal?: CallSignal | undefined;
-  /** Forwards the request in another way than as one command. */
+  /** A custom way to forward the request, instead of sending it as a single command. */
   readonly forwardAs?: ((request: Request) => Promise<CommandResult>) | undefined;
 };
 
@@ -183,7 +184,7 @@ function buildKeepAliveForwarder(
   });
 }
 
-/** Also true when the node stops, so that its waiting calls learn that at once. */
+/** Also true when the node is stopping, so that waiting calls are woken and fail immediately. */
 function canReachLeader({ member, stopping }: NodeState): boolean {
   if (member === null || stopping) return true;
   const replica = member.runner.replica();
@@ -238,7 +239,7 @@ async function fetchReadIndex(options: NodeApiOptions, member: Member): Promise<
 
 function queryUncommitted<Value>(options: NodeApiOptions, query: Query<Value>): Value {
   const member = requireMember(options.nodeState);
-  // Uncommitted entries cannot be read on top of a half-applied one, and the state before it may be very old.
+  // Uncommitted entries cannot be read on top of a half-applied entry, and the state before that entry may be very old.
   if (!member.replicated.isFullyApplied()) requireCaughtUp(options.nodeState);
   const replica = member.runner.replica();
   const { index, term } = replica.log.last;

@@ -1,8 +1,8 @@
 /**
  * Which member leads, as far as clients' calls are concerned.
  *
- * A membership change starts a new term of the same leader, which is active again within milliseconds. Calls
- * wait for that and are not refused.
+ * A membership change starts a new term with the same leader, which is active again within milliseconds. Calls wait
+ * during that time and are not refused.
  */
 import type { Boot, Mandate, MemberId, Term } from "../../consensus/state/ids.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
@@ -12,8 +12,8 @@ export function leads(replica: Replica): boolean {
 }
 
 /**
- * True if this replica led in the previous term and should lead in the next. If no quorum joins it in time, another
- * leader may exist: this replica's endpoint may have lied about the mandate.
+ * True if this replica led in the previous term and should lead in the next term. If no quorum joins it in time,
+ * another leader may exist: this replica's RPC endpoint may have lied about the mandate.
  */
 export function isBetweenTerms({ leadership, awakeMs, setup }: Replica): boolean {
   if (leadership === null || leadership.stage === "active" || !leadership.wasActiveBefore)
@@ -32,7 +32,7 @@ export function servingLeaderId(replica: Replica | null): MemberId | null {
   if (leads(replica)) return replica.setup.self.member;
   const { following, view, promised, setup } = replica;
   if (following === null || !(following.active || following.wasActiveBefore)) return null;
-  // This replica has taken a term of its own since it last heard that leader.
+  // This replica has started a term as leader since it last heard from that leader.
   if (promised?.leaderBootKey === setup.self.bootKey) return null;
   const isCurrent =
     following.mandate >= (view?.mandate ?? 0) || following.leader.member === view?.leader;
@@ -40,8 +40,8 @@ export function servingLeaderId(replica: Replica | null): MemberId | null {
 }
 
 /**
- * The leader to which a follower forwards calls now; null if there is none. A write to a silent leader would have an
- * unknown outcome, whereas one that was never sent can go to the next leader.
+ * The leader to which a follower forwards calls now; null if there is none. A write sent to an unresponsive leader
+ * would have an unknown outcome, whereas a write that was never sent can go to the next leader.
  */
 export function reachableLeader(replica: Replica): Boot | null {
   const { following, peers, nowMs, setup } = replica;
@@ -69,7 +69,7 @@ export function findServingLeader(replica: Replica): ServingLeader | null {
   return { ...leader, term, mandate, isSelf: false };
 }
 
-/** Whether a quorum has confirmed the serving leader within one suspicion time, as far as this replica has heard. */
+/** Whether a quorum has confirmed the serving leader within the last `suspectAfterMs`, as far as this replica knows. */
 export function hasConfirmedLeader(replica: Replica): boolean {
   const { leadership, following, awakeMs, setup } = replica;
   const confirmedMs = leads(replica) ? leadership?.quorumAwakeMs : following?.heardAwakeMs;
@@ -78,14 +78,21 @@ export function hasConfirmedLeader(replica: Replica): boolean {
 }
 
 /**
- * True if this replica is not waiting for a decision of the contract, such as a leader, a mandate or its own return.
+ * True if this replica is not waiting for a decision of the contract, such as a new leader, a new mandate or its own
+ * rejoin.
  */
 export function isStable(replica: Replica): boolean {
   const { view, status, suspicion, leadership, awakeMs, setup } = replica;
-  const isSettled =
+  const isMandateCurrent =
     view?.confirmed === true && findServingLeader(replica)?.mandate === view.mandate;
-  const isHeard = leadership === null || awakeMs - leadership.quorumAwakeMs <= setup.suspectAfterMs;
-  // A member that alone cannot reach the leader's endpoint may vote for days, and nothing follows from that.
-  const isAlone = suspicion.cause === "endpoint-unreachable" && suspicion.quorumMs === null;
-  return isSettled && isHeard && status === "normal" && (suspicion.sinceMs === null || isAlone);
+  const hasQuorumContact =
+    leadership === null || awakeMs - leadership.quorumAwakeMs <= setup.suspectAfterMs;
+  // If only this member cannot reach the leader's endpoint, it may vote for days without any effect.
+  const isOnlySuspecter = suspicion.cause === "endpoint-unreachable" && suspicion.quorumMs === null;
+  return (
+    isMandateCurrent &&
+    hasQuorumContact &&
+    status === "normal" &&
+    (suspicion.sinceMs === null || isOnlySuspecter)
+  );
 }

@@ -13,7 +13,7 @@ import type { MayRead } from "../nodeApi.ts";
 /** Longer values are shown by their length, as a page of the log holds a thousand entries. */
 const valueBytesMax = 256;
 
-/** @param payload the whole payload, or only its open part; then values are missing */
+/** @param payload the whole payload, or only its open (unsealed) part, in which case values are omitted */
 export function describePayload(payload: Uint8Array, mayRead: MayRead): unknown {
   const writes = decodeOpenWrites(payload);
   // Entries of version 0.1 contain the request instead of the writes.
@@ -43,7 +43,7 @@ export function mayKnowAuthor(writes: readonly OpenWrite[], mayRead: MayRead): b
   });
   const data = changed.filter(({ space }) => space === "data");
   if (data.length > 0) return data.some(({ key }) => mayRead(key));
-  // Any user may list the leases, but not see whose they are.
+  // Any user may list the leases, but may not see who owns them.
   return changed.some(({ key, space }) => !key.startsWith(leasePrefix) && mayRead(key, space));
 }
 
@@ -72,7 +72,7 @@ function formatKey(key: Bytes, space: SpaceName, mayRead: MayRead): string {
   return `${key.slice(0, key.indexOf("/") + 1)}…`;
 }
 
-/** Most keys are the clients', so their space is left out. */
+/** Most keys are in the clients' key space, `data`, so that space is not named. */
 function describeSpace(space: SpaceName): object {
   return space === "data" ? {} : { space };
 }

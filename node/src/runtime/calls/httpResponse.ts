@@ -2,8 +2,8 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 
 /**
- * Settles for every request that ends. A response that changes protocols (101) can end a request of Node.js without a
- * response, an error or a timeout, so waiting only for those may never end.
+ * Settles for every request that ends. In Node.js, a 101 (Switching Protocols) response can end a request without a
+ * response, error or timeout event, so code that waits only for those events may wait forever.
  */
 export function waitForResponse(request: ClientRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
@@ -14,7 +14,7 @@ export function waitForResponse(request: ClientRequest): Promise<IncomingMessage
   });
 }
 
-/** @throws Error when the body is larger, or the connection ends too early */
+/** @throws Error when the body is larger than `bytesMax`, or the connection ends too early */
 export async function readResponseBody(
   response: IncomingMessage,
   bytesMax: number,

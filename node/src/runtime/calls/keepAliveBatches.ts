@@ -39,13 +39,16 @@ export function createKeepAliveForwarder({
     const payload = encodeJson(requests.map(({ command }) => command));
     const response = await askLeader({ kind: "service", service: keepAliveService, payload });
     if (response.kind === "service") return resultsSchema.parse(decodeJson(response.answer));
-    const isUnknown = response.kind === "failed" && response.fault.code === "command.failed";
-    if (!isUnknown) throw toError(response);
+    const isUnknownService = response.kind === "failed" && response.fault.code === "command.failed";
+    if (!isUnknownService) throw toError(response);
     return await Promise.all(requests.map((request) => forwardAlone(request)));
   });
 }
 
-/** Runs at the leader. If one keep-alive fails, the follower gets its fault for all: they can be repeated. */
+/**
+ * Runs on the leader. If one keep-alive fails, the follower gets that error for the whole batch. This is safe, because
+ * keep-alives can be repeated.
+ */
 export async function handleKeepAlives(
   payload: Uint8Array,
   execute: (request: Request) => Promise<CommandResult>,

@@ -2,7 +2,7 @@
  * Decides when a member has been without a leader for so long that its clients should try another member.
  *
  * etcd waits for three election timeouts. Here an election also needs a block of the chain, which may take much longer.
- * No other member has a leader meanwhile, so that wait counts less.
+ * No other member has a leader during that wait either, so a longer limit applies to it.
  */
 import type { Replica } from "../../consensus/state/replica.ts";
 import { hasConfirmedLeader } from "./currentLeader.ts";
@@ -14,12 +14,12 @@ export type LeaderLoss = {
 };
 
 const suspicionTimesMax = 3;
-/** The limit while a quorum has voted for a new leader, and waits for the chain. */
+/** The limit, in multiples of `suspectAfterMs`, while a quorum has voted for a new leader and waits for the chain. */
 const suspicionTimesForChainMax = 30;
 
 export function trackLeaderLoss(replica: () => Replica): LeaderLoss {
   let sweptAwakeMs = replica().awakeMs;
-  /** The part of the limit that has passed without a leader. */
+  /** The fraction of the limit that has passed without a leader. */
   let usedShare = 0;
   return {
     sweep() {

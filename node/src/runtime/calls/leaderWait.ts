@@ -1,7 +1,7 @@
 /**
- * Lets a client's call wait for a leader, so that an election makes it slow instead of failing it.
+ * Lets a client's call wait for a leader, so that an election delays the call instead of failing it.
  *
- * A call is sent again only if it certainly did not happen, or if a repetition does no harm.
+ * A call is sent again only if it certainly did not take effect, or if repeating it does no harm.
  */
 import type { CallFault } from "../ports.ts";
 import { CallError, type CallSignal } from "./calls.ts";
@@ -21,11 +21,11 @@ export type WaitingCall<Result> = {
   readonly kind: "read" | "write" | "repeatable-write";
   /** @param signal set from the second attempt on; it aborts when nobody waits for the result */
   readonly attempt: (signal?: CallSignal) => Promise<Result>;
-  /** Once it is aborted, the call is not sent again. */
+  /** The client's signal. Once it is aborted, the call is not sent again. */
   readonly client?: CallSignal | undefined;
 };
 
-/** Rejects with the last attempt's error, or with an indefinite one if an earlier attempt may have happened. */
+/** Rejects with the last attempt's error, or with an indefinite error if an earlier attempt may have taken effect. */
 export type WaitForLeader = <Result>(call: WaitingCall<Result>) => Promise<Result>;
 
 /** All waiting calls share one timer: many separate retries would slow the election down. */
@@ -37,8 +37,8 @@ const retriedFaults: Record<WaitingCall<unknown>["kind"], readonly CallFault["co
   "repeatable-write": ["leader.unknown", "leader.lost"],
 };
 
-/** These faults say that one attempt did not happen, and nothing about an earlier one. */
-const notAttempted: readonly CallFault["code"][] = [
+/** These faults mean that one attempt did not take effect. They say nothing about earlier attempts. */
+const notExecutedFaults: readonly CallFault["code"][] = [
   "leader.unknown",
   "node.unavailable",
   "overloaded",
@@ -86,11 +86,11 @@ export function createLeaderWait(options: LeaderWaitOptions): WaitForLeader {
         return await withTimeout(attempt(signal), remainingMs(), () =>
           timeoutError(kind, callMsMax),
         );
-      } catch (next) {
-        error = next;
+      } catch (nextError) {
+        error = nextError;
       }
     }
-    throw leaderLostError !== null && hasFault(error, notAttempted) ? leaderLostError : error;
+    throw leaderLostError !== null && hasFault(error, notExecutedFaults) ? leaderLostError : error;
   }
 
   return (call) => {

@@ -1,10 +1,11 @@
 /**
- * Measures how old this member's state may be: every write that was acknowledged longer ago is applied here.
+ * Measures how stale this member's state may be. Every write that was acknowledged longer ago than this age has been
+ * applied here.
  *
- * Heartbeats cannot show that. They may be repeated or delayed, their sender may have lost its quorum, and their
- * receiver may be far behind. A linearizable read can: once it succeeds, the state includes everything that was
- * committed when it began. So the age counts from the start of the last such read, and the member makes one of its own
- * when clients make none.
+ * Heartbeats cannot prove that. They may be repeated or delayed, their sender may have lost its quorum, and their
+ * receiver may be far behind. A linearizable read does prove it: once the read succeeds, the state includes everything
+ * that was committed when the read began. So the age counts from the start of the last linearizable read, and the
+ * member performs such a read itself when no client does.
  */
 
 import type { Replica } from "../../consensus/state/replica.ts";
@@ -23,7 +24,7 @@ export function trackStateAge({ replica, nowMs, catchUp }: StateAgeOptions): Sta
   // A boot that has caught up has applied an entry that was committed after its start.
   let confirmedMs = nowMs();
   let probedMs = Number.NEGATIVE_INFINITY;
-  /** While clients ask for the age, it is kept lower. */
+  /** Whether a client has asked for the age since the last probe. If so, the member probes more often. */
   let isRequested = false;
 
   function confirm(sinceMs: number): void {

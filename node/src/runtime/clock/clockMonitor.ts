@@ -1,5 +1,6 @@
 /**
- * Collects evidence for the cluster time from the other members and the chain, and logs a wall clock that is wrong.
+ * Collects evidence for the cluster time from the other members and the chain, and logs a warning if the wall clock is
+ * wrong.
  *
  * Members query each other with a service message. Earlier releases respond that they have no such service, and so do
  * not count. The chain is queried only while the time is in doubt: otherwise the regular reads of the contract are
@@ -19,14 +20,17 @@ export type ClockMonitorOptions = {
   readonly log: Pick<Log, "info" | "warn">;
 };
 
-/** The node handles messages for this name itself. */
+/** A service name whose messages the node handles itself. */
 export const clockService = "dstack-cluster-clock";
 export const checkEveryMs = 1_000;
 /** Rounds between two queries of the members, while the time is not in doubt. */
 const membersEveryRounds = 15;
 /** Rounds between two queries of the chain. */
 const chainEveryRounds = 15;
-/** After a start, the members or a new block usually confirm the time within so many rounds. */
+/**
+ * The round in which the chain may first be queried. After a start, the members or a new block usually confirm the time
+ * before this round.
+ */
 const firstChainRound = 5;
 /** Bounds the age of a response, which includes its transit time and the wait for the slowest member. */
 const responseMsMax = 2_000;
@@ -37,18 +41,18 @@ const pendingBlock = z.object({ timestamp: z.string().regex(/^0x[0-9a-f]{1,10}$/
 export function createClockMonitor(options: ClockMonitorOptions): () => Promise<void> {
   const { clock, log } = options;
   let round = 0;
-  let membersRound = 0;
-  let chainRound = firstChainRound;
+  let nextMembersRound = 0;
+  let nextChainRound = firstChainRound;
   let wasOk = true;
 
   async function checkMembers(): Promise<void> {
-    membersRound = round + membersEveryRounds;
+    nextMembersRound = round + membersEveryRounds;
     recordMemberTimes(clock, await options.fetchMemberTimes());
   }
 
   async function checkChain(): Promise<void> {
-    chainRound = round + chainEveryRounds;
-    // The reads of the contract report a chain that is unreachable.
+    nextChainRound = round + chainEveryRounds;
+    // Ignore errors: the regular reads of the contract already report an unreachable chain.
     const response = await options
       .rpc("eth_getBlockByNumber", ["pending", false])
       .catch(() => null);
@@ -71,15 +75,15 @@ export function createClockMonitor(options: ClockMonitorOptions): () => Promise<
     const isUnconfirmed = clock.confirmedMs() === null;
     logChange();
     await Promise.all([
-      isInDoubt || isUnconfirmed || round >= membersRound ? checkMembers() : null,
-      isInDoubt && round >= chainRound ? checkChain() : null,
+      isInDoubt || isUnconfirmed || round >= nextMembersRound ? checkMembers() : null,
+      isInDoubt && round >= nextChainRound ? checkChain() : null,
     ]);
   };
 }
 
 /**
- * Call this when a channel opens. A member that has just started may lead a moment later, and needs the others' time
- * before that.
+ * Call this when a channel opens. A member that has just started may lead a moment later, and needs the other members'
+ * time before that.
  */
 export async function confirmTime(
   member: Pick<Member, "clock" | "runner" | "peers">,
@@ -100,9 +104,9 @@ export function fetchMemberTimes(
   const peers = member.peers();
   if (view === null || peers === null) return Promise.resolve([]);
   const request = { kind: "service", service: clockService, payload: new Uint8Array() } as const;
-  const others = view.roster.members.filter(({ id }) => id !== setup.self.member);
+  const otherMembers = view.roster.members.filter(({ id }) => id !== setup.self.member);
   return Promise.all(
-    others.map(async ({ id, bootKey: registered }) => {
+    otherMembers.map(async ({ id, bootKey: registered }) => {
       const boot = { member: id, bootKey: validBoot(membership, view.roster, id) ?? registered };
       const response = await peers.request(boot, request, responseMsMax).catch(() => null);
       return response?.kind === "service" ? response.answer : null;

@@ -16,18 +16,21 @@ import type { Block } from "../ports.ts";
 export type ClusterClock = {
   /** Milliseconds since the Unix epoch. */
   nowMs(): number;
-  /** Whether that time has passed, and a second source agrees. Check it before a step that cannot be undone. */
+  /** Whether `timeMs` has passed, and a second time source agrees. Check this before a step that cannot be undone. */
   hasPassed(timeMs: number): boolean;
-  /** The cluster time for other members; null until a second source has confirmed it. */
+  /** The cluster time to report to other members; null until a second source has confirmed it. */
   confirmedMs(): number | null;
-  /** Whether the wall clock is far from the cluster time, or the chain and the members have not been heard yet. */
+  /**
+   * Whether the wall clock is far from the cluster time, or neither the chain nor the members have confirmed the time
+   * yet.
+   */
   needsEvidence(): boolean;
   /** Call this after every read of the contract, with the newest block. */
   recordBlock(block: Pick<Block, "number" | "timestampMs">): void;
-  /** The timestamp that one endpoint would give to the next block. */
+  /** Records the timestamp that one RPC endpoint would give to the next block. */
   recordPendingBlock(timestampMs: number): void;
   /**
-   * @param timesMs what `confirmedMs` returns at other members
+   * @param timesMs what `confirmedOffsetMs` returns at other members
    * @param memberCount how many other members there are
    */
   recordMemberTimes(timesMs: readonly number[], memberCount: number): void;
@@ -55,9 +58,9 @@ export type MachineClocks = { readonly wallMs: () => number; readonly monotonicM
 export const toleranceMs = 60_000;
 /** Smaller corrections of the wall clock are followed at once. */
 const stepMsMax = 1_000;
-/** The share by which the cluster time runs faster or slower to follow a larger one. */
+/** The fraction by which the cluster time runs faster or slower to follow a correction larger than `stepMsMax`. */
 const slewRate = 0.1;
-/** A new block shows the chain's time only if the read before it was this recent. */
+/** A new block shows the chain's time only if the previous read of the chain was at most this long ago. */
 const readGapMsMax = 120_000;
 /** The monotonic clock drifts too, so an older reading of the chain does not count. */
 const chainReadingMsMax = 600_000;
@@ -71,7 +74,7 @@ type State = {
   /** The monotonic clock at the last update. */
   atMs: number;
   isConfirmed: boolean;
-  /** Whether the chain has been seen at or after the cluster time. */
+  /** Whether the chain's time has been observed at or after the cluster time. */
   isReachedByChain: boolean;
   chain: ChainReading | null;
   lastRead: { readonly number: bigint; readonly atMs: number } | null;
@@ -94,15 +97,15 @@ export function createClusterClock(machine: MachineClocks): ClusterClock {
     confirmedMs: () => (state.isConfirmed ? nowMs() : null),
     needsEvidence() {
       update();
-      return !hasEvidence() || !isNear(state.wallOffsetMs - state.offsetMs);
+      return !hasEvidence() || !isWithinTolerance(state.wallOffsetMs - state.offsetMs);
     },
     recordBlock(block) {
       update();
-      noteBlock(state, block);
+      applyBlockTime(state, block);
     },
     recordPendingBlock(timestampMs) {
       update();
-      notePendingBlock(state, timestampMs);
+      applyPendingBlockTime(state, timestampMs);
     },
     recordMemberTimes(timesMs, memberCount) {
       update();
@@ -128,7 +131,7 @@ function initialState({ wallMs, monotonicMs }: MachineClocks): State {
   };
 }
 
-const isNear = (differenceMs: number): boolean => Math.abs(differenceMs) <= toleranceMs;
+const isWithinTolerance = (differenceMs: number): boolean => Math.abs(differenceMs) <= toleranceMs;
 
 function followWallClock(state: State, { wallMs, monotonicMs }: MachineClocks): void {
   const atMs = monotonicMs();
@@ -138,14 +141,14 @@ function followWallClock(state: State, { wallMs, monotonicMs }: MachineClocks): 
   const differenceMs = state.wallOffsetMs - state.offsetMs;
   if (Math.abs(differenceMs) <= Math.max(stepMsMax, Math.min(slewMs, toleranceMs))) {
     state.offsetMs = state.wallOffsetMs;
-  } else if (isNear(differenceMs)) {
+  } else if (isWithinTolerance(differenceMs)) {
     state.offsetMs += Math.sign(differenceMs) * slewMs;
   }
   if (state.chain !== null && atMs - state.chain.atMs > chainReadingMsMax) state.chain = null;
 }
 
 /** The newest block of an idle chain may be of any age. Only a block that is new since the last read shows the time. */
-function noteBlock(state: State, block: Pick<Block, "number" | "timestampMs">): void {
+function applyBlockTime(state: State, block: Pick<Block, "number" | "timestampMs">): void {
   const { lastRead, atMs } = state;
   state.lastRead = { number: block.number, atMs };
   if (lastRead === null || block.number <= lastRead.number) return;
@@ -155,11 +158,14 @@ function noteBlock(state: State, block: Pick<Block, "number" | "timestampMs">): 
   weighEvidence(state);
 }
 
-/** Some endpoints return the newest block instead, however old. So a pending block never sets the time by itself. */
-function notePendingBlock(state: State, timestampMs: number): void {
+/**
+ * Some endpoints return the newest block instead of the pending block, however old it is. So a pending block never sets
+ * the time by itself.
+ */
+function applyPendingBlockTime(state: State, timestampMs: number): void {
   const reading = { offsetMs: timestampMs - state.atMs, slackMs: 0, atMs: state.atMs };
   const isStale = msAheadOfChain(reading, state.offsetMs) > toleranceMs;
-  if (isStale && !isNear(msAheadOfChain(reading, state.wallOffsetMs))) return;
+  if (isStale && !isWithinTolerance(msAheadOfChain(reading, state.wallOffsetMs))) return;
   state.chain = reading;
   weighEvidence(state);
 }
@@ -172,9 +178,9 @@ function msAheadOfChain(chain: ChainReading, offsetMs: number): number {
 
 function weighEvidence(state: State): void {
   if (isWallClockRight(state)) state.offsetMs = state.wallOffsetMs;
-  const confirmedMs = state.isConfirmed ? null : findConfirmedOffset(state);
-  if (confirmedMs !== null) {
-    state.offsetMs = confirmedMs;
+  const confirmedOffsetMs = state.isConfirmed ? null : findConfirmedOffset(state);
+  if (confirmedOffsetMs !== null) {
+    state.offsetMs = confirmedOffsetMs;
     state.isConfirmed = true;
   }
   if (state.chain !== null && msAheadOfChain(state.chain, state.offsetMs) <= toleranceMs) {
@@ -182,37 +188,41 @@ function weighEvidence(state: State): void {
   }
 }
 
-/** Whether the wall clock has jumped, and a second source says that it was right to. */
+/** Whether the wall clock has jumped, and a second source confirms its new time. */
 function isWallClockRight({ offsetMs, wallOffsetMs, chain, members }: State): boolean {
-  if (isNear(wallOffsetMs - offsetMs)) return false;
+  if (isWithinTolerance(wallOffsetMs - offsetMs)) return false;
   if (chain !== null) {
     const wallAheadMs = msAheadOfChain(chain, wallOffsetMs);
     const clusterAheadMs = msAheadOfChain(chain, offsetMs);
-    // A chain for development may have been moved into the future.
-    const isReached = wallOffsetMs > offsetMs && wallAheadMs < 0;
+    // A development chain may have been moved into the future.
+    const isChainPastWallClock = wallOffsetMs > offsetMs && wallAheadMs < 0;
     const isCloser = Math.abs(wallAheadMs) < Math.abs(clusterAheadMs);
-    if (isCloser && (isNear(wallAheadMs) || isReached)) return true;
-    if (isNear(clusterAheadMs)) return false;
+    if (isCloser && (isWithinTolerance(wallAheadMs) || isChainPastWallClock)) return true;
+    if (isWithinTolerance(clusterAheadMs)) return false;
   }
-  const agreeing = members.offsetsMs.filter((other) => isNear(wallOffsetMs - other));
+  const agreeing = members.offsetsMs.filter((other) => isWithinTolerance(wallOffsetMs - other));
   return agreeing.length > members.memberCount / 2;
 }
 
-/** For a member that has just started. @returns null while no source has been heard that can confirm or correct it */
+/**
+ * Finds the offset for a member that has just started.
+ * @returns null while no source has responded that can confirm or correct the offset
+ */
 function findConfirmedOffset({ offsetMs, chain, members }: State): number | null {
-  if (chain !== null && isNear(msAheadOfChain(chain, offsetMs))) return offsetMs;
-  const othersMs = median(members.offsetsMs, offsetMs);
-  if (othersMs !== null) return isNear(offsetMs - othersMs) ? offsetMs : othersMs;
+  if (chain !== null && isWithinTolerance(msAheadOfChain(chain, offsetMs))) return offsetMs;
+  const membersOffsetMs = median(members.offsetsMs, offsetMs);
+  if (membersOffsetMs !== null)
+    return isWithinTolerance(offsetMs - membersOffsetMs) ? offsetMs : membersOffsetMs;
   return chain !== null && msAheadOfChain(chain, offsetMs) > 0 ? chain.offsetMs : null;
 }
 
-/** @param own decides between the two middle values of an even number: the closer one is returned */
-function median(values: readonly number[], own: number): number | null {
+/** @param tieBreaker for an even number of values, the middle value that is closer to this number is returned */
+function median(values: readonly number[], tieBreaker: number): number | null {
   const sorted = values.toSorted((a, b) => a - b);
   const lower = sorted[Math.floor((sorted.length - 1) / 2)];
   const upper = sorted[Math.floor(sorted.length / 2)];
   if (lower === undefined || upper === undefined) return null;
-  return Math.abs(lower - own) <= Math.abs(upper - own) ? lower : upper;
+  return Math.abs(lower - tieBreaker) <= Math.abs(upper - tieBreaker) ? lower : upper;
 }
 
 const sourceNames = {
@@ -223,15 +233,15 @@ const sourceNames = {
 
 function describeClock(state: State, nowMs: number): ClockStatus {
   const { offsetMs, wallOffsetMs, chain, members } = state;
-  const othersMs = median(members.offsetsMs, wallOffsetMs);
+  const membersOffsetMs = median(members.offsetsMs, wallOffsetMs);
   const aheadMs = {
     cluster: Math.round(wallOffsetMs - offsetMs),
     chain: chain === null ? null : Math.round(msAheadOfChain(chain, wallOffsetMs)),
-    members: othersMs === null ? null : Math.round(wallOffsetMs - othersMs),
+    members: membersOffsetMs === null ? null : Math.round(wallOffsetMs - membersOffsetMs),
   };
   const differences = (["cluster", "chain", "members"] as const).flatMap((source) => {
     const ms = aheadMs[source];
-    if (ms === null || isNear(ms)) return [];
+    if (ms === null || isWithinTolerance(ms)) return [];
     const seconds = Math.round(Math.abs(ms) / 1_000);
     return `${seconds} s ${ms > 0 ? "ahead of" : "behind"} ${sourceNames[source]}`;
   });

@@ -77,14 +77,14 @@ async function sendAndLog(
   const { log, count, refreshView } = options;
   const logFields = { request: request.kind, mandate: request.mandate };
   try {
-    const sent = await send(options, request, view);
-    if (!sent) return;
+    const wasMined = await send(options, request, view);
+    if (!wasMined) return;
     count("contract_requests_total", { kind: request.kind, outcome: "mined" });
     log.info(logFields, `the chain accepted ${describeRequest(request)}`);
     refreshView();
   } catch (error) {
     const fault = error instanceof ClusterError ? error.fault : { reason: String(error) };
-    const outcome = isOvertaken(fault) ? "overtaken" : "failed";
+    const outcome = isRequestObsolete(fault) ? "overtaken" : "failed";
     count("contract_requests_total", { kind: request.kind, outcome });
     const description = describeRequest(request);
     // This is normal in an election: several members hold the votes, and the first transaction decides it.
@@ -122,11 +122,15 @@ function describeRequest(request: ContractRequest): string {
  * Errors that mean that the request is no longer needed: the mandate has already ended, there is a newer anchor, or
  * there was no vote of a former boot to withdraw.
  */
-const overtakenBy: ReadonlySet<string> = new Set(["StaleMandate", "AnchorNotNewer", "NotVoted"]);
+const obsoleteRequestErrors: ReadonlySet<string> = new Set([
+  "StaleMandate",
+  "AnchorNotNewer",
+  "NotVoted",
+]);
 
-function isOvertaken(fault: object): boolean {
+function isRequestObsolete(fault: object): boolean {
   if (!("error" in fault) || typeof fault.error !== "string") return false;
-  return overtakenBy.has(fault.error.split("(", 1)[0] ?? "");
+  return obsoleteRequestErrors.has(fault.error.split("(", 1)[0] ?? "");
 }
 
 /** @returns true when a transaction was mined */
@@ -200,7 +204,10 @@ async function send(
   }
 }
 
-/** Keeps only signatures that the contract will count: a single wrong one would make it refuse all of them. */
+/**
+ * Keeps only signatures that the contract will count, because a single invalid signature would make it refuse the whole
+ * certificate.
+ */
 async function buildCertificate(
   { checkpoint, signatures }: AnchorCertificate,
   view: ContractView,
@@ -208,16 +215,23 @@ async function buildCertificate(
 ): Promise<CheckpointCertificate> {
   const checked = await Promise.all(
     signatures.map(async ({ member, signature }) => {
-      const isTheirs = (await recoverCheckpointSigner(checkpoint, signature)) === member;
-      const mayCount = findMember(view.roster, member) !== undefined;
-      return { member, signature, counts: isTheirs && mayCount && !view.revoked.includes(member) };
+      const isSignedByMember = (await recoverCheckpointSigner(checkpoint, signature)) === member;
+      const isOnRoster = findMember(view.roster, member) !== undefined;
+      return {
+        member,
+        signature,
+        counts: isSignedByMember && isOnRoster && !view.revoked.includes(member),
+      };
     }),
   );
   const counted = checked.filter(({ counts }) => counts);
   if (!isQuorumOfEach([view.roster], new Set(counted.map(({ member }) => member)))) {
-    const others = checked.filter(({ counts }) => !counts).map(({ member }) => member);
-    const without = others.length === 0 ? "" : `, the signatures for ${others.join(", ")} left out`;
-    throw new Error(`the certificate of index ${checkpoint.index} lacks a quorum${without}`);
+    const excludedMembers = checked.filter(({ counts }) => !counts).map(({ member }) => member);
+    const exclusionNote =
+      excludedMembers.length === 0
+        ? ""
+        : `, the signatures for ${excludedMembers.join(", ")} left out`;
+    throw new Error(`the certificate of index ${checkpoint.index} lacks a quorum${exclusionNote}`);
   }
   return { checkpoint, signatures: toSlotSignatures(view, counted) };
 }
@@ -247,7 +261,8 @@ function toSlotSignatures(
 }
 
 function findPendingSlot({ mandate, pending }: ContractView, member: MemberId): number {
-  const seat = pending.find(({ id }) => id === member);
-  if (seat === undefined) throw new Error(`member ${member} is not pending in mandate ${mandate}`);
-  return seat.slot;
+  const pendingMember = pending.find(({ id }) => id === member);
+  if (pendingMember === undefined)
+    throw new Error(`member ${member} is not pending in mandate ${mandate}`);
+  return pendingMember.slot;
 }

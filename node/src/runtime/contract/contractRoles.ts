@@ -2,10 +2,16 @@
 import { rootRole } from "../../stateMachine/etcd/rights.ts";
 import type { ContractStatus } from "./contractStatus.ts";
 
-/** Roles end when the view is older than this, as with attestation. Otherwise a host could hide changes for good. */
+/**
+ * Roles expire when the view of the contract is older than this, as with attestation. Otherwise a host could hide
+ * changes forever.
+ */
 const viewMsMax = 3_600_000;
 
-/** The contract's owner is root, and gives roles to workloads. Both hold only while the contract says so. */
+/**
+ * The contract's owner has the root role, and gives roles to workloads. These roles are valid only while the contract
+ * lists them.
+ */
 export function createContractRoleLookup(
   chainView: ContractStatus["chainView"],
   nowMs: () => number,

@@ -1,13 +1,11 @@
-/**
- * What this process knows of the contract: its newest view, and whether it has removed this member.
- */
+/** What this process knows about the contract: the newest view, and whether the contract has removed this member. */
 import type { Mandate, MemberId } from "../../consensus/state/ids.ts";
 import type { ChainView, MemberRecord } from "../ports.ts";
 
 export type ContractStatus = {
   record(view: ChainView, readAtMs: number): void;
   chainView(): { readonly view: ChainView; readonly readAtMs: number } | null;
-  /** null while the contract lists this member, and if it never has. */
+  /** null while the contract lists this member, and also if it has never listed it. */
   removal(): Removal | null;
 };
 
@@ -32,17 +30,17 @@ export function createContractStatus(self: MemberId): ContractStatus {
   };
 }
 
-/** @param known the removal known so far; a new registration ends it */
+/** @param knownRemoval the removal detected so far; a new registration clears it */
 function detectRemoval(
-  known: Removal | null,
-  before: ChainView | null,
-  now: ChainView,
+  knownRemoval: Removal | null,
+  previousView: ChainView | null,
+  currentView: ChainView,
   self: MemberId,
 ): Removal | null {
-  if (findListing(now, self) !== null) return null;
-  const listing = before === null ? null : findListing(before, self);
-  if (listing === null) return known;
-  return { mandate: now.view.mandate, was: listing.was, revoked: listing.record.revoked };
+  if (findListing(currentView, self) !== null) return null;
+  const listing = previousView === null ? null : findListing(previousView, self);
+  if (listing === null) return knownRemoval;
+  return { mandate: currentView.view.mandate, was: listing.was, revoked: listing.record.revoked };
 }
 
 function findListing(
@@ -52,8 +50,8 @@ function findListing(
   const isSelf = ({ id }: MemberRecord) => id === self;
   const member = members.find(isSelf);
   if (member !== undefined) return { was: "member", record: member };
-  const waiting = pending.find(isSelf);
-  return waiting === undefined ? null : { was: "pending", record: waiting };
+  const pendingMember = pending.find(isSelf);
+  return pendingMember === undefined ? null : { was: "pending", record: pendingMember };
 }
 
 export function describeRemoval({ mandate, was, revoked }: Removal): string {

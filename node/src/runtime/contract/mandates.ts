@@ -1,4 +1,4 @@
-/** The latest mandates and how they began, shown to people: who led, and who voted against whom. */
+/** The latest mandates and how they began, for display: who led, and who voted against whom. */
 import { setTimeout as pause } from "node:timers/promises";
 import { ClusterError } from "../../errors.ts";
 import type { ChainView, Log } from "../ports.ts";
@@ -9,25 +9,31 @@ export type MandateStart = {
   /** Slot of the new leader. */
   readonly leader: number;
   readonly reason: "genesis" | "no-confidence" | "hand-over" | "admit" | "remove" | "cold-start";
-  /** Slots of the members whose votes ended the previous mandate; none if it ended otherwise, or they are unknown. */
+  /**
+   * Slots of the members whose votes ended the previous mandate; empty if it ended for another reason, or the voters
+   * are unknown.
+   */
   readonly voters: readonly number[];
   readonly block: number;
   /** The time of that block, since the Unix epoch; null if the endpoint did not return it. */
   readonly timeMs: number | null;
-  /** Hash of the transaction that began it. */
+  /** Hash of the transaction that began the mandate. */
   readonly transaction: string;
   readonly leaderName: string;
   /** In the same order as `voters`. */
   readonly voterNames: readonly string[];
 };
 
-/** A mandate as the contract's events describe it. They know members only by slot. */
+/** A mandate as the contract's events describe it. The events identify members only by slot. */
 export type MandateEvent = Omit<MandateStart, "leaderName" | "voterNames"> & {
-  /** The member whose removal began it, if any. */
+  /** The member whose removal began the mandate, if any. */
   readonly removed: { readonly slot: number; readonly tokenId: bigint } | null;
 };
 
-/** `tokens` has the token in each slot during that mandate. A slot may have gone to another member since. */
+/**
+ * `tokens` has the token in each slot during that mandate. A slot may have been reassigned to another member since
+ * then.
+ */
 type KnownMandate = {
   readonly logged: MandateEvent;
   readonly tokens: ReadonlyMap<number, bigint>;
@@ -45,9 +51,9 @@ export type Mandates = {
 };
 
 const mandatesMax = 12;
-/** Most endpoints search at most this many blocks at a time: on Ethereum a third of a day. */
+/** Most RPC endpoints search logs in at most this many blocks at a time. On Ethereum that is a third of a day. */
 const blocksMax = 2_000n;
-/** An endpoint may show a block a moment before it has the logs. */
+/** An RPC endpoint may report a block a moment before it has the block's logs. */
 const [retriesMax, retryMs] = [2, 500];
 
 export function trackMandates(
@@ -89,8 +95,9 @@ export function trackMandates(
     // A reorganisation may have replaced mandates that were read before.
     const isContinuation = view.mandate > readTo.mandate && readTo.block <= block.number;
     const from = isContinuation && readTo.block > earliest ? readTo.block : earliest;
-    const logged = await read(from, block.number).catch((error: unknown) => {
-      // For endpoints that search fewer blocks: the change itself is in the last few.
+    const events = await read(from, block.number).catch((error: unknown) => {
+      // Some endpoints allow only a smaller block range. The change itself is in the last few blocks, so search only
+      // those.
       if (!isTooLarge(error)) throw error;
       return read(
         lastUnchangedBlock >= 0n && lastUnchangedBlock < block.number
@@ -99,7 +106,7 @@ export function trackMandates(
         block.number,
       );
     });
-    for (const mandate of withTokens(logged, members)) known.set(mandate.logged.mandate, mandate);
+    for (const mandate of withTokens(events, members)) known.set(mandate.logged.mandate, mandate);
     readTo = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
     lastUnchangedBlock = block.number;
   }
@@ -112,14 +119,18 @@ export function trackMandates(
     },
     async caughtUp() {
       await catchUp();
-      for (let left = retriesMax; left > 0 && findUnreadView() !== null; left -= 1) {
+      for (
+        let retriesLeft = retriesMax;
+        retriesLeft > 0 && findUnreadView() !== null;
+        retriesLeft -= 1
+      ) {
         await pause(retryMs, undefined, { ref: false });
         await catchUp();
       }
     },
     latest: () => {
       const currentMandate = newest?.view.mandate ?? 0;
-      // Leave out mandates that a reorganisation has taken back.
+      // Leave out mandates that a chain reorganisation has reverted.
       const all = [...known.values()].filter(({ logged }) => logged.mandate <= currentMandate);
       all.sort((a, b) => b.logged.mandate - a.logged.mandate);
       return all.slice(0, mandatesMax).map((mandate) => withNames(mandate, names));
@@ -131,7 +142,10 @@ function isTooLarge(error: unknown): boolean {
   return error instanceof ClusterError && error.fault.code === "chain.tooLarge";
 }
 
-/** Goes back in time from the present members, and puts each removed member back into its slot. */
+/**
+ * Finds the token in each slot for every mandate. It goes back in time from the current members, and puts each removed
+ * member back into its slot.
+ */
 function withTokens(
   oldestFirst: readonly MandateEvent[],
   members: ChainView["members"],
@@ -147,12 +161,16 @@ function withTokens(
 }
 
 function withNames(
-  { logged: { removed: _, ...begun }, tokens }: KnownMandate,
+  { logged: { removed: _, ...mandateEvent }, tokens }: KnownMandate,
   names: Pick<MemberNames, "forToken">,
 ): MandateStart {
   function findName(slot: number): string {
     const tokenId = tokens.get(slot);
     return tokenId === undefined ? "a former member" : names.forToken(tokenId);
   }
-  return { ...begun, leaderName: findName(begun.leader), voterNames: begun.voters.map(findName) };
+  return {
+    ...mandateEvent,
+    leaderName: findName(mandateEvent.leader),
+    voterNames: mandateEvent.voters.map(findName),
+  };
 }

@@ -1,8 +1,8 @@
 /**
  * The names by which people know members. A member has the name of its token, such as `node2`.
  *
- * A token without a usable name is called by its id: `token-2`. That form cannot be mistaken for a name that an
- * operator gave to another node, as `node2` could.
+ * A token without a usable name is shown by its id: `token-2`. Unlike `node2`, that form cannot be mistaken for a name
+ * that an operator gave to another node.
  */
 import { printable } from "../lib/printable.ts";
 import type { ChainView } from "../ports.ts";
@@ -14,29 +14,32 @@ export type MemberNames = {
   add(tokenId: bigint, minted: string): void;
   has(tokenId: bigint): boolean;
   forToken(tokenId: bigint): string;
-  /** The wallet itself if the contract has not listed it since this process started. */
+  /**
+   * Returns the name of the wallet's member, or the wallet's address if the contract has not listed it since this
+   * process started.
+   */
   forWallet(wallet: string): string;
   findToken(wallet: string): bigint | undefined;
 };
 
-const idForm = /^token-\d+$/i;
+const fallbackNamePattern = /^token-\d+$/i;
 
 export function createMemberNames(): MemberNames {
   const names = new Map<bigint, string>();
   const tokens = new Map<string, bigint>();
-  let listed: readonly bigint[] = [];
+  let listedTokenIds: readonly bigint[] = [];
 
   function forToken(tokenId: bigint): string {
     const name = names.get(tokenId) ?? "";
     // If two listed members have the same name, the one with the older token keeps it.
-    const isTaken = listed.some((other) => other < tokenId && names.get(other) === name);
-    return name === "" || idForm.test(name) || isTaken ? `token-${tokenId}` : name;
+    const isTaken = listedTokenIds.some((other) => other < tokenId && names.get(other) === name);
+    return name === "" || fallbackNamePattern.test(name) || isTaken ? `token-${tokenId}` : name;
   }
 
   return {
     onView({ members, pending }) {
       const records = [...members, ...pending];
-      listed = records.map(({ tokenId }) => tokenId);
+      listedTokenIds = records.map(({ tokenId }) => tokenId);
       for (const { id, tokenId } of records) tokens.set(id, tokenId);
     },
     add: (tokenId, minted) => void names.set(tokenId, printable(minted.trim())),

@@ -10,7 +10,7 @@ import type { MemberNames } from "./memberNames.ts";
 
 export type TokenNameSearch = {
   readonly tokenIds: readonly bigint[];
-  /** A block by which all of them were minted. */
+  /** A block number at or before which all these tokens were minted. */
   readonly newestBlock: bigint;
   /** Also called for other tokens that the search comes across. */
   readonly onName: (tokenId: bigint, name: string) => void;
@@ -36,7 +36,7 @@ export type NameLookup = {
   settled(): Promise<void>;
 };
 
-/** The pauses between the attempts for one token. After the last attempt, it is called by its id. */
+/** The pauses between the attempts for one token. After the last attempt fails, the token is shown by its id. */
 const pausesMs = [1_000, 10_000, 60_000, 600_000];
 const expectedMsMax = 2_000;
 
@@ -46,18 +46,19 @@ export function createNameLookup(options: NameLookupOptions): NameLookup {
   const expected = new Map<bigint, Promise<void>>();
 
   function onView({ members, pending, block }: ChainView): void {
-    const due = [...members, ...pending]
+    const tokensToLookUp = [...members, ...pending]
       .map(({ tokenId }) => tokenId)
       .filter((id) => !names.has(id) && (attempts.get(id)?.nextMs ?? 0) <= nowMs());
-    if (due.length === 0) return;
-    const newTokens = due.filter((id) => !attempts.has(id));
-    const done = attempt(due, block.number);
-    const waited = Promise.race([done, pause(expectedMsMax, undefined, { ref: false })]).then(
-      () => {
-        for (const id of newTokens) expected.delete(id);
-      },
-    );
-    for (const id of newTokens) expected.set(id, waited);
+    if (tokensToLookUp.length === 0) return;
+    const newTokens = tokensToLookUp.filter((id) => !attempts.has(id));
+    const done = attempt(tokensToLookUp, block.number);
+    const expectationEnded = Promise.race([
+      done,
+      pause(expectedMsMax, undefined, { ref: false }),
+    ]).then(() => {
+      for (const id of newTokens) expected.delete(id);
+    });
+    for (const id of newTokens) expected.set(id, expectationEnded);
   }
 
   async function attempt(tokenIds: readonly bigint[], newestBlock: bigint): Promise<void> {
@@ -69,7 +70,7 @@ export function createNameLookup(options: NameLookupOptions): NameLookup {
       (error: unknown) => String(error),
     );
     if (signal.aborted) return;
-    for (const id of tokenIds.filter((one) => !names.has(one))) scheduleNext(id, reason);
+    for (const id of tokenIds.filter((tokenId) => !names.has(tokenId))) scheduleNext(id, reason);
   }
 
   function scheduleNext(tokenId: bigint, reason: string): void {

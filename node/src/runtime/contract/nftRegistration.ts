@@ -32,15 +32,17 @@ export type NftRegistrationOptions = {
 
 type RegisteredStatus = Extract<RegistrationStatus, { kind: "registered" }>;
 
-/** Time between two checks whether someone else has acted. It grows, as RPC endpoints limit the number of calls. */
+/**
+ * Time between two checks of whether someone else has acted. It grows, because RPC endpoints limit the number of calls.
+ */
 const pollIntervalMs = 1_000;
 const pollIntervalMsMax = 10_000;
 
 /**
  * Resolves once the contract lists this wallet with the addresses of this process.
  *
- * @returns `this-boot` when this process itself registered the boot key in the contract, so that it has not forgotten
- * anything; `earlier-boot` when this process is a restart
+ * @returns `this-boot` when this process itself registered the boot key in the contract, so it cannot have lost any
+ * state; `earlier-boot` when this process is a restart
  */
 export async function registerWithNft(
   options: NftRegistrationOptions,
@@ -69,7 +71,10 @@ export async function registerWithNft(
   }
 }
 
-/** Reads the contract once and acts on it. Each attempt knows whether an earlier one may have registered. */
+/**
+ * Creates a function that reads the contract once and acts on the result. It remembers whether an earlier attempt may
+ * have registered.
+ */
 function createRegistrationAttempt(
   options: NftRegistrationOptions,
   reportWaiting: (what: string) => void,
@@ -118,16 +123,16 @@ function createRegistrationAttempt(
     return sendRegistration(() => chain.reregister(bootKey, quoteHash));
   }
 
-  /** The flag is set before sending, as the transaction may be mined even if its response is lost. */
+  /** `mayBeRegistered` is set before sending, as the transaction may be mined even if its response is lost. */
   async function sendRegistration(send: () => Promise<void>): Promise<"this-boot"> {
-    const before = mayBeRegistered;
+    const mayHaveBeenRegistered = mayBeRegistered;
     mayBeRegistered = true;
     try {
       await send();
       return "this-boot";
     } catch (error) {
       // The contract refused it, so it was not mined. A cold start might still list this boot.
-      if (isRefusal(error)) mayBeRegistered = before;
+      if (isRefusal(error)) mayBeRegistered = mayHaveBeenRegistered;
       throw error;
     }
   }
@@ -148,8 +153,8 @@ function warnOfOtherToken(
 }
 
 /**
- * Updates the addresses in the contract, which members and clients use. If that fails, this node takes part under the
- * old address, as long as that one still leads to it.
+ * Updates the addresses in the contract, which members and clients use. If that fails, this node takes part under its
+ * old address, as long as it is still reachable there.
  */
 async function updateEndpoints(
   { chain, endpoint, peerEndpoint }: NftRegistrationOptions,
@@ -165,7 +170,7 @@ async function updateEndpoints(
       throw new Error(`${what}: ${reason}`, { cause: error });
     });
   };
-  // Update this one first: without it, a restarted node cannot rejoin.
+  // Update the peer endpoint first: without it, a restarted node cannot rejoin.
   await update("PEER_ENDPOINT", listed.peerEndpoint, peerEndpoint, () =>
     chain.updatePeerEndpoint(peerEndpoint),
   );

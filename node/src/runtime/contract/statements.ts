@@ -1,4 +1,4 @@
-/** Statements that members sign and others submit to the contract, in the contract's format. */
+/** Statements that members sign, and that others submit to the contract, in the contract's format. */
 
 import type { NoConfidence, Removal } from "../../consensus/message.ts";
 import type { ContractView } from "../../consensus/state/contractView.ts";
@@ -18,8 +18,8 @@ export function toVoteStatement(vote: Unsigned, view: ContractView): VoteStateme
 }
 
 export function requireSlot({ mandate, roster }: ContractView, member: MemberId): number {
-  const seat = findMember(roster, member);
-  if (seat === undefined)
+  const rosterMember = findMember(roster, member);
+  if (rosterMember === undefined)
     throw new Error(`member ${member} is not on the roster of mandate ${mandate}`);
-  return seat.slot;
+  return rosterMember.slot;
 }

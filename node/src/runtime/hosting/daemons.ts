@@ -19,8 +19,8 @@ export function startDaemons({ services, at, log, signal }: DaemonsOptions): voi
   for (const service of services) {
     for (const [daemon, run] of service.daemons) {
       const attempt = async () => {
-        // There is no deadline. It would cover only the code before the daemon first waits, and its thread would take
-        // memory and time on every idle node.
+        // Daemons have no deadline. It would cover only the code before the daemon's first `await`, and the deadline's
+        // watchdog thread would use memory and CPU time on every idle node.
         await runAsService(service.name, () => run(at(service)));
         throw new Error("it has ended");
       };

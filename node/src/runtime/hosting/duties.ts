@@ -1,8 +1,8 @@
 /**
  * Runs the duties that services leave to the leader: their timers and effects.
  *
- * Safety assumes: nothing. Two leaders may try the same effect at the same time, under the same id. Only a log entry
- * completes it, and there is just one such entry.
+ * Safety does not depend on this file. Two leaders may attempt the same effect at the same time, under the same id.
+ * Only a log entry completes an effect, and each effect gets just one such entry.
  */
 import { once } from "node:events";
 import type { Term } from "../../consensus/state/ids.ts";
@@ -22,17 +22,19 @@ import { createTransact, type Transact, type TransactOptions } from "./transact.
 export type DutiesOptions = {
   readonly services: readonly AnyService[];
   readonly replicated: () => Pick<Replicated, "read">;
-  /** Whether this member has applied the entries of all earlier terms. Until then, finished duties look open. */
+  /**
+   * Whether this member has applied the entries of all earlier terms. Until then, finished duties appear to be pending.
+   */
   readonly isTermApplied: () => boolean;
   readonly nowMs: () => number;
   /** Milliseconds since the Unix epoch. */
   readonly wallMs: () => number;
   /** Executes a request. Resolves once it is committed. */
   readonly executeRequest: (request: Uint8Array) => Promise<{ readonly result: string }>;
-  /** 32 bytes as hex, the same on every member. */
+  /** Derives a secret of 32 bytes, as hex, that is the same on every member. */
   readonly deriveSecret: (path: string) => Promise<string>;
   readonly shareWallet: OpenSharedWallet;
-  /** Runs a service's code. `outside` runs what the node does for it meanwhile. */
+  /** Runs a service's code. `outside` runs the node's own code when the service calls into the node. */
   readonly within: Host["within"];
   readonly outside: <Result>(run: () => Result) => Result;
   readonly log: Pick<Log, "warn">;
@@ -46,7 +48,7 @@ export type Duties = {
 };
 
 const effectMsMax = 60_000;
-const retry = { firstMs: 200, maxMs: 60_000 } as const;
+const retryBackoff = { firstMs: 200, maxMs: 60_000 } as const;
 
 export function createDuties(options: DutiesOptions): Duties {
   const { services, replicated, nowMs, wallMs, log } = options;
@@ -54,16 +56,16 @@ export function createDuties(options: DutiesOptions): Duties {
     options.shareWallet(await options.deriveSecret(secretPath(service, "wallet")), rpcUrls);
   const transact = createTransact({ ...options, getWallet });
   const byName = new Map(services.map((service) => [service.name, service]));
-  let waiting = createDutyQueue();
+  let dutyQueue = createDutyQueue();
   let leaderTerm: Term | null = null;
-  let leading = new AbortController();
+  let leadershipAbort = new AbortController();
   const inFlight = new Set<Promise<void>>();
 
   function startDuty(duty: Duty, task: QueuedDuty): void {
     task.attempts += 1;
     task.untilMs = Number.POSITIVE_INFINITY;
     const service = byName.get(duty.service);
-    // The service is not in this release. A member with a release that has it will lead sooner or later.
+    // This release does not have the service. Sooner or later, a member whose release has it will lead.
     if (service === undefined) return;
     const work = tryOnce(service, duty, task);
     inFlight.add(work);
@@ -71,7 +73,7 @@ export function createDuties(options: DutiesOptions): Duties {
   }
 
   async function tryOnce(service: AnyService, duty: Duty, task: QueuedDuty): Promise<void> {
-    const [{ signal }, queue] = [leading, waiting];
+    const [{ signal }, queue] = [leadershipAbort, dutyQueue];
     const attempt = task.attempts;
     try {
       await runDuty({ ...options, transact, getWallet }, service, duty, {
@@ -80,7 +82,7 @@ export function createDuties(options: DutiesOptions): Duties {
       });
       queue.remove(duty.id);
     } catch (error) {
-      const waitMs = Math.min(retry.firstMs * 2 ** (attempt - 1), retry.maxMs);
+      const waitMs = Math.min(retryBackoff.firstMs * 2 ** (attempt - 1), retryBackoff.maxMs);
       task.untilMs = nowMs() + waitMs;
       if (signal.aborted) return;
       const { kind, name, id } = duty;
@@ -96,21 +98,21 @@ export function createDuties(options: DutiesOptions): Duties {
     sweep(serving) {
       const term = serving?.isSelf === true ? serving.term : null;
       if (term !== leaderTerm) {
-        leading.abort();
-        [leading, waiting] = [new AbortController(), createDutyQueue()];
+        leadershipAbort.abort();
+        [leadershipAbort, dutyQueue] = [new AbortController(), createDutyQueue()];
         leaderTerm = term;
       }
       if (term === null || !options.isTermApplied()) return;
-      const chosen = replicated().read(({ system }, at) => {
-        waiting.refresh(system, at.system, wallMs());
-        return waiting
+      const dueDuties = replicated().read(({ system }, at) => {
+        dutyQueue.refresh(system, at.system, wallMs());
+        return dutyQueue
           .selectDue(nowMs())
-          .map((one) => ({ one, duty: findStoredDuty(one, system, at.system) }));
+          .map((queued) => ({ one: queued, duty: findStoredDuty(queued, system, at.system) }));
       });
-      for (const { one, duty } of chosen) {
-        // It was cancelled, or a previous leader has finished it.
-        if (duty === null) waiting.remove(one.id);
-        else startDuty(duty, one);
+      for (const { one: queued, duty } of dueDuties) {
+        // The duty was cancelled, or a previous leader has finished it.
+        if (duty === null) dutyQueue.remove(queued.id);
+        else startDuty(duty, queued);
       }
     },
     async settled() {
@@ -137,7 +139,7 @@ async function runDuty(
   const effect = service.effects.get(name);
   if (effect === undefined) throw new Error(`this version has no effect named ${name}`);
   const abortSignal = AbortSignal.any([signal, AbortSignal.timeout(effectMsMax)]);
-  let sent = 0;
+  let transactionCount = 0;
   const context: EffectContext = {
     id,
     attempt,
@@ -145,8 +147,8 @@ async function runDuty(
     wallet: () => outside(async () => (await options.getWallet(service.name)).address),
     secret: (secret) => outside(() => options.deriveSecret(secretPath(service.name, secret))),
     transact(outgoing) {
-      sent += 1;
-      return outside(() => options.transact(service, { id, nth: sent }, outgoing));
+      transactionCount += 1;
+      return outside(() => options.transact(service, { id, nth: transactionCount }, outgoing));
     },
   };
   const result = await Promise.race([

@@ -1,8 +1,8 @@
-/** Chooses which timers and effects of services to run next. Each service has a share of its own. */
+/** Chooses which timers and effects of services to run next. Each service has its own limits. */
 import { listEffectsAfter, listTimersDueBy, type PendingDuty } from "../../framework/duties.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 
-/** `untilMs` is when it may be tried, for the first time or again. While it is in progress, that is never. */
+/** `untilMs` is the earliest time of the duty's next attempt. It is infinite while an attempt is in progress. */
 export type QueuedDuty = PendingDuty & {
   readonly group: string;
   attempts: number;
@@ -12,8 +12,8 @@ export type QueuedDuty = PendingDuty & {
 /** Maximum number of timers, or effects, that one service can start in one turn of the event loop. */
 const startsPerTurnMax = 64;
 /**
- * Maximum number in progress per service. One that hangs blocks its place for its full
- * time, but only for its own service.
+ * Maximum number of timers, or effects, in progress per service. A duty that hangs counts towards this limit until it
+ * times out, but affects only its own service.
  */
 const inFlightMax = 1_024;
 
@@ -25,31 +25,31 @@ export type DutyQueue = {
 };
 
 export function createDutyQueue(): DutyQueue {
-  const all = new Map<string, QueuedDuty>();
-  let lastEffect = "";
+  const dutiesById = new Map<string, QueuedDuty>();
+  let lastEffectId = "";
 
   return {
     refresh(system, revision, wallMs) {
-      const effects = listEffectsAfter(lastEffect, system, revision);
-      lastEffect = effects.at(-1)?.id ?? lastEffect;
+      const effects = listEffectsAfter(lastEffectId, system, revision);
+      lastEffectId = effects.at(-1)?.id ?? lastEffectId;
       for (const duty of [...listTimersDueBy(wallMs, system, revision), ...effects]) {
         const { kind, id, service } = duty;
-        if (all.has(id)) continue;
-        all.set(id, { ...duty, group: `${kind} ${service}`, attempts: 0, untilMs: 0 });
+        if (dutiesById.has(id)) continue;
+        dutiesById.set(id, { ...duty, group: `${kind} ${service}`, attempts: 0, untilMs: 0 });
       }
     },
     selectDue(nowMs) {
       const inFlight = new Map<string, number>();
-      for (const { group, untilMs } of all.values()) {
+      for (const { group, untilMs } of dutiesById.values()) {
         if (untilMs === Number.POSITIVE_INFINITY)
           inFlight.set(group, (inFlight.get(group) ?? 0) + 1);
       }
       const chosen: QueuedDuty[] = [];
       const started = new Map<string, number>();
-      // Start with those that were not tried yet. Otherwise they would wait behind all that fail again and again.
-      for (const isFirst of [true, false]) {
-        for (const duty of all.values()) {
-          if (duty.untilMs > nowMs || (duty.attempts === 0) !== isFirst) continue;
+      // Start with duties that were not tried yet. Otherwise they would wait behind all the duties that keep failing.
+      for (const isFirstAttempt of [true, false]) {
+        for (const duty of dutiesById.values()) {
+          if (duty.untilMs > nowMs || (duty.attempts === 0) !== isFirstAttempt) continue;
           const count = started.get(duty.group) ?? 0;
           if (count >= Math.min(startsPerTurnMax, inFlightMax - (inFlight.get(duty.group) ?? 0)))
             continue;
@@ -59,6 +59,6 @@ export function createDutyQueue(): DutyQueue {
       }
       return chosen;
     },
-    remove: (id) => void all.delete(id),
+    remove: (id) => void dutiesById.delete(id),
   };
 }

@@ -26,13 +26,15 @@ const serviceMsMax = 500;
  * Runs a service's code with a time limit. @throws DeadlineError; and anything that `run` throws
  */
 export const runWithServiceDeadline: Host["within"] = ({ name, options }, run) =>
-  // Not the other way round: code that is ended would stay marked as running.
+  // The deadline must be inside the storage's scope. Otherwise a terminated service would stay marked as running.
   currentServiceStorage.run(name, options.endsSurely ? run : () => withDeadline(serviceMsMax, run));
 
 /** Commands that take more processor time are reported, as they block everything else on the leader. */
 const commandMsMax = 50;
 
-/** Unlike the clock, this leaves out the time in which other processes had the processor. */
+/**
+ * Returns this thread's CPU time. Unlike wall time, it excludes the time in which other processes had the processor.
+ */
 function readProcessorMs(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1_000;
@@ -49,7 +51,7 @@ export function reportServiceFailure(
   log.error({ service, what, reason: describe(error) }, "a service failed: nothing was written");
 }
 
-/** That is not the service's fault, and is logged by itself. */
+/** A full store is not the service's fault, and is logged separately. */
 function isStoreFull(error: unknown): boolean {
   try {
     return error instanceof EtcdError && error.message === errors.noSpace[0];
@@ -70,7 +72,10 @@ export function createServiceHost({
   readonly log: Pick<Log, "warn" | "error">;
   readonly count: Count;
 }): Host {
-  /** A command's first run also compiles its code and its schemas. */
+  /**
+   * The commands that have run before. A command's first run is slow, because it also compiles the code and the
+   * schemas.
+   */
   const warmedUp = new Set<string>();
   return {
     leader: () => url,

@@ -1,4 +1,7 @@
-/** A service's own wallet. Every member can derive its key, so one can finish what another has begun. */
+/**
+ * A service's own wallet. Every member can derive its key, so one member can finish a transaction that another member
+ * has begun.
+ */
 
 import type { Mined, Outgoing } from "../../framework/service.ts";
 
@@ -20,12 +23,18 @@ export type OpenSharedWallet = (key: string, rpcUrls?: readonly string[]) => Pro
 /** Rejects with a ChainError. */
 export type SharedWallet = {
   readonly address: string;
-  /** The id of the chain that the nonces belong to; null for the membership contract's. */
+  /** The id of the chain that the nonces belong to; null for the membership contract's chain. */
   readonly chain: number | null;
-  /** Signs a transaction without sending it. @param nonceMin lower nonces belong to others */
+  /**
+   * Signs a transaction without sending it.
+   * @param nonceMin lower nonces belong to other transactions
+   */
   sign(outgoing: Outgoing, nonceMin: number): Promise<SignedTransaction>;
-  /** Signs a replacement, at a price at which nodes accept it. */
+  /** Signs a replacement transaction, at a price high enough for the chain's nodes to accept it. */
   raiseFee(outgoing: Outgoing, before: SignedTransaction): Promise<SignedTransaction>;
-  /** Sends the last transaction, and waits until any of them is mined. @returns null if none is in time */
+  /**
+   * Sends the last transaction in `signed`, and waits until any transaction in that list is mined.
+   * @returns null if none is mined in time
+   */
   send(signed: readonly SignedTransaction[]): Promise<Mined | null>;
 };

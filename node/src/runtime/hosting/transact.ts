@@ -32,7 +32,10 @@ export function createTransact({
   executeRequest,
   getWallet,
 }: TransactOptions): Transact {
-  /** Transactions wait for each other, because the next nonce is known only once the last one is recorded. */
+  /**
+   * Transactions are signed one at a time, because the next nonce is known only once the previous transaction is
+   * recorded.
+   */
   let queue: Promise<unknown> = Promise.resolve();
 
   async function record(
@@ -51,21 +54,21 @@ export function createTransact({
     const wallet = await getWallet(service.name, outgoing.rpcUrls);
     const { chain } = wallet;
     const key = { ...effect, chain };
-    const turn = queue.then(async () => {
+    const recording = queue.then(async () => {
       const recorded = await record(service, key, []);
       if (recorded.length > 0) return recorded;
-      const next = replicated().read(({ system }, at) =>
-        nextNonce(system, at.system, { service: service.name, chain }),
+      const nonceMin = replicated().read(({ system }, moment) =>
+        nextNonce(system, moment.system, { service: service.name, chain }),
       );
-      return record(service, key, [await wallet.sign(outgoing, next)]);
+      return record(service, key, [await wallet.sign(outgoing, nonceMin)]);
     });
-    queue = turn.catch(() => undefined);
-    const signed = await turn;
+    queue = recording.catch(() => undefined);
+    const signed = await recording;
     const mined = await wallet.send(signed);
     if (mined !== null) return mined;
-    const last = signed.at(-1);
-    if (last !== undefined)
-      await record(service, key, [...signed, await wallet.raiseFee(outgoing, last)]);
-    throw new Error(`${last?.hash} was not mined in time: the next try bids more`);
+    const lastSigned = signed.at(-1);
+    if (lastSigned !== undefined)
+      await record(service, key, [...signed, await wallet.raiseFee(outgoing, lastSigned)]);
+    throw new Error(`${lastSigned?.hash} was not mined in time: the next try bids more`);
   };
 }

@@ -2,7 +2,7 @@
 
 export type AwakeClock = {
   nowMs(): number;
-  /** Converts a time of this clock to the underlying one, assuming no further pause. */
+  /** Converts a time of this clock to a time of the underlying clock, assuming no further pause. */
   toRealMs(awakeMs: number): number;
 };
 

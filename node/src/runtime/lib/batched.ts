@@ -14,22 +14,22 @@ export function batched<Item, Result>(
   itemsMax: number,
   work: (items: readonly Item[]) => Promise<readonly Result[]>,
 ): (item: Item) => Promise<Result> {
-  let open = startBatch();
+  let openBatch = startBatch();
 
   function startBatch(): Batch<Item, Result> {
     const items: Item[] = [];
     const results = coalesce(() => {
-      if (open.items === items) open = startBatch();
+      if (openBatch.items === items) openBatch = startBatch();
       return work(items);
     });
     return { items, results };
   }
 
   return async (item) => {
-    if (open.items.length === itemsMax) open = startBatch();
-    const at = open.items.push(item) - 1;
-    const result = (await open.results())[at];
-    if (result === undefined) throw new Error(`a batch has no result for its item ${at}`);
+    if (openBatch.items.length === itemsMax) openBatch = startBatch();
+    const index = openBatch.items.push(item) - 1;
+    const result = (await openBatch.results())[index];
+    if (result === undefined) throw new Error(`a batch has no result for its item ${index}`);
     return result;
   };
 }

@@ -1,13 +1,13 @@
 /**
- * All work of the main thread for clients. It gets some milliseconds in each turn of the event
+ * Schedules all of the main thread's work for clients. This work gets a few milliseconds in each turn of the event
  * loop, however much clients request.
  *
- * The same thread responds to the other members, which consider a silent leader dead. So long work runs in steps, a few per
- * turn, and work that cannot be split starts only while the current turn has time left. Messages and heartbeats of
- * members are handled between two turns.
+ * The same thread responds to the other members, which consider a silent leader dead. So long tasks run in steps, a few
+ * per turn, and a task that cannot be split starts only while the current turn has time left. Members' messages and
+ * heartbeats are handled between two turns.
  *
- * Short work comes before long work, but long work still gets a slice of every turn. Most slices go to the oldest long
- * work: if all had equal shares, large reads that came together would all reach their time limit.
+ * Short tasks come before long tasks, but long tasks still get a time slice in every turn. Most slices go to the oldest
+ * long task: if all had equal shares, large reads that arrived together would all time out.
  */
 import type { Steps } from "../../store/steps.ts";
 
@@ -16,12 +16,12 @@ export const clientMsMax = 10;
 
 export type ClientWork = {
   /**
-   * Runs work that cannot be split. Within other such work, it counts as a part of that.
+   * Runs work that cannot be split. A nested call counts as part of the enclosing work.
    *
-   * @returns its result if this turn has time left, or else a promise of it
+   * @returns the result if this turn has time left, or else a promise of the result
    */
   run<Result>(work: () => Result): Result | Promise<Result>;
-  /** The same, but never in this turn: for work that nobody waits for. */
+  /** Like `run`, but never in this turn: for work that nobody waits for. */
   runLater<Result>(work: () => Result): Promise<Result>;
   /** Like `run`, for long work. */
   runSteps<Result>(steps: Steps<Result>): Result | Promise<Result>;
@@ -29,14 +29,17 @@ export type ClientWork = {
 
 export type ClientWorkOptions = {
   readonly msMax: number;
-  /** Time for one long work before the next one gets its slice. */
+  /** The time slice of one long task, before the next task gets to run. */
   readonly sliceMs: number;
   readonly nowMs: () => number;
   /** Calls back in the next turn of the event loop. */
   readonly inNextTurn: (runTurn: () => void) => void;
 };
 
-/** The oldest long work gets all of these slices but one, which the others share round-robin. So none starves. */
+/**
+ * The number of time slices in a round. The oldest long task gets all but one of them. The other long tasks take turns
+ * at the remaining slice, so that no task starves.
+ */
 const slicesInRound = 4;
 
 /** Does some of the work. @returns whether it is finished */
@@ -48,12 +51,12 @@ export function createClientWork({
   nowMs,
   inNextTurn,
 }: ClientWorkOptions): ClientWork {
-  const short: Slice[] = [];
-  /** The oldest comes first. */
-  const long: Slice[] = [];
-  let longSlices = 0;
-  /** Index in `long` of the last one that was not the oldest and had a slice. */
-  let other = 0;
+  const shortQueue: Slice[] = [];
+  /** Long tasks, oldest first. */
+  const longQueue: Slice[] = [];
+  let longSliceCount = 0;
+  /** Index in `longQueue` of the task that last got the round-robin slice. */
+  let roundRobinIndex = 0;
   let usedMs = 0;
   let isRunning = false;
   let isNextTurnDue = false;
@@ -71,26 +74,26 @@ export function createClientWork({
     usedMs = 0;
     runLongSlice();
     while (hasTime() && (runShortSlice() || runLongSlice()));
-    if (short.length + long.length > 0) scheduleNextTurn();
+    if (shortQueue.length + longQueue.length > 0) scheduleNextTurn();
   }
 
   function runShortSlice(): boolean {
-    const slice = short.shift();
+    const slice = shortQueue.shift();
     if (slice === undefined) return false;
-    if (!slice()) long.push(slice);
+    if (!slice()) longQueue.push(slice);
     return true;
   }
 
   function runLongSlice(): boolean {
-    longSlices += 1;
-    const isForOthers = longSlices % slicesInRound === 0 && long.length > 1;
-    if (isForOthers) other = (other % (long.length - 1)) + 1;
-    const at = isForOthers ? other : 0;
-    const slice = long[at];
+    longSliceCount += 1;
+    const isRoundRobinSlice = longSliceCount % slicesInRound === 0 && longQueue.length > 1;
+    if (isRoundRobinSlice) roundRobinIndex = (roundRobinIndex % (longQueue.length - 1)) + 1;
+    const index = isRoundRobinSlice ? roundRobinIndex : 0;
+    const slice = longQueue[index];
     if (slice === undefined) return false;
     if (!slice()) return true;
-    long.splice(at, 1);
-    if (at <= other) other = Math.max(0, other - 1);
+    longQueue.splice(index, 1);
+    if (index <= roundRobinIndex) roundRobinIndex = Math.max(0, roundRobinIndex - 1);
     return true;
   }
 
@@ -109,12 +112,12 @@ export function createClientWork({
   }
 
   function enqueue<Result>(
-    waiting: Slice[],
+    queue: Slice[],
     work: () => Done<Result | Promise<Result>> | null,
   ): Promise<Result> {
     scheduleNextTurn();
     return new Promise((resolve, reject) => {
-      waiting.push(() => {
+      queue.push(() => {
         try {
           const done = runTimed(work);
           if (done !== null) resolve(done.result);
@@ -132,7 +135,7 @@ export function createClientWork({
   }
 
   function runLater<Result>(work: () => Result): Promise<Result> {
-    return enqueue(short, () => ({ result: work() }));
+    return enqueue(shortQueue, () => ({ result: work() }));
   }
 
   function runSteps<Result>(steps: Steps<Result>): Result | Promise<Result> {
@@ -141,16 +144,16 @@ export function createClientWork({
       do {
         const next = steps.next();
         if (next.done === true) return { result: next.value };
-        // The rest starts again as new work, so that nobody waits behind the disk.
+        // The remaining steps are queued as a new task, so that no other task waits for the disk.
         if (next.value instanceof Promise)
           return { result: next.value.then(() => runSteps(steps)) };
       } while (nowMs() < endMs);
       return null;
     };
-    // Treat it as short, because it is not yet known whether it is long.
-    if (!hasTime()) return enqueue(short, slice);
+    // Queue the task as short, because it is not yet known whether it is long.
+    if (!hasTime()) return enqueue(shortQueue, slice);
     const done = runTimed(slice);
-    return done === null ? enqueue(long, slice) : done.result;
+    return done === null ? enqueue(longQueue, slice) : done.result;
   }
 
   return { run, runLater, runSteps };
@@ -158,7 +161,7 @@ export function createClientWork({
 
 type Done<Result> = { readonly result: Result };
 
-/** One for the whole process, as there is one event loop. */
+/** A single scheduler for the whole process, as there is only one event loop. */
 export const clientWork = createClientWork({
   msMax: clientMsMax,
   sliceMs: 2,

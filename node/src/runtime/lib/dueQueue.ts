@@ -1,4 +1,4 @@
-/** Items that are due at certain times. Adding, removing and taking one costs the same however many there are. */
+/** Items that are due at certain times. Adding, removing and taking an item take constant time. */
 
 export type DueQueue<Item> = {
   /** Adds the item, or moves it to another time. */
@@ -8,7 +8,10 @@ export type DueQueue<Item> = {
   take(nowMs: number): Item | undefined;
 };
 
-/** Items are grouped into slots of this length. One may be taken this much later than it is due, but never earlier. */
+/**
+ * Items are grouped into time slots of this length. An item may be taken this much later than it is due, but never
+ * earlier.
+ */
 const slotMs = 10;
 
 /** @param startMs the current time */
@@ -17,8 +20,11 @@ export function createDueQueue<Item>(startMs: number): DueQueue<Item> {
   const slotByItem = new Map<Item, number>();
   /** All earlier slots are empty. */
   let firstSlot = Math.floor(startMs / slotMs);
-  /** Goes through the first slot. A new iterator for each item would pass over all that were removed before it. */
-  let taking: Iterator<Item, undefined> | undefined;
+  /**
+   * Iterates over the first slot. It is reused, because a new iterator for each item would have to skip all previously
+   * removed items.
+   */
+  let firstSlotIterator: Iterator<Item, undefined> | undefined;
 
   function remove(item: Item): void {
     const slot = slotByItem.get(item);
@@ -28,7 +34,7 @@ export function createDueQueue<Item>(startMs: number): DueQueue<Item> {
     items?.delete(item);
     if (items?.size !== 0) return;
     itemsBySlot.delete(slot);
-    if (slot === firstSlot) taking = undefined;
+    if (slot === firstSlot) firstSlotIterator = undefined;
   }
 
   return {
@@ -43,8 +49,8 @@ export function createDueQueue<Item>(startMs: number): DueQueue<Item> {
       const lastSlot = Math.floor(nowMs / slotMs);
       if (itemsBySlot.size === 0) firstSlot = lastSlot;
       while (firstSlot < lastSlot && !itemsBySlot.has(firstSlot)) firstSlot += 1;
-      taking ??= itemsBySlot.get(firstSlot)?.values();
-      const item = taking?.next().value;
+      firstSlotIterator ??= itemsBySlot.get(firstSlot)?.values();
+      const item = firstSlotIterator?.next().value;
       if (item !== undefined) remove(item);
       return item;
     },

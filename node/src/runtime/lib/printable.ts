@@ -1,25 +1,25 @@
 /**
- * Makes text from others safe to print: from peers, clients, RPC endpoints, guest agents and the
- * contract. It must not control a terminal, or hide, reorder or break the text around it.
+ * Makes untrusted text safe to print: text from peers, clients, RPC endpoints, guest agents and the contract. It must
+ * not control a terminal, or hide, reorder or break the text around it.
  *
- * Such characters are escaped as in JSON, for example \u001b, so JSON keeps its meaning.
+ * Characters that could do so are escaped as in JSON, for example \u001b, so JSON keeps its meaning.
  */
 
-const plain = /^[ -~]*$/;
+const printableAscii = /^[ -~]*$/;
 /** Control and format characters, and separators of lines and paragraphs. */
 const unprintable = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** The text in one line. */
+/** Escapes the text, including its line breaks, so that it fits on one line. */
 export function printable(text: string): string {
-  return plain.test(text) ? text : text.replaceAll(unprintable, escapeCharacter);
+  return printableAscii.test(text) ? text : text.replaceAll(unprintable, escapeCharacter);
 }
 
-/** For text whose line breaks are ours. */
+/** Like `printable`, but keeps line breaks: for text whose line breaks are trusted. */
 export function printableLines(text: string): string {
   return text.split("\n").map(printable).join("\n");
 }
 
 function escapeCharacter(character: string): string {
-  const units = Array.from({ length: character.length }, (_, at) => character.charCodeAt(at));
+  const units = Array.from({ length: character.length }, (_, index) => character.charCodeAt(index));
   return units.map((unit) => `\\u${unit.toString(16).padStart(4, "0")}`).join("");
 }

@@ -1,4 +1,4 @@
-/** Retries with growing pauses, for adapters whose counterpart is not available. */
+/** Retries with exponential backoff, for adapters whose external system is unavailable. */
 import { setTimeout as pause } from "node:timers/promises";
 
 export type RetryOptions = {
@@ -21,7 +21,7 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
       signal?.throwIfAborted();
       onFailure(error);
     }
-    // An aborted pause rejects with an error of its own, but the signal's reason says more.
+    // An aborted pause rejects with its own error, but the signal's reason is more informative.
     const pausing = pause(pauseMs, undefined, signal === undefined ? {} : { signal });
     await pausing.catch(() => signal?.throwIfAborted());
     pauseMs = Math.min(pauseMs * 2, pauseMsMax);

@@ -21,7 +21,7 @@ export function createThrottle(
     if (waiting >= waitingMax) return Promise.reject(overloaded(`${waiting} such reads wait`));
     waiting += 1;
     let tookMs = 0;
-    const done = ready.then(() => {
+    const result = ready.then(() => {
       waiting -= 1;
       const sinceMs = performance.now();
       try {
@@ -30,8 +30,8 @@ export function createThrottle(
         tookMs = performance.now() - sinceMs;
       }
     });
-    ready = done.catch(() => undefined).then(() => sleep(tookMs * idleFactor));
-    return done;
+    ready = result.catch(() => undefined).then(() => sleep(tookMs * idleFactor));
+    return result;
   };
 }
 

@@ -1,9 +1,9 @@
 /**
- * The newest checkpoint that a quorum of the current roster signed (protocol.md, "Checkpoints").
- * Receipts and proofs are based on it.
+ * The newest checkpoint that a quorum of the current roster signed (protocol.md, "Checkpoints"). Receipts and proofs
+ * are based on it.
  *
- * Safety assumes nothing of this file: clients check every proof. This code only keeps a member
- * with wrong signatures from making this node return invalid proofs.
+ * Safety does not depend on this file, because clients check every proof. This code only prevents a member that sends
+ * invalid signatures from making this node return invalid proofs.
  */
 import type { Certificate } from "../../consensus/checkpoints/checkpoint.ts";
 import { isNewestLog } from "../../consensus/state/beginning.ts";
@@ -20,7 +20,7 @@ export type CertificatesOptions = {
 };
 
 export type Certificates = {
-  /** null if there is none that the contract would accept now. */
+  /** null if there is no certificate that the contract would accept now. */
   newest(): Promise<Certificate | null>;
   /** The certificate in the form that clients verify. */
   format(certificate: Certificate): Certified;
@@ -32,7 +32,7 @@ export function createCertificates({
   cluster,
 }: CertificatesOptions): Certificates {
   let newest: { readonly given: Certificate; readonly vetted: Promise<Certificate> } | null = null;
-  /** The last valid one. A newer one may lack a quorum once wrong signatures are left out. */
+  /** The last valid certificate. A newer certificate may lack a quorum once its invalid signatures are dropped. */
   let lastValid: Certificate | null = null;
 
   return {
@@ -77,8 +77,8 @@ async function dropInvalidSignatures(
 }
 
 /**
- * Whether the contract, as this node sees it, would accept the certificate,
- * and this log reaches that far.
+ * Whether the contract, as this node sees it, would accept the certificate, and this log is committed up to its
+ * checkpoint.
  */
 function isAcceptable(
   { view, commitIndex, setup }: Replica,
@@ -87,19 +87,21 @@ function isAcceptable(
   if (view === null || checkpoint.index > commitIndex) return false;
   if (!isNewestLog(view, checkpoint.beginning, setup.digest)) return false;
   const signers = signatures.map(({ member }) => member);
-  const counted = new Set<MemberId>(signers.filter((member) => !view.revoked.includes(member)));
-  return isQuorumOfEach([view.roster], counted);
+  const validSigners = new Set<MemberId>(
+    signers.filter((member) => !view.revoked.includes(member)),
+  );
+  return isQuorumOfEach([view.roster], validSigners);
 }
 
 function formatSignatures({ signatures }: Certificate, { view }: Replica): Certified["signatures"] {
   return (view?.roster.members ?? []).flatMap(({ slot, id }) => {
-    const own = signatures.find(({ member }) => member === id);
-    if (own === undefined || view?.revoked.includes(id)) return [];
+    const memberSignature = signatures.find(({ member }) => member === id);
+    if (memberSignature === undefined || view?.revoked.includes(id)) return [];
     return [
       {
         slot,
         wallet: toPrefixedHex(id.slice(2)),
-        signature: toPrefixedHex(own.signature.slice(2)),
+        signature: toPrefixedHex(memberSignature.signature.slice(2)),
       },
     ];
   });

@@ -37,5 +37,7 @@ const certifiedSchema = z.object(certifiedShape);
 export type Certified = Readonly<z.infer<typeof certifiedSchema>>;
 
 function isAscending(signatures: readonly { readonly slot: number }[]): boolean {
-  return signatures.every(({ slot }, at) => at === 0 || slot > (signatures[at - 1]?.slot ?? slot));
+  return signatures.every(
+    ({ slot }, index) => index === 0 || slot > (signatures[index - 1]?.slot ?? slot),
+  );
 }

@@ -1,9 +1,9 @@
 /**
- * A proof that a key held a value, or nothing, for clients that trust the contract's roster but no single
+ * A proof that a key had a certain value, or did not exist, for clients that trust the contract's roster but no single
  * node (protocol.md, "Checkpoints").
  *
- * store/stateHash.ts explains how the state hash follows from it. A quorum of the roster signed a checkpoint with that
- * hash. `text` and the listed signers are only informative.
+ * store/stateHash.ts explains how the state hash is computed from the proof. A quorum of the roster signed a checkpoint
+ * with that hash. `text` and the listed signers are only informative.
  */
 import { z } from "zod";
 import { type Bytes, noBytes, toBytes } from "../../store/bytes.ts";
@@ -35,10 +35,11 @@ const bytes = z
 export const proofSchema = z.strictObject({
   format: z.literal(1),
   key: bytes,
-  /** null for nothing. */
+  /** The key's value and metadata; null if the key did not exist. */
   held: z
     .strictObject({
-      // In the order of the contract's struct, by which libraries distinguish its functions.
+      // The fields are in the order of the contract's struct, because libraries use that order to distinguish the
+      // contract's functions.
       createRevision: positiveIntSchema,
       modRevision: positiveIntSchema,
       version: positiveIntSchema,
@@ -108,20 +109,21 @@ export function fromProofJson(proof: Proof): StateProof {
   };
 }
 
-function formatBytes(held: Bytes): { readonly base64: string; readonly text?: string } {
-  const base64 = Buffer.from(held, "latin1").toString("base64");
-  const text = held.length <= textBytesMax ? decodeUtf8(held) : null;
+function formatBytes(rawBytes: Bytes): { readonly base64: string; readonly text?: string } {
+  const base64 = Buffer.from(rawBytes, "latin1").toString("base64");
+  const text = rawBytes.length <= textBytesMax ? decodeUtf8(rawBytes) : null;
   return text === null ? { base64 } : { base64, text };
 }
 
 /** @returns null when the bytes are not valid UTF-8 */
-function decodeUtf8(held: Bytes): string | null {
-  const buffer = Buffer.from(held, "latin1");
+function decodeUtf8(rawBytes: Bytes): string | null {
+  const buffer = Buffer.from(rawBytes, "latin1");
   const text = buffer.toString("utf8");
   return Buffer.from(text).equals(buffer) ? text : null;
 }
 
-const toHex = (held: string): `0x${string}` => `0x${Buffer.from(held, "latin1").toString("hex")}`;
+const toHex = (rawBytes: string): `0x${string}` =>
+  `0x${Buffer.from(rawBytes, "latin1").toString("hex")}`;
 const readHex = (text: string): Bytes =>
   toBytes(Buffer.from(text.slice(2), "hex").toString("latin1"));
 const readBase64 = (text: string): Bytes => toBytes(Buffer.from(text, "base64").toString("latin1"));

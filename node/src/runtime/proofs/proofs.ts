@@ -1,8 +1,9 @@
 /**
- * Proofs of what keys hold (protocol.md, "Checkpoints"). Clients check them.
+ * Proofs of the values of keys (protocol.md, "Checkpoints"). Clients check them.
  *
- * There is a tree only for the state at the last mark. If the key has not changed since, the proof is taken from it at
- * once, and otherwise from the next one. The caller then waits until a quorum has signed its hash.
+ * A Merkle tree exists only for the state at the last mark. If the key has not changed since that mark, the proof is
+ * taken from that tree immediately. Otherwise it is taken from the tree of the next mark. The caller then waits until a
+ * quorum has signed that state's hash.
  */
 import { ClusterError } from "../../errors.ts";
 import type { Bytes } from "../../store/bytes.ts";
@@ -19,7 +20,7 @@ export class ProofError extends ClusterError<ProofFault> {}
 export type ProofsOptions = {
   readonly replicated: Pick<Replicated, "prove" | "read" | "isBuildingTree">;
   readonly certificates: Certificates;
-  /** Maximum time for a caller to wait. It must reach beyond the next mark. */
+  /** Maximum time for a caller to wait. It must be long enough to include the next mark. */
   readonly msMax: number;
   readonly nowMs: () => number;
   /** Resolves a little later, when there may be a new certificate. */
@@ -40,13 +41,16 @@ export type Proofs = {
 
 type Caller = {
   readonly key: Bytes;
-  /** The minimum revision of a proof. Before it, the key held something else. */
+  /** The minimum revision of a proof. Before this revision, the key had a different value. */
   readonly since: number;
   /** Proofs without signatures yet, oldest first. */
   readonly candidates: Proven[];
 };
 
-/** A checkpoint is signed while the state is hashed for the next one, or the one after that. */
+/**
+ * A checkpoint may be signed only while the state is already being hashed for the next checkpoint or the one after
+ * that, so several proofs are kept.
+ */
 const candidatesMax = 8;
 
 export function createProofs(options: ProofsOptions): Proofs {
@@ -63,7 +67,7 @@ export function createProofs(options: ProofsOptions): Proofs {
     const certificate = await certificates.newest();
     if (certificate === null) return null;
     const { stateHash } = certificate.checkpoint;
-    const proven = taken.find((one) => one.stateHash === stateHash);
+    const proven = taken.find((candidate) => candidate.stateHash === stateHash);
     if (proven === undefined) return null;
     return { proof: proven.proof, certified: certificates.format(certificate) };
   }
@@ -72,7 +76,7 @@ export function createProofs(options: ProofsOptions): Proofs {
     async of(key, check) {
       const sinceMs = nowMs();
       const since = replicated.read(
-        ({ data }, at) => versionAt(data, key, at.data)?.modRevision ?? at.data,
+        ({ data }, moment) => versionAt(data, key, moment.data)?.modRevision ?? moment.data,
       );
       const caller: Caller = { key, since, candidates: [] };
       collectProof(caller);
@@ -85,7 +89,7 @@ export function createProofs(options: ProofsOptions): Proofs {
           if (waitedMs >= msMax) throw unsignedError(waitedMs, replicated.isBuildingTree());
           await pause();
           check();
-          // The tree of a restored state may be ready now, and no mark needs to follow it.
+          // The Merkle tree of a restored state may have become ready, without a new mark to announce it.
           if (caller.candidates.length === 0) collectProof(caller);
         }
       } finally {

@@ -84,7 +84,10 @@ function revealsLease(write: OpenWrite): boolean {
   return hasLease || (write.space === "system" && key.startsWith(leasePrefix));
 }
 
-/** The entry with the values that the caller may read. Its hash is the same without the others. */
+/**
+ * Returns the entry with only the values that the caller may read. Removing the other values does not change the
+ * entry's hash.
+ */
 function redactEntry({ body, bytes }: Entry, mayRead: MayRead): Uint8Array {
   if (body.kind !== "command" || !isWriteSet(body.payload)) return bytes;
   const head = bytes.subarray(0, bytes.length - body.payload.length);
@@ -130,9 +133,14 @@ function buildMerklePath(
   cache: SubtreeMemory,
 ): readonly Hash[] {
   const { treeHash } = setup;
-  const [before = emptyFrontier] = trees;
-  cache.forget(before.size);
-  const subtreeAt = createSubtreeLookup(before, (at) => hashAt(log, at), treeHash, cache.remember);
+  const [frontier = emptyFrontier] = trees;
+  cache.forget(frontier.size);
+  const subtreeAt = createSubtreeLookup(
+    frontier,
+    (leafIndex) => hashAt(log, leafIndex),
+    treeHash,
+    cache.remember,
+  );
   const path = inclusionPath({ index, size }, subtreeAt, treeHash);
   const root = rootOfPath({ index, size, entryHash }, path, treeHash);
   if (root === logRoot) return path;

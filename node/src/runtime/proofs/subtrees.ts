@@ -1,8 +1,8 @@
 /**
- * Caches the subtree hashes of the log's Merkle tree. Paths share nearly all of them,
- * under one checkpoint or later ones.
+ * Caches the subtree hashes of the log's Merkle tree. Inclusion paths share nearly all of these hashes, both under the
+ * same checkpoint and under later checkpoints.
  *
- * Invariant: only subtrees of committed entries are requested, so none ever changes.
+ * Invariant: only subtrees of committed entries are requested, so a cached hash never changes.
  */
 
 import type { SubtreeCache } from "../../consensus/checkpoints/merkle.ts";
@@ -27,24 +27,25 @@ export function createSubtreeCache(): SubtreeMemory {
   function getSubtrees(width: number): Map<number, Hash> {
     const cached = cache.get(width);
     if (cached !== undefined) return cached;
-    const none = new Map<number, Hash>();
-    cache.set(width, none);
-    return none;
+    const emptySubtrees = new Map<number, Hash>();
+    cache.set(width, emptySubtrees);
+    return emptySubtrees;
   }
 
   return {
     remember(start, width, make) {
       if (width < widthMin || start < firstLeaf) return make();
-      const ofWidth = getSubtrees(width);
-      const cached = ofWidth.get(start) ?? make();
-      ofWidth.set(start, cached);
+      const subtrees = getSubtrees(width);
+      const cached = subtrees.get(start) ?? make();
+      subtrees.set(start, cached);
       return cached;
     },
     forget(start) {
       if (start === firstLeaf) return;
       firstLeaf = start;
-      for (const ofWidth of cache.values()) {
-        for (const first of ofWidth.keys()) if (first < start) ofWidth.delete(first);
+      for (const subtrees of cache.values()) {
+        for (const subtreeStart of subtrees.keys())
+          if (subtreeStart < start) subtrees.delete(subtreeStart);
       }
     },
     size: () => [...cache.values()].reduce((sum, { size }) => sum + size, 0),

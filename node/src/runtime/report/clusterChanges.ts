@@ -11,7 +11,7 @@ import type { ElectionLine, ElectionLog } from "./electionLog.ts";
 export type ClusterChangesOptions = {
   readonly elections: Pick<ElectionLog, "write">;
   readonly names: Pick<MemberNames, "forToken" | "forWallet">;
-  /** Resolves when names that are about to arrive have done so. */
+  /** Resolves once pending lookups of names have finished, or are no longer expected to finish soon. */
   readonly namesSettled: () => Promise<void>;
   readonly mandates: Pick<Mandates, "latest" | "caughtUp">;
 };
@@ -21,21 +21,21 @@ export function reportClusterChanges(
   options: ClusterChangesOptions,
 ): (view: ChainView) => Promise<void> {
   const { elections, namesSettled, mandates } = options;
-  let last: ChainView | null = null;
+  let lastView: ChainView | null = null;
   let written = Promise.resolve();
 
-  async function report(before: ChainView, now: ChainView): Promise<void> {
+  async function report(previous: ChainView, current: ChainView): Promise<void> {
     await Promise.all([namesSettled(), mandates.caughtUp()]);
     const lines = [
-      ...describeMembers(before, now, options),
-      ...describeLeaders(before, now, options),
+      ...describeMembers(previous, current, options),
+      ...describeLeaders(previous, current, options),
     ];
     for (const line of lines) elections.write(line);
   }
 
   return (now) => {
-    const before = last;
-    last = now;
+    const before = lastView;
+    lastView = now;
     if (before !== null && hasChanged(before, now)) {
       written = written.then(() => report(before, now));
     }
@@ -52,23 +52,23 @@ function hasChanged({ view: before }: ChainView, { view: now }: ChainView): bool
 }
 
 function describeMembers(
-  before: ChainView,
-  now: ChainView,
+  previous: ChainView,
+  current: ChainView,
   { names }: ClusterChangesOptions,
 ): readonly ElectionLine[] {
-  let count = before.members.length;
+  let count = previous.members.length;
   function describe(event: "joined" | "left", { id, tokenId }: MemberRecord): ElectionLine {
     count += event === "joined" ? 1 : -1;
     const size = count === 1 ? "1 member" : `${count} members`;
     return {
       event,
       message: `${names.forToken(tokenId)} ${event} the cluster, which now has ${size}`,
-      fields: { member: id, tokenId: tokenId.toString(), mandate: now.view.mandate },
+      fields: { member: id, tokenId: tokenId.toString(), mandate: current.view.mandate },
     };
   }
   return [
-    ...onlyIn(before, now).map((record) => describe("left", record)),
-    ...onlyIn(now, before).map((record) => describe("joined", record)),
+    ...onlyIn(previous, current).map((record) => describe("left", record)),
+    ...onlyIn(current, previous).map((record) => describe("joined", record)),
   ];
 }
 
@@ -76,7 +76,7 @@ function onlyIn(view: ChainView, other: ChainView): readonly MemberRecord[] {
   return view.members.filter(({ id }) => other.members.every((record) => record.id !== id));
 }
 
-/** There may be several, if this node did not read the contract in between. */
+/** There may be several changes of leader, if this node did not read the contract between them. */
 function describeLeaders(
   { view: before }: ChainView,
   { view: now }: ChainView,
@@ -85,7 +85,7 @@ function describeLeaders(
   const started = mandates
     .latest()
     .filter(({ mandate }) => mandate > before.mandate && mandate <= now.mandate);
-  const lines = started.toReversed().flatMap((one) => describeMandate(one) ?? []);
+  const lines = started.toReversed().flatMap((mandateStart) => describeMandate(mandateStart) ?? []);
   if (lines.length > 0 || now.leader === before.leader || now.leader === null) return lines;
   const explanation =
     now.mandate > before.mandate

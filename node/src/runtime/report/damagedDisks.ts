@@ -7,7 +7,7 @@ import type { Log } from "../ports.ts";
 
 type Names = Pick<MemberNames, "forWallet">;
 
-/** @returns what the cluster waits for; null if no damaged disk is in the way */
+/** @returns what the cluster waits for; null if no damaged disk blocks a cold start */
 export function describeDamagedDisks(replica: Replica, names: Names): string | null {
   const disks = findBlockingDisks(replica);
   if (disks.length === 0) return null;

@@ -1,8 +1,8 @@
 /**
  * The node's external dependencies: which are unreachable, since when, and what that affects.
  *
- * The code that uses a dependency records how each attempt ended. One that is seldom used has a probe as well. Probes
- * run only while somebody reads the status, so an idle node spends nothing on them.
+ * The code that uses a dependency records how each attempt ended. A dependency that is seldom used also has a probe.
+ * Probes run only while somebody reads the status, so an idle node spends nothing on them.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { NoteProblem } from "../../framework/atMember.ts";
@@ -29,9 +29,9 @@ export type Dependencies = {
   add(part: string, affects: string): NoteProblem;
   /** @param probe uses a dependency, which records the outcome */
   addProbe(probe: () => Promise<unknown>): void;
-  /** As known now. It is cheap enough for every call. */
+  /** The dependencies that are currently known to be unreachable. This is cheap enough to call on every request. */
   away(): readonly Outage[];
-  /** Waits a moment for the probes. */
+  /** The status of every dependency. Waits briefly for the probes. */
   all(): Promise<readonly DependencyStatus[]>;
 };
 
@@ -48,11 +48,11 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
   let probing: Promise<unknown> | null = null;
 
   function recordOutcome(part: string, affects: string, problem: string | null): void {
-    const before = statuses.get(part);
+    const previous = statuses.get(part);
     const ok = problem === null;
     const checked = new Date(wallMs()).toISOString();
-    const since = before?.ok === ok ? before.since : checked;
-    const now = {
+    const since = previous?.ok === ok ? previous.since : checked;
+    const current = {
       part,
       ok,
       since,
@@ -60,18 +60,18 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
       affects,
       ...(ok ? {} : { reason: sanitizeReason(problem) }),
     };
-    statuses.set(part, now);
-    if (before !== undefined) addToMetrics(before, -1);
-    addToMetrics(now, 1);
+    statuses.set(part, current);
+    if (previous !== undefined) addToMetrics(previous, -1);
+    addToMetrics(current, 1);
     away = [...statuses.values()].flatMap(({ part, since, reason, affects }) =>
       reason === undefined ? [] : { part, since, reason, affects },
     );
   }
 
   function addToMetrics({ part, affects, ok, since }: DependencyStatus, sign: 1 | -1): void {
-    const by = ok ? 0 : sign;
-    count("part_away", { part, affects }, by);
-    count("part_away_since_seconds", { part }, by * Math.floor(Date.parse(since) / 1_000));
+    const delta = ok ? 0 : sign;
+    count("part_away", { part, affects }, delta);
+    count("part_away_since_seconds", { part }, delta * Math.floor(Date.parse(since) / 1_000));
   }
 
   function probeIfDue(): void {
@@ -97,7 +97,9 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
   };
 }
 
-/** Anyone may read it, and libraries put URLs with their passwords into errors. */
+/**
+ * Removes credentials from URLs. Anyone may read the reason, and libraries put URLs with their passwords into errors.
+ */
 function sanitizeReason(problem: string): string {
   const reason = problem.replaceAll(/:\/\/[^/\s]*@/g, "://");
   return reason.slice(0, reasonLengthMax).toWellFormed();

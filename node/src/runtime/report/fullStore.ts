@@ -13,7 +13,7 @@ const quotas = [
   { kind: "disk", variable: "STORE_DISK_QUOTA" },
 ] as const;
 
-/** A store at its quota may be full and have room many times a second. */
+/** Minimum time between log lines. A store at its quota may switch between full and not full many times a second. */
 const pauseMs = 10_000;
 
 export function createFullStoreLog({ measure, nowMs, log }: FullStoreLogOptions) {

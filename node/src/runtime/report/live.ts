@@ -81,21 +81,21 @@ function summarizeContract({ view, members }: ChainView): ContractSummary {
   };
 }
 
-/** A shorter span gives a noisy rate. A longer one means that nobody was polling. */
+/** A shorter time span gives a noisy rate. A longer span means that nobody was polling. */
 const [spanMsMin, spanMsMax] = [500, 5_000];
 
 function createRate(nowMs: () => number): (replica: Replica) => number | null {
-  let since: { readonly index: number; readonly atMs: number } | null = null;
+  let previousSample: { readonly index: number; readonly atMs: number } | null = null;
   let rate: number | null = null;
   return (replica) => {
-    const now = { index: replica.commitIndex, atMs: nowMs() };
-    const spanMs = now.atMs - (since?.atMs ?? Number.NEGATIVE_INFINITY);
+    const sample = { index: replica.commitIndex, atMs: nowMs() };
+    const spanMs = sample.atMs - (previousSample?.atMs ?? Number.NEGATIVE_INFINITY);
     if (spanMs < spanMsMin) return rate;
     rate =
-      since === null || spanMs > spanMsMax
+      previousSample === null || spanMs > spanMsMax
         ? null
-        : (countCommandsAfter(replica, since.index) * 1_000) / spanMs;
-    since = now;
+        : (countCommandsAfter(replica, previousSample.index) * 1_000) / spanMs;
+    previousSample = sample;
     return rate;
   };
 }
@@ -103,7 +103,7 @@ function createRate(nowMs: () => number): (replica: Replica) => number | null {
 function countCommandsAfter({ log, commitIndex }: Replica, from: number): number {
   let commands = 0;
   for (let index = from + 1; index <= commitIndex; index += 1) {
-    // Nearly all entries that are compacted by now were commands.
+    // Count compacted entries as commands, since nearly all of them were.
     const entry = entryAt(log, index);
     if (entry === undefined || entry.body.kind === "command") commands += 1;
   }
@@ -118,7 +118,10 @@ function measureUnanchored(
   if (view === null) return null;
   const anchorIndex = view.view.anchor?.index ?? 0;
   const entries = Math.max(0, commitIndex - anchorIndex);
-  const first = entryAt(log, anchorIndex + 1);
+  const firstEntry = entryAt(log, anchorIndex + 1);
   if (entries === 0) return { entries, ageMs: 0 };
-  return { entries, ageMs: first === undefined ? null : Math.max(0, wallMs - first.timeMs) };
+  return {
+    entries,
+    ageMs: firstEntry === undefined ? null : Math.max(0, wallMs - firstEntry.timeMs),
+  };
 }

@@ -1,4 +1,4 @@
-/** A node's report on each member, as far as it has heard from it and verified it. */
+/** This node's report on each member, based on what it has heard from the member and verified. */
 import type { BootKey, MemberId } from "../../consensus/state/ids.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
 import { asLeader, type Peer, type Replica } from "../../consensus/state/replica.ts";
@@ -37,8 +37,8 @@ export function peerStatuses({ member, names }: NodeState): readonly PeerStatus[
   const [view, peers] = [member?.chainView()?.view, member?.peers()];
   if (member === null || view === undefined || peers == null) return null;
   const self = member.runner.replica().setup.self.member;
-  const others = [...view.members, ...view.pending].filter(({ id }) => id !== self);
-  return others.map(({ slot, tokenId, id, endpoint }) => ({
+  const otherMembers = [...view.members, ...view.pending].filter(({ id }) => id !== self);
+  return otherMembers.map(({ slot, tokenId, id, endpoint }) => ({
     name: names.forToken(tokenId),
     slot,
     wallet: id,
@@ -48,20 +48,20 @@ export function peerStatuses({ member, names }: NodeState): readonly PeerStatus[
 }
 
 /**
- * `attested` counts members whose boot this node would accept, itself included. `refused` counts all whose boot it
- * refuses, also those that wait to become members.
+ * `attested` counts members whose boot this node would accept, itself included. `refused` counts all nodes whose boot
+ * it refuses, including nodes that wait to become members.
  */
 export function attestedCounts(
   nodeState: NodeState,
   nowMs: number,
 ): { readonly attested: number; readonly refused: number } | null {
-  const listed = memberStatuses(nodeState, nowMs);
-  if (listed === null) return null;
-  const attested = listed.filter(
+  const statuses = memberStatuses(nodeState, nowMs);
+  if (statuses === null) return null;
+  const attested = statuses.filter(
     ({ role, attestation }) =>
       role !== "pending" && (attestation === "verified" || attestation === "self"),
   );
-  const refused = listed.filter(({ attestation }) => attestation === "refused");
+  const refused = statuses.filter(({ attestation }) => attestation === "refused");
   return { attested: attested.length, refused: refused.length };
 }
 
@@ -82,7 +82,7 @@ function memberStatus(
   const peer = findLastHeardBoot(replica, record.id);
   const currentBootKey = view === null ? undefined : validBoot(membership, view.roster, record.id);
   const bootKey = currentBootKey ?? record.bootKey;
-  const last = isSelf ? log.last.index : findMatchIndex(replica, record.id, peer);
+  const matchIndex = isSelf ? log.last.index : findMatchIndex(replica, record.id, peer);
   const status = isSelf ? replica.status : (peer?.report?.status ?? null);
   const leads = servingLeaderId(replica) === record.id;
   return {
@@ -95,7 +95,7 @@ function memberStatus(
     bootKey,
     role: pending ? "pending" : leads ? "leader" : status === "normal" ? "follower" : status,
     lastHeardMs: isSelf ? 0 : heardAgoMs(replica, peer),
-    lagEntries: last === null ? null : Math.max(0, replica.commitIndex - last),
+    lagEntries: matchIndex === null ? null : Math.max(0, replica.commitIndex - matchIndex),
     ...(isSelf ? { attestation: "self" } : describeAttestation(findVerdict(bootKey), nowMs)),
   };
 }
@@ -130,9 +130,10 @@ function findLastHeardBoot({ peers }: Replica, id: MemberId): Peer | null {
 
 /** A leader knows its followers' match index. Other nodes use the last report. */
 function findMatchIndex(replica: Replica, id: MemberId, peer: Peer | null): number | null {
-  const listed = [...(asLeader(replica)?.progress.values() ?? [])].filter(
+  const progressEntries = [...(asLeader(replica)?.progress.values() ?? [])].filter(
     ({ boot }) => boot.member === id,
   );
-  if (listed.length > 0) return Math.max(...listed.map(({ matchIndex }) => matchIndex));
+  if (progressEntries.length > 0)
+    return Math.max(...progressEntries.map(({ matchIndex }) => matchIndex));
   return peer?.report?.last.index ?? null;
 }

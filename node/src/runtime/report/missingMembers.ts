@@ -8,12 +8,12 @@ import { listNames, type MemberNames } from "../contract/memberNames.ts";
 import type { ChainView } from "../ports.ts";
 
 /**
- * After an ordinary restart all members are back within this time, so none should be given up
- * before.
+ * After an ordinary restart all members are back within this time, so no member should be considered permanently lost
+ * before then.
  */
 const goneForGoodAfterMs = 60_000;
 
-/** @returns null when the present members can have a leader without anyone or anything else */
+/** @returns null when the reachable members can elect a leader without waiting for anything else */
 export function describeMissingMembers(
   replica: Replica,
   { view, members }: ChainView,
@@ -27,9 +27,9 @@ export function describeMissingMembers(
   // The same time span as for requesting a cold start.
   const present = recentlyHeard(replica, view.roster, setup.suspectAfterMs * 2);
   const missing = members.filter(({ id }) => present.every(({ boot }) => boot.member !== id));
-  const normal = present.filter(({ status }) => status === "normal").length;
+  const normalCount = present.filter(({ status }) => status === "normal").length;
   const quorum = quorumSize(length);
-  if (missing.length === 0 || normal >= quorum) {
+  if (missing.length === 0 || normalCount >= quorum) {
     if (!view.confirmed) return describeUnconfirmed(replica, view);
     const leader = members.find(({ id }) => id === view.leader);
     if (leader === undefined || !isColdStartPending(replica, view)) return null;
@@ -43,7 +43,7 @@ export function describeMissingMembers(
   );
   if (present.length < quorum)
     return `${missingNames}: of ${length} members, ${quorum} have to be in touch`;
-  if (normal + missing.length >= quorum)
+  if (normalCount + missing.length >= quorum)
     return `${missingNames}: too many of the others have restarted`;
   if (setup.coldStart === "majority") return null;
   const restarted = `${missingNames}: a majority has restarted, so all members have to be back`;
@@ -61,7 +61,8 @@ function isColdStartPending({ following }: Replica, view: ContractView): boolean
 }
 
 /**
- * The beginning of a log must be confirmed first. Any other change of leader takes effect at once.
+ * Only a first leader or a cold start, which begin a log, must wait for the chain's confirmations. Any other change of
+ * leader takes effect immediately.
  */
 function describeUnconfirmed({ log }: Replica, view: ContractView): string | null {
   if (log.last.index === 0) return "the chain to confirm the first leader (CONFIRMATIONS)";

@@ -6,12 +6,12 @@ import type { MessageTotals } from "../ports.ts";
 type TotalsByKind = Readonly<Record<string, MessageTotals>>;
 
 export function sumPeerTraffic(peers: readonly PeerStatus[]) {
-  const tripsMs = peers.flatMap(({ roundTripMs }) => roundTripMs ?? []);
+  const roundTripsMs = peers.flatMap(({ roundTripMs }) => roundTripMs ?? []);
   return {
     peers: peers.length,
     connected: peers.filter(({ connected }) => connected).length,
-    /** The mean of the known ones; null if none is known. */
-    roundTripMsMean: tripsMs.length === 0 ? null : sumAll(tripsMs) / tripsMs.length,
+    /** The mean of the known round-trip times; null if none is known. */
+    roundTripMsMean: roundTripsMs.length === 0 ? null : sumAll(roundTripsMs) / roundTripsMs.length,
     sent: sumTotals(peers.map(({ sent }) => sent)),
     received: sumTotals(peers.map(({ received }) => received)),
     refusals: sumAll(peers.flatMap(({ refusals }) => Object.values(refusals))),
@@ -26,4 +26,5 @@ function sumTotals(perPeer: readonly TotalsByKind[]): MessageTotals {
   };
 }
 
-const sumAll = (numbers: readonly number[]): number => numbers.reduce((sum, one) => sum + one, 0);
+const sumAll = (numbers: readonly number[]): number =>
+  numbers.reduce((sum, value) => sum + value, 0);

@@ -1,6 +1,6 @@
 /**
- * Committed entries that are not applied yet, because a snapshot is being read or there are many of them. Both
- * take many turns of the event loop.
+ * Committed entries that are not applied yet, because a snapshot is being read or because there are many entries.
+ * Either case takes many turns of the event loop.
  *
  * Invariant: nothing is applied to a state that a snapshot is about to replace.
  */
@@ -21,7 +21,7 @@ export type Backlog = {
   /** Starts the work at once if nothing waits. @param bytes the size of its entries */
   add(work: Work, bytes?: number): void;
   /**
-   * Reads a snapshot. It replaces one that is being read, and all work that waits.
+   * Reads a snapshot. It replaces any snapshot that is still being read, and all queued work.
    *
    * Rejects when the snapshot cannot be read.
    */
@@ -35,14 +35,14 @@ type Queue = { readonly work: Work; readonly bytes: number }[];
 
 export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
   /** null if nothing waits and no snapshot is being read. */
-  let waiting: Queue | null = null;
+  let activeQueue: Queue | null = null;
   let waitingBytes = 0;
 
   function catchUp(queue: Queue): void {
     const [next] = queue;
-    if (waiting !== queue) return;
+    if (activeQueue !== queue) return;
     if (next === undefined) {
-      waiting = null;
+      activeQueue = null;
       return;
     }
     if (next.work()) {
@@ -64,17 +64,17 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
 
   return {
     add(work, bytes = 0) {
-      if (waiting === null) {
+      if (activeQueue === null) {
         if (work()) return;
-        waiting = [];
-        setImmediate(catchUp, waiting);
+        activeQueue = [];
+        setImmediate(catchUp, activeQueue);
       }
-      waiting.push({ work, bytes });
+      activeQueue.push({ work, bytes });
       waitingBytes += bytes;
     },
     restore(snapshot, onProgress) {
       const queue: Queue = [];
-      waiting = queue;
+      activeQueue = queue;
       waitingBytes = 0;
       return new Promise((resolve, reject) => {
         function onFinished(failure: { readonly error: unknown } | null): void {
@@ -87,12 +87,12 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
           catchUp(queue);
         }
         runInTurns(tryReading(snapshot), onFinished, {
-          isWanted: () => waiting === queue,
+          isWanted: () => activeQueue === queue,
           tell: onProgress,
         });
       });
     },
-    isEmpty: () => waiting === null,
+    isEmpty: () => activeQueue === null,
     waitingBytes: () => waitingBytes,
   };
 }

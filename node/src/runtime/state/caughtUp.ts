@@ -13,7 +13,7 @@ export function trackCaughtUp(
   replica: () => Replica,
   replicated: Pick<Replicated, "appliedIndex">,
 ): () => boolean {
-  // A cold start names all boots again. One that has caught up before stays so.
+  // A cold start names all boots again. A boot that had already caught up stays caught up.
   let isCaughtUp = false;
   return () => {
     const current = replica();

@@ -1,7 +1,10 @@
 /**
- * Finds out whether the members' disks are too full for more keys. That is so when the members with room are not a majority. A single full disk does not refuse writes: its member falls behind, and the others go on.
+ * Finds out whether the members' disks are too full for more keys. That is the case when the members with free space
+ * are not a majority. A single full disk does not cause writes to be refused: its member falls behind, and the other
+ * members continue.
  *
- * A member that does not respond counts as having room, because writes do not fail for lack of space without it.
+ * A member that does not respond counts as having free space, because its absence does not make writes fail for lack of
+ * space.
  */
 import type { Boot } from "../../consensus/state/ids.ts";
 import type { Log } from "../ports.ts";
@@ -16,7 +19,9 @@ export type DiskSpaceMonitorOptions = {
 };
 
 export type DiskSpaceMonitor = {
-  /** The result may be a moment old. Each call may start a new check, so an idle cluster makes none. */
+  /**
+   * The result may be slightly stale. Checks are triggered by calls to this method, so an idle cluster runs no checks.
+   */
   areFull(): boolean;
   sweep(): void;
 };

@@ -1,8 +1,9 @@
 /**
  * Executes clients' requests on the active leader, for as long as one turn of the event loop allows.
  *
- * A request that takes longer, such as the deletion of a million keys, goes on in the next turn. Later requests wait
- * behind it, while reads and the members' messages do not. The same holds while a request waits for a value on the disk.
+ * A request that takes longer, such as the deletion of a million keys, continues in the next turn. Later requests wait
+ * behind it, but reads and the members' messages do not. The same applies while a request waits for a value on the
+ * disk.
  */
 
 import type { Propose, Ticket } from "../../consensus/input.ts";
@@ -34,7 +35,9 @@ export type Executor = (
 
 type Execution = {
   readonly ticket: Ticket;
-  /** It moves when the core appends an entry of its own between two turns. */
+  /**
+   * The log position of the request's entry. It changes when the core appends an entry of its own between two turns.
+   */
   readonly place: { -readonly [Name in keyof EntryPosition]: EntryPosition[Name] };
   readonly steps: Steps<Proposed>;
   /** Set until the value that the next step needs is loaded. */
@@ -44,7 +47,10 @@ type Execution = {
 const emptyPayload = new Uint8Array();
 
 export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Executor {
-  /** The request that was put back half done. It is dropped if another one comes first: its caller has given up. */
+  /**
+   * The request that was put back half executed. It is dropped if another request comes first, which means that its
+   * caller has given up.
+   */
   let paused: Execution | null = null;
 
   function startOrResume(
@@ -69,9 +75,9 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
     const commands: Propose["commands"][number][] = [];
     const endMs = performance.now() + turnMs;
     const isTurnOver = () => putBack !== undefined && performance.now() >= endMs;
-    let done = 0;
+    let executedCount = 0;
     for (const request of requests.commands) {
-      if (done > 0 && isTurnOver()) break;
+      if (executedCount > 0 && isTurnOver()) break;
       const index = log.last.index + 1 + commands.length;
       const execution = startOrResume(request, {
         index,
@@ -84,12 +90,12 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
         paused = execution;
         break;
       }
-      done += 1;
+      executedCount += 1;
       if (proposed.payload === null) onDenied(request.ticket, proposed.fault);
       else commands.push({ ticket: request.ticket, payload: proposed.payload });
     }
-    if (done < requests.commands.length)
-      putBack?.(requests.commands.slice(done), paused?.loading ?? null);
+    if (executedCount < requests.commands.length)
+      putBack?.(requests.commands.slice(executedCount), paused?.loading ?? null);
     return { ...requests, commands };
   };
 }

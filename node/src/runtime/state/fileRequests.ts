@@ -29,11 +29,11 @@ import type { Version } from "../../store/version.ts";
 import type { Peers } from "../ports.ts";
 import type { FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
 
-/** The node handles messages for this name itself. */
+/** A service name whose messages the node handles itself. */
 export const filesService = "dstack-cluster-files";
 
 const kinds = { piece: 1, values: 2, room: 3 } as const;
-/** Keys are as long as values may be, so their total is limited too. */
+/** Keys can be as long as values, so the total size of the keys in a request is limited too. */
 const keyBytesMax = 65_536;
 const pieceMsMax = 10_000;
 /** A client may wait for the value, and the next member must be asked in time. */
@@ -45,39 +45,41 @@ export async function handleFileRequest(
   payload: Uint8Array,
   { files, data }: { readonly files: StoreFiles; readonly data: Keyspace },
 ): Promise<Uint8Array> {
-  const from = reader(payload);
-  const kind = readNumber(from, 1);
+  const input = reader(payload);
+  const kind = readNumber(input, 1);
   if (kind === kinds.room) return Uint8Array.of((await files.hasRoom()) ? 1 : 0);
-  if (kind === kinds.values) return encodeValues(readRequestedVersions(from, data), files);
-  const name = readText(from);
-  const [offset, length, hash] = [readNumber(from, 6), readNumber(from, 4), readText(from)];
-  if (kind !== kinds.piece || !isFullyRead(from)) throw new Error("expected a request for files");
+  if (kind === kinds.values) return encodeValues(readRequestedVersions(input, data), files);
+  const name = readText(input);
+  const [offset, length, hash] = [readNumber(input, 6), readNumber(input, 4), readText(input)];
+  if (kind !== kinds.piece || !isFullyRead(input)) throw new Error("expected a request for files");
   const piece = await files.readPiece({ name, offset, length, hash });
   return piece === null ? Uint8Array.of(0) : Buffer.concat([Uint8Array.of(1), piece]);
 }
 
-function readRequestedVersions(from: Reader, data: Keyspace): (Version | null)[] {
+function readRequestedVersions(input: Reader, data: Keyspace): (Version | null)[] {
   const requested: (Version | null)[] = [];
-  while (!from.failed && !isFullyRead(from)) {
-    requested.push(findVersion(data, toBytes(readText(from)), readNumber(from, 6)));
+  while (!input.failed && !isFullyRead(input)) {
+    requested.push(findVersion(data, toBytes(readText(input)), readNumber(input, 6)));
   }
-  if (from.failed) throw new Error("expected a request for values");
+  if (input.failed) throw new Error("expected a request for values");
   return requested;
 }
 
 async function encodeValues(requested: readonly (Version | null)[], files: StoreFiles) {
-  const read = new Map<Version, Uint8Array>();
+  const valuesByVersion = new Map<Version, Uint8Array>();
   const stored = requested.filter((version) => version instanceof StoredVersion);
-  await files.readValues(stored, (version, bytes) => read.set(version, Uint8Array.from(bytes)));
-  const to = writer();
+  await files.readValues(stored, (version, bytes) =>
+    valuesByVersion.set(version, Uint8Array.from(bytes)),
+  );
+  const output = writer();
   for (const version of requested) {
     if (version instanceof StoredVersion) {
-      const bytes = read.get(version) ?? new Uint8Array();
-      writeNumber(to, bytes.length, 4);
-      writeBytes(to, bytes);
-    } else writeText(to, (version?.salt ?? "") + (version?.value ?? ""));
+      const bytes = valuesByVersion.get(version) ?? new Uint8Array();
+      writeNumber(output, bytes.length, 4);
+      writeBytes(output, bytes);
+    } else writeText(output, (version?.salt ?? "") + (version?.value ?? ""));
   }
-  return writtenSoFar(to);
+  return writtenSoFar(output);
 }
 
 export type FileClient = {
@@ -103,17 +105,17 @@ export function createFileClient(
   /** @returns the versions that this member has not supplied */
   async function fetchValuesFrom(member: Boot, ...[versions, take]: Parameters<FetchValues>) {
     const missing: StoredVersion[] = [];
-    for (let next = 0; next < versions.length; ) {
-      const { request, asked } = encodeValuesRequest(versions.slice(next));
+    for (let nextIndex = 0; nextIndex < versions.length; ) {
+      const { request, asked } = encodeValuesRequest(versions.slice(nextIndex));
       const body = await send(member, request, valuesMsMax);
-      if (body === null) return [...missing, ...versions.slice(next)];
-      const from = reader(body);
+      if (body === null) return [...missing, ...versions.slice(nextIndex)];
+      const input = reader(body);
       for (const version of asked) {
-        const length = readNumber(from, 4);
-        from.at += length;
-        if (!take(version, body.subarray(from.at - length, from.at))) missing.push(version);
+        const length = readNumber(input, 4);
+        input.at += length;
+        if (!take(version, body.subarray(input.at - length, input.at))) missing.push(version);
       }
-      next += asked.length;
+      nextIndex += asked.length;
     }
     return missing;
   }

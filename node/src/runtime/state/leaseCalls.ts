@@ -2,10 +2,12 @@
  * Handles keep-alive and time-to-live requests at the leader, without a log entry (protocol.md 9.4).
  *
  * The leader first renews the lease on its clock, and then confirms that it still leads in the same term. Any later
- * leader therefore starts after the renewal, and gives a short lease its full time. For a long lease it goes by the
- * stored record, so the response also waits for a new record if the committed one does not cover the renewal.
+ * leader therefore starts after the renewal, and gives a short lease its full TTL. For a long lease, a later leader
+ * relies on the stored record. So the response also waits for a new record if the committed record does not cover the
+ * renewal.
  *
- * A call about a lease that is just being granted, revoked or expired goes through the log, which orders the two.
+ * A call about a lease that is just being granted, revoked or expired goes through the log, which orders the call
+ * relative to that change.
  */
 
 import type { Term } from "../../consensus/state/ids.ts";
@@ -42,7 +44,10 @@ export type LeaseCallsOptions = {
   readonly read: Replicated["read"];
   /** The term in which this member leads; null if it does not, or has not applied all earlier terms. */
   readonly ledTerm: () => Term | null;
-  /** Resolves when a quorum has confirmed this leader after the call, and all that was committed before is applied. */
+  /**
+   * Resolves when a quorum has confirmed this leader after the call, and all entries committed before the call are
+   * applied.
+   */
   readonly confirm: () => Promise<ReadIndex>;
   /** Executes a request as a log entry. */
   readonly commit: Execute;
@@ -62,7 +67,7 @@ export function withLeaseCalls(options: LeaseCallsOptions): Execute {
   };
 
   async function handle(handler: typeof keepAlive, request: Request, signal?: CallSignal) {
-    // The command's handler gives the refusal for a request that is denied or malformed.
+    // A denied or malformed request goes through the log, where the command's handler returns the error.
     const result = await handler(context, request).catch((error: unknown) => {
       if (error instanceof EtcdError || error instanceof MalformedError) return null;
       throw error;
@@ -85,15 +90,15 @@ async function keepAlive(context: Context, { command }: Request): Promise<Comman
   const ledTerm = context.ledTerm();
   if (ledTerm === null) return null;
   clock.enterTerm(ledTerm);
-  const TTL = read((store, at) => findSettledTtl(store, at, lease));
-  // Once the time is over, the expiry may be half executed. That does not show in the lease's record.
+  const TTL = read((store, moment) => findSettledTtl(store, moment, lease));
+  // Once the TTL has run out, the expiry may be half executed, which the lease's record does not show.
   if (TTL === null || clock.remaining(lease) === 0) return null;
   clock.renew(lease, TTL);
   const needsRecord =
-    isLong(TTL) && !read((_store, _at, lookup) => isCovered(clock, lookup, lease));
+    isLong(TTL) && !read((_store, _moment, lookup) => isCovered(clock, lookup, lease));
   const { index, term } = await (needsRecord ? context.record(lease) : context.confirm());
   if (term !== ledTerm) return null;
-  const header = create(schema.header, { revision: read((_store, at) => at.data) });
+  const header = create(schema.header, { revision: read((_store, moment) => moment.data) });
   return { index, term, result: encodeText(schema.leaseKeepAliveResponse, { header, ID, TTL }) };
 }
 
@@ -113,38 +118,38 @@ async function timeToLive(
   const { index, term } = await context.confirm();
   if (term !== context.ledTerm()) return null;
   clock.enterTerm(term);
-  return read((store, at, lookup) => {
-    const grantedTTL = findSettledTtl(store, at, lease);
+  return read((store, moment, lookup) => {
+    const grantedTTL = findSettledTtl(store, moment, lease);
     // A new leader may not have started to count the lease's time.
     const TTL = clock.remaining(lease);
-    const keys = isWithKeys ? listLeaseKeysIfFew(store.system, lease, at.system) : [];
+    const keys = isWithKeys ? listLeaseKeysIfFew(store.system, lease, moment.system) : [];
     if (grantedTTL === null || TTL === null || keys === null) return null;
     if (isWithKeys) {
       const rights = resolveRights(lookup, caller);
       rights.requireUser();
       for (const key of keys) rights.requireRead(singleKey(key));
     }
-    const header = create(schema.header, { revision: at.data });
+    const header = create(schema.header, { revision: moment.data });
     const response = { header, ID, TTL, grantedTTL, keys };
     return { index, term, result: encodeText(schema.leaseTimeToLiveResponse, response) };
   });
 }
 
-/** The lease's seconds; null if it is missing or has ended, or if an uncommitted entry changes it. */
-function findSettledTtl({ system }: Store, at: Moment, lease: Bytes): number | null {
+/** The lease's TTL in seconds; null if the lease is missing or has ended, or if an uncommitted entry changes it. */
+function findSettledTtl({ system }: Store, moment: Moment, lease: Bytes): number | null {
   const newest = versionAt(system, leaseRecordKey(lease), system.revision);
-  if (newest === null || newest.modRevision > at.system) return null;
+  if (newest === null || newest.modRevision > moment.system) return null;
   const ttl = Number(newest.value);
   return ttl > 0 ? ttl : null;
 }
 
-/** An entry with so many records takes about 3 ms to execute. */
-const recordedAtOnce = 256;
+/** An entry with this number of renewal records takes about 3 ms to execute. */
+const renewalsPerEntryMax = 256;
 const recordRenewals: EtcdCommand = "etcd/lease-record-renewals";
 
 /** The renewals of one turn of the event loop share entries. */
 function createRecorder(commit: Execute): Context["record"] {
-  return batched(recordedAtOnce, async (leases: readonly Bytes[]) => {
+  return batched(renewalsPerEntryMax, async (leases: readonly Bytes[]) => {
     const command = leases.join("");
     const result = await commit({
       caller: null,

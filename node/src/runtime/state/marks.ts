@@ -11,13 +11,11 @@ import type { StateProof } from "../../store/stateHash.ts";
 import type { Steps } from "../../store/steps.ts";
 import { runInTurns } from "../lib/runInTurns.ts";
 
-/**
- * A checkpoint is in the log soon after its mark, and signed soon after that, so a few are enough.
- */
+/** A checkpoint is appended soon after its mark, and signed soon after that, so keeping a few hashes is enough. */
 const hashesMax = 16;
 /**
- * Maximum number of marks that wait to be hashed. Beyond it the oldest is skipped, and this member does not sign its
- * checkpoint. A leader needs only the hash at the newest mark, which is never skipped.
+ * Maximum number of marks that wait to be hashed. Beyond this limit the oldest mark is skipped, and this member does
+ * not sign its checkpoint. A leader needs only the hash at the newest mark, which is never skipped.
  */
 const waitingMax = 8;
 
@@ -26,14 +24,14 @@ export type Marks = ReturnType<typeof createMarks>;
 /** The value of a client's key in the state with this hash. */
 export type Proven = { readonly stateHash: Hash; readonly proof: StateProof };
 
-/** `own` is undefined when no mark was hashed here at that index, or it was too long ago. */
-export type HashCallback = (own: Hash | undefined) => void;
+/** `ownHash` is undefined when this member hashed no mark at that index, or did so too long ago. */
+export type HashCallback = (ownHash: Hash | undefined) => void;
 
 export function createMarks(machine: StateMachine) {
   const hashes = new Map<number, Hash>();
   /** Marks whose hashing has not begun, oldest first. */
   let waiting: Hashing[] = [];
-  /** At most one of these two is in progress. */
+  /** At most one of `hashing` and `building` is in progress. */
   let hashing: Hashing | null = null;
   let building: Steps<void> | null = null;
 
@@ -63,8 +61,10 @@ export function createMarks(machine: StateMachine) {
   return {
     /** Hashes the current state in steps. */
     add(index: number, onHashed: (index: number, stateHash: Hash) => void): void {
-      const takers: HashCallback[] = [(own) => own !== undefined && onHashed(index, own)];
-      waiting.push({ index, steps: machine.hash(), callbacks: takers });
+      const callbacks: HashCallback[] = [
+        (ownHash) => ownHash !== undefined && onHashed(index, ownHash),
+      ];
+      waiting.push({ index, steps: machine.hash(), callbacks });
       if (waiting.length > waitingMax) {
         machine.skipHash();
         abandon(waiting.splice(0, 1));
@@ -73,14 +73,12 @@ export function createMarks(machine: StateMachine) {
     },
     /** Calls `callback` with the hash, at once or when it is computed. */
     hashAt(index: number, callback: HashCallback): void {
-      const mark = unfinished().find((each) => each.index === index);
+      const mark = unfinished().find((candidate) => candidate.index === index);
       if (mark === undefined) callback(hashes.get(index));
       else mark.callbacks.push(callback);
     },
     isBuildingTree: (): boolean => building !== null,
-    /**
-     * Proves a key at the last mark; null if that is forgotten, or the next one is being hashed.
-     */
+    /** Proves a key at the last mark; null if that mark's tree was discarded, or the next mark is being hashed. */
     prove(key: Bytes): Proven | null {
       const proven = machine.prove(key);
       return proven && { stateHash: hash(toHex(proven.stateHash)), proof: proven.proof };

@@ -1,4 +1,4 @@
-/** Connects a member to the store's files on its own disk, and to those of the other members. */
+/** Connects a member to the store's files on its own disk, and to the store's files on the other members. */
 import type { FilesFetched } from "../../consensus/input.ts";
 import type { Boot } from "../../consensus/state/ids.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
@@ -20,16 +20,18 @@ export type MemberFilesOptions = {
   readonly replica: () => Replica;
   readonly peers: () => Peers | null;
   readonly report: (fetched: FilesFetched) => void;
+  /** Called on an internal error, after which the node must stop. */
   readonly onDefect: (error: unknown) => void;
 };
 
 export type MemberFiles = {
   readonly files: StoreFiles;
   readonly fetcher: SnapshotFetcher;
+  /** Monitors the free disk space of the members. */
   readonly diskRoom: DiskSpaceMonitor;
 };
 
-/** Services get their secrets below `service/`, so none can derive this one. */
+/** Services get their secrets below `service/`, so no service can derive this key. */
 const sealKeyPath = "snapshot/seal";
 
 export async function openMemberFiles(options: MemberFilesOptions): Promise<MemberFiles> {
@@ -37,6 +39,7 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
   const client = createFileClient(peers, () => listReachable(replica()));
   const files = options.journal.openStoreFiles({
     sealKey: Buffer.from(await options.deriveSecret(sealKeyPath), "hex"),
+    // The values of these keys stay in memory.
     resident: listServiceKeys(options.services),
     fetchValues: client.fetchValues,
   });
@@ -53,7 +56,10 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
   };
 }
 
-/** Responsive boots come first. Any of them may supply a value, as its hash is known. */
+/**
+ * Lists the connected boots. Boots that respond to pings (`answers`) come first. Any boot may supply a value, because
+ * the value's hash is known.
+ */
 function listReachable({ peers }: Replica): Boot[] {
   return [...peers.values()]
     .filter(({ connected }) => connected)

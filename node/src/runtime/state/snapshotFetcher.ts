@@ -8,11 +8,12 @@ export type SnapshotFetcherOptions = {
   readonly files: Pick<StoreFiles, "fetch">;
   readonly client: Pick<FileClient, "fetchPieceFrom">;
   readonly report: (fetched: FilesFetched) => void;
+  /** Called on an internal error, after which the node must stop. */
   readonly onDefect: (error: unknown) => void;
 };
 
 export type SnapshotFetcher = {
-  /** A newer offer ends the fetching of an older one. What has arrived is kept. */
+  /** A newer offer cancels the fetch of an older offer. Data that has already arrived is kept. */
   fetch(offer: FetchFiles): void;
   /** Resolves once no file is being written. */
   stop(): Promise<void>;
@@ -23,17 +24,17 @@ export function createSnapshotFetcher(options: SnapshotFetcherOptions): Snapshot
   let currentOffer: FetchFiles | null = null;
   let working: Promise<void> | null = null;
   let isStopped = false;
-  /** Each ends the wait for one piece. */
-  const waiting = new Set<(piece: null) => void>();
+  /** Each function cancels the wait for one piece. */
+  const pieceCancellers = new Set<(piece: null) => void>();
 
   function createPieceFetcher(offer: FetchFiles): FetchPiece {
     const fetchPiece = client.fetchPieceFrom(offer.from);
     return async (request) => {
       if (currentOffer !== offer) return null;
       const { promise, resolve } = Promise.withResolvers<null>();
-      waiting.add(resolve);
+      pieceCancellers.add(resolve);
       const piece = await Promise.race([fetchPiece(request), promise]);
-      waiting.delete(resolve);
+      pieceCancellers.delete(resolve);
       return piece;
     };
   }
@@ -51,7 +52,7 @@ export function createSnapshotFetcher(options: SnapshotFetcherOptions): Snapshot
   /** A former leader may never respond, so its pieces are not waited for. */
   function setOffer(offer: FetchFiles | null): void {
     currentOffer = offer;
-    for (const cancel of waiting) cancel(null);
+    for (const cancel of pieceCancellers) cancel(null);
   }
 
   return {

@@ -9,11 +9,11 @@ import type { StoredVersion, ValueWriter } from "../../store/storedValues.ts";
 /**
  * Asks the other members for values, one member after another.
  *
- * @param take gets salt ‖ value, and returns whether they match the version's hash
+ * @param onValue receives salt ‖ value, and returns whether these bytes match the version's hash
  */
 export type FetchValues = (
   versions: readonly StoredVersion[],
-  take: (version: StoredVersion, bytes: Uint8Array) => boolean,
+  onValue: (version: StoredVersion, bytes: Uint8Array) => boolean,
 ) => Promise<void>;
 
 export type PieceRequest = {
@@ -38,7 +38,7 @@ export type StoreFilesOptions = {
 export type StoreFiles = {
   readonly values: ValueWriter;
   /**
-   * Writes the index of the store as of one moment. It must not be compacted meanwhile.
+   * Writes the index of the store as of one moment. The store must not be compacted meanwhile.
    *
    * @returns the sealed manifest, once all its files are durable; null if the disk refused them
    */
@@ -48,7 +48,7 @@ export type StoreFiles = {
   /** Whether a snapshot should be taken at once, to free files or to replace a damaged index. */
   wantsSnapshot(): boolean;
   /**
-   * Reads a snapshot's store. Call `noteRestored` when it has replaced the former one.
+   * Reads a snapshot's store. Call `noteRestored` when it has replaced the previous store.
    *
    * @param decodeOlder reads a state that is not a manifest
    * @throws StorageError storage.unsealed, storage.unusable
@@ -71,7 +71,7 @@ export type StoreFiles = {
   /** Serves another member's `fetchValues`. Damaged values are left out. */
   readValues(
     versions: readonly StoredVersion[],
-    take: (version: StoredVersion, bytes: Uint8Array) => void,
+    onValue: (version: StoredVersion, bytes: Uint8Array) => void,
   ): Promise<unknown>;
   /** Whether the disk has room for more keys, beyond a reserve for the log, the index and cleaning. */
   hasRoom(): Promise<boolean>;
@@ -79,7 +79,7 @@ export type StoreFiles = {
 };
 
 export type FileUsage = {
-  /** The size of the files of values and of the index that the store uses. */
+  /** The total size of the value files and index files that the store uses. */
   readonly bytes: number;
   /** The number of values that are damaged here, and that no member has supplied. */
   readonly unavailableValues: number;

@@ -13,7 +13,10 @@ export type SuspicionTimeoutOptions = {
   readonly input: (input: TimeoutChanged) => void;
 };
 
-/** The minimum timeout in heartbeats, as a leader cannot be heard more often than it sends. */
+/**
+ * The minimum timeout in heartbeat intervals, because a follower cannot hear from a leader more often than the leader
+ * sends.
+ */
 const heartbeatsMin = 3;
 
 /** @returns an object whose `sweep` must be called several times a second */
@@ -28,9 +31,9 @@ export function createSuspicionTimeout({
   const timeoutMsMin = heartbeatsMin * setup.heartbeatMs;
   return {
     sweep() {
-      const decided = replicated.read(readSuspectAfterMs);
+      const clusterTimeoutMs = replicated.read(readSuspectAfterMs);
       const suspectAfterMs =
-        decided === null ? setup.suspectAfterMs : Math.max(timeoutMsMin, decided);
+        clusterTimeoutMs === null ? setup.suspectAfterMs : Math.max(timeoutMsMin, clusterTimeoutMs);
       if (suspectAfterMs === replica().setup.suspectAfterMs) return;
       input({ kind: "timeout-changed", suspectAfterMs });
     },

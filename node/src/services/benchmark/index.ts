@@ -1,6 +1,6 @@
 /**
- * Measures how many writes and reads the cluster takes, from the member that is asked. Only one benchmark runs at a
- * time. Its keys exist only while it runs, even if somebody stops it or its member is lost.
+ * Measures the cluster's write and read performance from the member that receives the request. Only one benchmark runs
+ * at a time. Its keys are deleted when it ends, even if it is stopped early or its member is lost.
  */
 import { randomUUID } from "node:crypto";
 import { ClusterError, getErrorMessage } from "../../errors.ts";
@@ -20,7 +20,7 @@ const guarded = { guarded: true } as const;
 const runOwner = z.object({ id: z.string(), member: z.string() });
 const tables = {
   keys: table(z.string(), guarded),
-  /** `end`: the timer that ends it if nothing else does. */
+  /** `endTimer` is the id of the timer that cleans up the benchmark if it does not end normally. */
   current: value(runOwner.extend({ startedMs: z.number(), end: z.string() }), guarded),
   last: value(runOwner.extend({ endedMs: z.number(), ...measured.shape }), guarded),
 };
@@ -30,35 +30,44 @@ const graceMs = 10_000;
 
 const base = service("benchmark", tables);
 
-const end = base.timer("end", z.null(), clear);
+const endTimer = base.timer("end", z.null(), clearBenchmark);
 
 const startInput = z.object({ id: z.string(), lastsMs: z.number().default(defaultDurationMs) });
 
-const begun = base.report("begun", startInput, (c) => {
-  if (c.current.get() !== undefined) c.refuse(409, "benchmark.running");
-  const timer = c.at(c.now + c.input.lastsMs + graceMs, end, null);
-  c.current.set({ id: c.input.id, member: c.member, startedMs: c.now, end: timer });
+const startedReport = base.report("begun", startInput, (context) => {
+  if (context.current.get() !== undefined) context.refuse(409, "benchmark.running");
+  const timer = context.at(context.now + context.input.lastsMs + graceMs, endTimer, null);
+  context.current.set({
+    id: context.input.id,
+    member: context.member,
+    startedMs: context.now,
+    end: timer,
+  });
 });
 
-const written = base.report("written", z.object({ id: z.string(), key: z.string() }), (c) => {
-  if (c.current.get()?.id !== c.input.id) c.refuse(410, "benchmark.over");
-  c.keys.set(c.input.key, "x".repeat(100));
+const writeReport = base.report(
+  "written",
+  z.object({ id: z.string(), key: z.string() }),
+  (context) => {
+    if (context.current.get()?.id !== context.input.id) context.refuse(410, "benchmark.over");
+    context.keys.set(context.input.key, "x".repeat(100));
+  },
+);
+
+const endedReport = base.report("ended", measured.extend({ id: z.string() }), (context) => {
+  const current = context.current.get();
+  // A stopped benchmark still reports its results, but they are ignored if another benchmark is running.
+  if (current !== undefined && current.id !== context.input.id) return;
+  clearBenchmark(context);
+  context.last.set({ ...context.input, member: context.member, endedMs: context.now });
 });
 
-const ended = base.report("ended", measured.extend({ id: z.string() }), (c) => {
-  const current = c.current.get();
-  // A stopped benchmark has figures too, but they do not count while another one runs.
-  if (current !== undefined && current.id !== c.input.id) return;
-  clear(c);
-  c.last.set({ ...c.input, member: c.member, endedMs: c.now });
-});
-
-function clear(c: Omit<TimerContext<typeof tables, unknown>, "input">): void {
-  const current = c.current.get();
+function clearBenchmark(context: Omit<TimerContext<typeof tables, unknown>, "input">): void {
+  const current = context.current.get();
   if (current === undefined) return;
-  c.cancel(current.end);
-  c.current.delete();
-  for (const [key] of c.keys.entries()) c.keys.delete(key);
+  context.cancel(current.end);
+  context.current.delete();
+  for (const [key] of context.keys.entries()) context.keys.delete(key);
 }
 
 export const benchmark = base
@@ -76,31 +85,31 @@ export const benchmark = base
     {
       about: `writes and reads for up to ${defaultDurationMs / 1_000} seconds, then deletes its keys; 409 while another one runs. JSON may set duration (seconds), concurrency, or type: latency (1 client), throughput (16) or stress (128)`,
     },
-    async ({ read, refuse }, at) => {
+    async ({ read, refuse }, memberContext) => {
       const load = toLoad(parseSettings(await read(settingsBytesMax), refuse));
       const { clients: concurrency, lastsMs } = load;
       const id = randomUUID();
       try {
-        await at.report(begun, { id, lastsMs });
+        await memberContext.report(startedReport, { id, lastsMs });
       } catch (error) {
-        // The service did not refuse it: there is no leader, for example.
+        // This error is not a refusal by the service. For example, there may be no leader.
         if (error instanceof ClusterError) throw error;
         refuse(409, "benchmark.running", {
           detail: "a benchmark is already running: stop it, or wait until it ends",
         });
       }
-      run(id, load, at).catch((error) =>
-        at.warn({ reason: getErrorMessage(error) }, "a benchmark's figures are lost"),
+      runBenchmark(id, load, memberContext).catch((error) =>
+        memberContext.warn({ reason: getErrorMessage(error) }, "a benchmark's figures are lost"),
       );
-      return Response.json({ id, member: at.member, lastsMs, concurrency });
+      return Response.json({ id, member: memberContext.member, lastsMs, concurrency });
     },
   )
   .command(
     "POST /api/v1/benchmark/stop",
     { about: "stops the running benchmark", body: z.strictObject({}).optional() },
-    (c) => {
-      const { id = null } = c.current.get() ?? {};
-      clear(c);
+    (context) => {
+      const { id = null } = context.current.get() ?? {};
+      clearBenchmark(context);
       return { stopped: id };
     },
   );
@@ -114,27 +123,35 @@ function parseSettings(body: Uint8Array, refuse: Served<unknown>["refuse"]) {
   } catch {
     return refuse(400, "request.notJson", { detail: "the body: expected JSON, or none" });
   }
-  const read = parseInput(settings, "body", json);
-  if ("data" in read) return read.data as z.output<typeof settings>;
-  return refuse(400, "request.invalid", { detail: read.problems.join("; "), ...read });
+  const parsed = parseInput(settings, "body", json);
+  if ("data" in parsed) return parsed.data as z.output<typeof settings>;
+  return refuse(400, "request.invalid", { detail: parsed.problems.join("; "), ...parsed });
 }
 
-async function run(id: string, load: Load, at: At<typeof tables>): Promise<void> {
+async function runBenchmark(
+  id: string,
+  load: Load,
+  memberContext: At<typeof tables>,
+): Promise<void> {
   const stopped = new AbortController();
   const operations = {
     write: (key: string) =>
-      at.report(written, { id, key }).catch((error: unknown) => {
-        // The service refused it, so the benchmark was stopped.
+      memberContext.report(writeReport, { id, key }).catch((error: unknown) => {
+        // The service refused the write, which means that the benchmark was stopped.
         if (!(error instanceof ClusterError)) stopped.abort();
         throw error;
       }),
     async read() {
-      const url = `${at.endpoint}/api/v1/benchmark?consistency=linearizable`;
-      const response = await at.serve(new Request(url));
+      const url = `${memberContext.endpoint}/api/v1/benchmark?consistency=linearizable`;
+      const response = await memberContext.serve(new Request(url));
       await response.arrayBuffer();
       if (!response.ok) throw new Error(`the response has status ${response.status}`);
     },
   };
-  const figures = await measure(operations, load, AbortSignal.any([at.signal, stopped.signal]));
-  await at.report(ended, { id, ...figures });
+  const figures = await measure(
+    operations,
+    load,
+    AbortSignal.any([memberContext.signal, stopped.signal]),
+  );
+  await memberContext.report(endedReport, { id, ...figures });
 }

@@ -1,10 +1,12 @@
-/** Simulates clients without a network between them and their member. Each writes a key, reads, and starts again. */
+/**
+ * Simulates clients inside the member's process, without a network. Each client writes a key and then reads, in a loop.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "../../framework/service.ts";
 
 const clientsByType = { latency: 1, throughput: 16, stress: 128 };
 
-/** What a client may ask for. */
+/** The settings that the caller may choose. */
 export const settings = z.strictObject({
   type: z.enum(["latency", "throughput", "stress"]).default("throughput"),
   /** In seconds. */
@@ -18,14 +20,15 @@ export function toLoad({ type, duration, concurrency }: z.output<typeof settings
   return {
     clients: concurrency ?? clientsByType[type],
     lastsMs: duration === undefined ? defaultDurationMs : Math.round(duration * 1_000),
-    // Older revisions are compacted to make room for these, so only a client's own duration lifts the limit.
+    // Older revisions are compacted to make room for the benchmark's writes, so the writes are limited unless the
+    // caller sets a duration.
     writesMax: duration === undefined ? 5_000 : Number.POSITIVE_INFINITY,
   };
 }
 
 export const defaultDurationMs = 5_000;
-/** Without a leader, retrying at once would only count failures. */
-const pauseMs = 100;
+/** The delay after a failed operation. Without a leader, retrying immediately would only inflate the failure count. */
+const retryDelayMs = 100;
 
 const figures = z.object({
   count: z.int(),
@@ -50,7 +53,7 @@ export async function measure(
   signal: AbortSignal,
 ): Promise<z.output<typeof measured>> {
   const startMs = performance.now();
-  const [writes, reads] = [newTally(), newTally()];
+  const [writes, reads] = [createLatencyRecorder(), createLatencyRecorder()];
   let writesLeft = writesMax;
   const isRunning = () => !signal.aborted && performance.now() - startMs < lastsMs;
 
@@ -62,30 +65,32 @@ export async function measure(
     }
   }
 
-  await Promise.all(Array.from({ length: clients }, (_, nth) => runClient(`${nth}`)));
+  await Promise.all(
+    Array.from({ length: clients }, (_, clientIndex) => runClient(`${clientIndex}`)),
+  );
   const seconds = (performance.now() - startMs) / 1_000;
   return { writes: writes.figures(seconds), reads: reads.figures(seconds) };
 }
 
-function newTally() {
-  const timesMs: number[] = [];
+function createLatencyRecorder() {
+  const latenciesMs: number[] = [];
   let failed = 0;
   return {
     async take(operation: () => Promise<void>, signal: AbortSignal): Promise<void> {
       const startMs = performance.now();
       try {
         await operation();
-        timesMs.push(performance.now() - startMs);
+        latenciesMs.push(performance.now() - startMs);
       } catch {
         // An operation that was refused because the benchmark is over is not a failure.
         if (signal.aborted) return;
         failed += 1;
-        await pause(pauseMs);
+        await pause(retryDelayMs);
       }
     },
     figures(seconds: number): z.output<typeof figures> {
-      // Minutes give millions of times, which only a typed array sorts quickly.
-      const sorted = Float64Array.from(timesMs).sort();
+      // A run of several minutes produces millions of samples, and only a typed array sorts that many quickly.
+      const sorted = Float64Array.from(latenciesMs).sort();
       const percentile = (share: number) => sorted[Math.floor((sorted.length - 1) * share)] ?? null;
       const { length: count } = sorted;
       return {

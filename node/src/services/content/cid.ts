@@ -2,7 +2,7 @@
 import { setImmediate as others } from "node:timers/promises";
 import { z } from "../../framework/service.ts";
 
-/** Also a file's name on disk, so it must not lead to another folder. */
+/** A CID is also the file's name on disk, so the pattern must rule out path traversal. */
 export const cid = z.string().regex(/^baf[a-z2-7]{40,100}$/, "expected a CID of version 1: baf…");
 
 /** Kubo's defaults. CIDs depend on them. */
@@ -16,7 +16,7 @@ export const maxChildrenPerNode = 174;
 export async function computeCid(
   content: Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): Promise<string> {
-  // Imported lazily: about a hundred modules, which a node without files never needs.
+  // Imported lazily, because the importer loads about a hundred modules that a node without files never needs.
   const { importByteStream } = await import("ipfs-unixfs-importer");
   const { balanced } = await import("ipfs-unixfs-importer/layout");
   const discardingBlockstore = { put: async (cid: never) => cid };
@@ -25,7 +25,8 @@ export async function computeCid(
     cidVersion: 1,
     rawLeaves: true,
     chunker: splitIntoBlocks,
-    // Blocks reuse their memory, and a dozen hashes in one go would take some milliseconds.
+    // One block at a time, because all blocks share one buffer, and hashing a dozen blocks without yielding would take
+    // several milliseconds.
     blockWriteConcurrency: 1,
     layout: balanced({ maxChildrenPerNode }),
   });
@@ -37,27 +38,28 @@ async function* asAsync(pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 }
 
 /**
- * Cuts a file into blocks, which are hashed one by one. Others have their turn after each: 64 MiB in one go
- * would take a third of a second, in which a leader would be silent.
+ * Splits a file into blocks, which are hashed one by one. It yields to the event loop after each block, because hashing
+ * 64 MiB without a break would keep a leader silent for a third of a second.
  *
- * @returns views of the same memory, valid until the next one. New memory would cost more than the hash
+ * @returns views of one shared buffer, each valid until the next block is requested. Allocating a new buffer would cost
+ * more than hashing it
  */
 async function* splitIntoBlocks(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const block = new Uint8Array(chunkSize);
-  let [filled, count] = [0, 0];
+  let [filledBytes, blockCount] = [0, 0];
   for await (const piece of pieces) {
-    for (let at = 0; at < piece.length; ) {
-      const taken = piece.subarray(at, at + chunkSize - filled);
-      block.set(taken, filled);
-      at += taken.length;
-      filled += taken.length;
-      if (filled < chunkSize) continue;
+    for (let offset = 0; offset < piece.length; ) {
+      const slice = piece.subarray(offset, offset + chunkSize - filledBytes);
+      block.set(slice, filledBytes);
+      offset += slice.length;
+      filledBytes += slice.length;
+      if (filledBytes < chunkSize) continue;
       yield block;
-      [filled, count] = [0, count + 1];
+      [filledBytes, blockCount] = [0, blockCount + 1];
       await others();
     }
   }
   // An empty file has one empty block.
-  if (filled > 0 || count === 0) yield block.subarray(0, filled);
+  if (filledBytes > 0 || blockCount === 0) yield block.subarray(0, filledBytes);
   await others();
 }

@@ -1,4 +1,4 @@
-/** Distributes the copies of files: members make sure that there are enough, and that they are intact. */
+/** Replicates files between members, and keeps enough intact copies of each file. */
 import { setImmediate as others, setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../errors.ts";
 import { z } from "../../framework/service.ts";
@@ -12,38 +12,50 @@ const request = z.union([
   z.strictObject({ part: cid, at: z.int().min(0) }),
   z.strictObject({ take: cid, from: z.string() }),
 ]);
-const encodeRequest = (what: z.output<typeof request>): Uint8Array =>
-  Buffer.from(JSON.stringify(what));
+const encodeRequest = (message: z.output<typeof request>): Uint8Array =>
+  Buffer.from(JSON.stringify(message));
 
 /** Encrypting a part takes a millisecond or more, so one is sent in each turn of the event loop. */
-let nextSent: Promise<unknown> = Promise.resolve();
+let sendQueue: Promise<unknown> = Promise.resolve();
 
 /** Answers the requests of other members. */
-export async function handlePeerRequest(bytes: Uint8Array, at: MemberContext): Promise<Uint8Array> {
+export async function handlePeerRequest(
+  bytes: Uint8Array,
+  context: MemberContext,
+): Promise<Uint8Array> {
   const parsed = request.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
   if ("part" in parsed) {
-    const part = await at.files.part(parsed.part, parsed.at);
+    const part = await context.files.part(parsed.part, parsed.at);
     if (part === null) throw new Error(`${parsed.part} is not here`);
-    nextSent = nextSent.then(() => others());
-    await nextSent;
+    sendQueue = sendQueue.then(() => others());
+    await sendQueue;
     return part;
   }
-  await fetchCopy(parsed.take, at, [parsed.from]);
+  await fetchCopy(parsed.take, context, [parsed.from]);
   return new Uint8Array(0);
 }
 
-/** Has other members store the file as well. @returns how many have it, including this one */
-export async function replicate(name: string, copies: number, at: MemberContext): Promise<number> {
-  let stored = 1;
-  for (const member of rankMembers(name, at).filter((each) => each !== at.member)) {
-    if (stored >= copies) break;
-    const taken = at.ask(member, encodeRequest({ take: name, from: at.member }));
-    stored += await taken.then(
+/**
+ * Asks other members to store the file too.
+ * @returns how many members have the file, including this member
+ */
+export async function replicate(
+  name: string,
+  copies: number,
+  context: MemberContext,
+): Promise<number> {
+  let copyCount = 1;
+  for (const member of rankMembers(name, context).filter(
+    (candidate) => candidate !== context.member,
+  )) {
+    if (copyCount >= copies) break;
+    const copyRequest = context.ask(member, encodeRequest({ take: name, from: context.member }));
+    copyCount += await copyRequest.then(
       () => 1,
       () => 0,
     );
   }
-  return stored;
+  return copyCount;
 }
 
 /**
@@ -51,16 +63,16 @@ export async function replicate(name: string, copies: number, at: MemberContext)
  *
  * @throws Error with the members' reasons
  */
-export async function readFromAnyHolder<Found>(
+export async function readFromAnyHolder<Result>(
   name: string,
-  at: MemberContext,
-  read: (partAt: ReadPart) => Promise<Found>,
-  first: readonly string[] = at.read(({ files }) => files.get(name)?.holders) ?? [],
-): Promise<Found> {
+  context: MemberContext,
+  read: (readPart: ReadPart) => Promise<Result>,
+  preferredMembers: readonly string[] = context.read(({ files }) => files.get(name)?.holders) ?? [],
+): Promise<Result> {
   const reasons = new Set<string>();
-  for (const member of new Set([...first, ...at.members()])) {
+  for (const member of new Set([...preferredMembers, ...context.members()])) {
     try {
-      return await read((from) => at.ask(member, encodeRequest({ part: name, at: from })));
+      return await read((from) => context.ask(member, encodeRequest({ part: name, at: from })));
     } catch (error) {
       reasons.add(getErrorMessage(error));
     }
@@ -68,86 +80,94 @@ export async function readFromAnyHolder<Found>(
   throw new Error([...reasons].join("; "));
 }
 
-export async function runRepairLoop(at: MemberContext): Promise<never> {
+export async function runRepairLoop(context: MemberContext): Promise<never> {
   for (let round = 0; ; round += 1) {
-    const known = at
-      .read((c) => [...c.files.entries()])
+    const allFiles = context
+      .read((tables) => [...tables.files.entries()])
       .filter(([name]) => cid.safeParse(name).success);
-    const own = known.filter(([, { holders }]) => holders.includes(at.member));
-    // One file a round, because this costs time on disk and processor.
-    for (const [name] of own.slice(round % own.length).slice(0, 1)) {
-      if (!(await isIntact(name, at)))
-        await fetchCopy(name, at).catch(() => reportHolding(name, false, at));
+    const localFiles = allFiles.filter(([, { holders }]) => holders.includes(context.member));
+    // Verify only one file per round, because verification costs disk and CPU time.
+    for (const [name] of localFiles.slice(round % localFiles.length).slice(0, 1)) {
+      if (!(await isIntact(name, context)))
+        await fetchCopy(name, context).catch(() => reportHolding(name, false, context));
     }
-    for (const [name, file] of known) await repairFile(name, file, at);
-    await pause(repairIntervalMs, undefined, { signal: at.signal });
+    for (const [name, file] of allFiles) await repairFile(name, file, context);
+    await pause(repairIntervalMs, undefined, { signal: context.signal });
   }
 }
 
-/** Makes sure that enough members have a file, and takes a copy if it is this member's turn. */
-async function repairFile(name: string, file: FileRow, at: MemberContext): Promise<void> {
-  const members = at.members();
+/**
+ * Checks that enough members have a file. If copies are missing and this member is next in the ranking, it fetches a
+ * copy.
+ */
+async function repairFile(name: string, file: FileRow, context: MemberContext): Promise<void> {
+  const members = context.members();
   const holders = file.holders.filter((member) => members.includes(member));
-  const isHolder = holders.includes(at.member);
-  if (at.hasPassed(file.expiresMs)) {
-    await at.files.delete(name);
-    // The others had time to delete it by then.
-    const isPastGrace = at.hasPassed(file.expiresMs + 6 * repairIntervalMs);
+  const isHolder = holders.includes(context.member);
+  if (context.hasPassed(file.expiresMs)) {
+    await context.files.delete(name);
+    // After this grace period, the other holders have had time to delete the file.
+    const isPastGrace = context.hasPassed(file.expiresMs + 6 * repairIntervalMs);
     if (isPastGrace && (isHolder || holders.length === 0)) {
-      await at.report(at.reports.expired, { cid: name });
+      await context.report(context.reports.expired, { cid: name });
     }
     return;
   }
-  if (isHolder && !(await at.files.has(name))) await reportHolding(name, false, at);
-  const missing = Math.min(file.copies, members.length) - holders.length;
-  if (isHolder || missing <= 0) return;
-  const next = rankMembers(name, at).filter((member) => !holders.includes(member));
+  if (isHolder && !(await context.files.has(name))) await reportHolding(name, false, context);
+  const missingCopies = Math.min(file.copies, members.length) - holders.length;
+  if (isHolder || missingCopies <= 0) return;
+  const candidates = rankMembers(name, context).filter((member) => !holders.includes(member));
   // If no member can send it now, a later round tries again.
-  if (next.slice(0, missing).includes(at.member)) await fetchCopy(name, at).catch(() => undefined);
+  if (candidates.slice(0, missingCopies).includes(context.member))
+    await fetchCopy(name, context).catch(() => undefined);
 }
 
 /** @throws Error if no member can send it, or this member cannot store it */
-async function fetchCopy(name: string, at: MemberContext, from?: readonly string[]): Promise<void> {
-  if (!(await isIntact(name, at))) {
+async function fetchCopy(
+  name: string,
+  context: MemberContext,
+  from?: readonly string[],
+): Promise<void> {
+  if (!(await isIntact(name, context))) {
     const parts: Uint8Array[] = [];
     await readFromAnyHolder(
       name,
-      at,
-      (partAt) => {
+      context,
+      (readPart) => {
         parts.length = 0;
-        return verifyFile(name, partAt, (part) => parts.push(part));
+        return verifyFile(name, readPart, (part) => parts.push(part));
       },
       from,
     );
-    await at.files.write(name, parts);
+    await context.files.write(name, parts);
   }
-  await reportHolding(name, true, at);
+  await reportHolding(name, true, context);
 }
 
 /** @throws Error if this member's file store is not available */
 async function isIntact(name: string, { files }: MemberContext): Promise<boolean> {
   if (!(await files.has(name))) return false;
-  const partAt = async (from: number) => (await files.part(name, from)) ?? new Uint8Array(0);
-  return verifyFile(name, partAt).then(
+  const readPart = async (from: number) => (await files.part(name, from)) ?? new Uint8Array(0);
+  return verifyFile(name, readPart).then(
     () => true,
     () => false,
   );
 }
 
-const reportHolding = (name: string, isHeld: boolean, at: MemberContext): Promise<void> =>
-  at.report(at.reports.held, { cid: name, isHeld });
+const reportHolding = (name: string, isHeld: boolean, context: MemberContext): Promise<void> =>
+  context.report(context.reports.held, { cid: name, isHeld });
 
-/** The members in the order in which they store a file: another one for each file (rendezvous hashing). */
-function rankMembers(name: string, at: MemberContext): readonly string[] {
+/** Ranks the members for storing a file. The order is different for each file (rendezvous hashing). */
+function rankMembers(name: string, context: MemberContext): readonly string[] {
   const rank = (member: string) => fnv(name + member);
-  return [...at.members()].sort((a, b) => rank(a) - rank(b));
+  return [...context.members()].sort((a, b) => rank(a) - rank(b));
 }
 
 /** FNV-1a, 32 bits. */
 function fnv(text: string): number {
   let hash = 0x811c9dc5;
-  for (let at = 0; at < text.length; at += 1) {
-    hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  for (let index = 0; index < text.length; index += 1) {
+    hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193);
   }
   return hash >>> 0;
 }

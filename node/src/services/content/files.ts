@@ -1,4 +1,6 @@
-/** One member's files on disk, by CID. Readers have to check them, because the host may have changed them. */
+/**
+ * One member's files on disk, by CID. Callers must verify what they read, because the host may have changed the files.
+ */
 import { randomUUID } from "node:crypto";
 import { open, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,7 +31,7 @@ export function createDiskFileStore(folder: string): FileStore {
       const file = await nullIfMissing(open(filePath(cid)));
       if (file === null) return null;
       try {
-        // Filling it with zeros would take this thread longer than reading takes another one.
+        // Allocate without zeroing: zeroing would take the main thread longer than the read takes its I/O thread.
         const part = Buffer.allocUnsafeSlow(partBytes);
         const { buffer, bytesRead } = await file.read(part, 0, partBytes, from);
         return buffer.subarray(0, bytesRead);
@@ -40,12 +42,12 @@ export function createDiskFileStore(folder: string): FileStore {
     async write(cid, parts) {
       await makeFolder(folder);
       // A temporary name until it is complete, so that no partial file is ever visible.
-      const unfinished = join(folder, `.${randomUUID()}`);
+      const temporaryPath = join(folder, `.${randomUUID()}`);
       try {
-        await writeFile(unfinished, parts, { flush: true });
-        await rename(unfinished, filePath(cid));
+        await writeFile(temporaryPath, parts, { flush: true });
+        await rename(temporaryPath, filePath(cid));
       } finally {
-        await rm(unfinished, { force: true });
+        await rm(temporaryPath, { force: true });
       }
     },
     delete: async (cid) => rm(filePath(cid), { force: true }),

@@ -1,7 +1,8 @@
 /**
- * Stores files in a Kubo node, by its RPC API. They are pinned, so that it never drops them by itself.
+ * Stores files in a Kubo node, through its RPC API. The files are pinned, so that Kubo never garbage-collects them.
  *
- * Safety assumes: nothing about that node. Its data is checked like a disk's, and is never longer than requested.
+ * Safety assumes: nothing about the Kubo node. Its data is verified like data from disk, and a response longer than
+ * requested is rejected.
  *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
  */
@@ -11,10 +12,10 @@ import { chunkSize, cid as cidSchema, maxChildrenPerNode } from "./cid.ts";
 import type { FileStore } from "./files.ts";
 import { partBytes } from "./parts.ts";
 
-/** Shorter than members wait for each other, so that they still learn the reason. */
+/** Shorter than the timeout between members, so that a requesting member still receives the reason for the failure. */
 const requestTimeoutMs = 20_000;
 
-/** Everything that a CID depends on, because the node may have other defaults. */
+/** Sets every option that affects the CID, because the Kubo node may have different defaults. */
 const cidOptions = {
   "cid-version": "1",
   "raw-leaves": "true",
@@ -41,7 +42,8 @@ export function createKuboFileStore(url: string): FileStore {
       const range = { offset: String(from), length: String(partBytes) };
       const { succeeded, bytes } = await call("cat", { arg: cid, offline: "true", ...range });
       if (succeeded) return bytes;
-      // Some nodes refuse to read at a file's end. A node that lacks a part fails the check of the whole file.
+      // Some Kubo nodes refuse to read at the end of a file. If a part is really missing, verification of the whole
+      // file fails.
       return from === 0 ? null : new Uint8Array(0);
     },
     async write(cid, parts) {

@@ -1,7 +1,8 @@
 /**
- * Reads files part by part, so that neither a check nor a slow reader needs more than one part in memory.
+ * Reads files part by part, so that neither verification nor a slow reader needs more than one part in memory.
  *
- * The holder of a file may change it, even between the check and the next read. So the check notes each part's digest.
+ * The holder of a file may change it, even between verification and the next read. So verification records each part's
+ * digest.
  */
 import { createHash } from "node:crypto";
 import { computeCid } from "./cid.ts";
@@ -36,8 +37,8 @@ export async function verifyFile(
       if (part.length < partBytes) return;
     }
   }
-  const found = await computeCid(parts());
-  if (found !== name) throw new Error(`what is kept as ${name} is ${found}`);
+  const actualCid = await computeCid(parts());
+  if (actualCid !== name) throw new Error(`what is kept as ${name} is ${actualCid}`);
   return bytes;
 }
 
@@ -57,14 +58,15 @@ export function streamVerifiedFile(
   { digests }: VerifiedFile,
   readPart: ReadPart,
 ): ReadableStream<Uint8Array> {
-  let nth = 0;
+  let partIndex = 0;
   return new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
-        if (nth === digests.length) return controller.close();
-        const part = await readPart(nth * partBytes);
-        if (sha256Hex(part) !== digests[nth]) throw new Error("the file has changed meanwhile");
-        nth += 1;
+        if (partIndex === digests.length) return controller.close();
+        const part = await readPart(partIndex * partBytes);
+        if (sha256Hex(part) !== digests[partIndex])
+          throw new Error("the file has changed meanwhile");
+        partIndex += 1;
         controller.enqueue(part);
       },
     },

@@ -5,33 +5,39 @@ import { chunkSize, cid } from "./cid.ts";
 import type { FileStore } from "./files.ts";
 import { jobLookupFields } from "./uploaders.ts";
 
-/** For all files together, at each member. */
+/** The total size limit for all files, at each member. */
 export const quotaBytes = 4 * 1_024 * 1_048_576;
 export const quotaExceeded = {
   quotaBytes,
   detail:
     "the storage quota is used up: upload a smaller file, or wait until expired files are deleted",
 };
-/** For files that were uploaded with a signature alone. Keys cost nothing, so others need their own share. */
+/**
+ * The limit for files that were uploaded with only a signature. Anyone can generate signing keys, so the rest of the
+ * quota is reserved for users with write permission.
+ */
 export const signedUploadQuotaBytes = quotaBytes / 2;
 
 const file = z.object({
   bytes: z.int().min(0),
-  /** How many members store it; all of them if there are fewer. */
+  /** How many members should store the file. If the cluster has fewer members, all of them store it. */
   copies: z.int().min(1),
   /** The members' wallets. */
   holders: z.array(z.string()),
   /** In cluster time. */
   expiresMs: z.number(),
-  /** Whether it came from somebody without the permission. */
+  /** Whether the file was uploaded with only a signature, by somebody without write permission in the store. */
   isStrangers: z.boolean().default(false),
 });
 export type FileRow = z.output<typeof file>;
 
-/** Guarded, because members write and delete files by it. */
+/** These fields are guarded, because members write and delete files based on them. */
 export const fields = {
   files: table(file, { guarded: true }),
-  /** The used part of `quotaBytes`. Summing over all files would take a leader too long. */
+  /**
+   * The used part of `quotaBytes`. It is kept as a running total, because summing over all files would take the leader
+   * too long.
+   */
   taken: value(z.int().min(0), { guarded: true }),
   /** The used part of `signedUploadQuotaBytes`. */
   takenByStrangers: value(z.int().min(0), { guarded: true }),
@@ -44,42 +50,45 @@ export type MemberContext = At<typeof fields> & {
   readonly reports: ReturnType<typeof declareReports>;
 };
 
-/** Small files cost something too: a row in every member's memory. */
+/** Small files count as a full chunk, because each file needs a row in every member's memory. */
 const quotaCost = (bytes: number): number => Math.max(bytes, chunkSize);
 
-/** Files that are already stored take no more room. */
+/** Whether the file fits in the quota. A file that is already stored needs no additional space. */
 export function hasRoom(
-  c: Record<"taken" | "takenByStrangers", Single<number>> & { readonly files: Rows<FileRow> },
+  context: Record<"taken" | "takenByStrangers", Single<number>> & { readonly files: Rows<FileRow> },
   { cid, bytes, isStrangers }: Pick<FileRow, "bytes" | "isStrangers"> & { readonly cid: string },
 ): boolean {
-  if (c.files.has(cid)) return true;
+  if (context.files.has(cid)) return true;
   const cost = quotaCost(bytes);
-  if ((c.taken.get() ?? 0) + cost > quotaBytes) return false;
-  return !isStrangers || (c.takenByStrangers.get() ?? 0) + cost <= signedUploadQuotaBytes;
+  if ((context.taken.get() ?? 0) + cost > quotaBytes) return false;
+  return !isStrangers || (context.takenByStrangers.get() ?? 0) + cost <= signedUploadQuotaBytes;
 }
 
 type UsageTotals = Record<"taken" | "takenByStrangers", WritableSingle<number>>;
 
-function updateUsage(c: UsageTotals, { bytes, isStrangers }: FileRow, sign: 1 | -1): void {
-  for (const sum of isStrangers ? [c.taken, c.takenByStrangers] : [c.taken]) {
+function updateUsage(context: UsageTotals, { bytes, isStrangers }: FileRow, sign: 1 | -1): void {
+  for (const sum of isStrangers ? [context.taken, context.takenByStrangers] : [context.taken]) {
     sum.set((sum.get() ?? 0) + sign * quotaCost(bytes));
   }
 }
 
 export function declareReports(content: Service<typeof fields>) {
   return {
-    /** The member stores the file now, or no longer. */
+    /** Reports that the member now stores the file, or no longer stores it. */
     held: content.report(
       "held",
       z.object({ cid, isHeld: z.boolean() }),
       ({ files, input, member }) => {
-        const known = files.get(input.cid);
-        if (known === undefined) return;
-        const others = known.holders.filter((each) => each !== member);
-        files.set(input.cid, { ...known, holders: input.isHeld ? [...others, member] : others });
+        const existing = files.get(input.cid);
+        if (existing === undefined) return;
+        const otherHolders = existing.holders.filter((holder) => holder !== member);
+        files.set(input.cid, {
+          ...existing,
+          holders: input.isHeld ? [...otherHolders, member] : otherHolders,
+        });
       },
     ),
-    /** A client has given the file to the member. */
+    /** Reports that a client has uploaded the file to the member. */
     given: content.report(
       "given",
       z.object({
@@ -89,33 +98,33 @@ export function declareReports(content: Service<typeof fields>) {
         seconds: z.number(),
         isStrangers: z.boolean().default(false),
       }),
-      (c) => {
-        const { files, input, member, now, refuse } = c;
-        const known = files.get(input.cid);
-        if (!hasRoom(c, input)) refuse(413, "content.full", quotaExceeded);
+      (context) => {
+        const { files, input, member, now, refuse } = context;
+        const existing = files.get(input.cid);
+        if (!hasRoom(context, input)) refuse(413, "content.full", quotaExceeded);
         const file = {
           bytes: input.bytes,
-          copies: Math.max(input.copies, known?.copies ?? 0),
-          holders: [...new Set([...(known?.holders ?? []), member])],
-          expiresMs: Math.max(now + input.seconds * 1_000, known?.expiresMs ?? 0),
-          isStrangers: known?.isStrangers ?? input.isStrangers,
+          copies: Math.max(input.copies, existing?.copies ?? 0),
+          holders: [...new Set([...(existing?.holders ?? []), member])],
+          expiresMs: Math.max(now + input.seconds * 1_000, existing?.expiresMs ?? 0),
+          isStrangers: existing?.isStrangers ?? input.isStrangers,
         };
-        if (known === undefined) updateUsage(c, file, 1);
+        if (existing === undefined) updateUsage(context, file, 1);
         files.set(input.cid, file);
       },
     ),
     /** The member has deleted the file, because it has expired. */
-    expired: content.report("expired", z.object({ cid }), (c) => {
-      const { files, input, member, now, cluster } = c;
-      const known = files.get(input.cid);
-      if (known === undefined || known.expiresMs > now) return;
-      const holders = known.holders.filter(
-        (each) => each !== member && cluster.members.includes(each),
+    expired: content.report("expired", z.object({ cid }), (context) => {
+      const { files, input, member, now, cluster } = context;
+      const existing = files.get(input.cid);
+      if (existing === undefined || existing.expiresMs > now) return;
+      const holders = existing.holders.filter(
+        (holder) => holder !== member && cluster.members.includes(holder),
       );
-      // An absent member still has the file. It would store it for ever if the row were deleted.
-      if (holders.length > 0) return files.set(input.cid, { ...known, holders });
+      // A member that is down still has the file. If the row were deleted now, that member would keep the file forever.
+      if (holders.length > 0) return files.set(input.cid, { ...existing, holders });
       files.delete(input.cid);
-      updateUsage(c, known, -1);
+      updateUsage(context, existing, -1);
     }),
   };
 }

@@ -1,14 +1,18 @@
 /**
- * Decides who may upload files without the store's permission: workers upload results, and creators the input of their jobs.
+ * Decides who may upload files without write permission in the store: workers may upload results, and creators may
+ * upload the inputs of their jobs.
  *
- * They sign the file's CID. There is no nonce, because sending it again only stores the same bytes again.
+ * The uploader signs the file's CID. There is no nonce, because replaying an upload only stores the same bytes again.
  */
 import type { Rows } from "../../framework/tables.ts";
 import { jobTables } from "../jobs/tables.ts";
 import { address, recoverSigner, type Signer, signCall } from "../signed.ts";
 import { type Domain, typedCall } from "../typedCall.ts";
 
-/** The jobs' table, which is only read here. */
+/**
+ * The jobs service's index of jobs, which is only read here. The key prefix "held" lists jobs by worker, and "asks"
+ * lists jobs by creator.
+ */
 export const jobLookupFields = { jobsBy: jobTables.lookup };
 
 const uploadCall = (cid: string) => ({ route: "POST /api/v1/content", body: { cid }, nonce: 0 });
@@ -26,8 +30,8 @@ export function findUploader(
 ): string | null {
   const { success, data: by } = address.safeParse(query.get("by"));
   if (!success) return null;
-  const has = (prefix: string) => jobsBy.entries(`${prefix}/${by}/`).next().done !== true;
-  return has("held") || has("asks") ? by : null;
+  const hasIndexedJob = (prefix: string) => jobsBy.entries(`${prefix}/${by}/`).next().done !== true;
+  return hasIndexedJob("held") || hasIndexedJob("asks") ? by : null;
 }
 
 export function hasSigned(by: string, cid: string, query: URLSearchParams, domain: Domain) {

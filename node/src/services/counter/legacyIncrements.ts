@@ -1,6 +1,6 @@
 /**
- * Idempotency keys of increments from releases that had no services. There the command was the number alone, and so
- * was the result. A client may repeat such an increment after the upgrade.
+ * Reads the idempotency records of increments from releases that had no services. In those releases, both the command
+ * and the result were just a number. A client may retry such an increment after the upgrade.
  */
 
 import { type Command, toRequest } from "../../framework/command.ts";
@@ -8,7 +8,7 @@ import type { LegacyRecord } from "../../stateMachine/executeRequest.ts";
 import type { Request } from "../../stateMachine/request.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
 
-/** By its name alone, so that the service is not loaded while it is switched off. */
+/** Refers to the service only by name, so that its code is not loaded while it is disabled. */
 const counter = { name: "counter" };
 const { service } = toRequest(counter, ["timer", ""], { caller: null, idempotencyKey: null });
 

@@ -6,7 +6,7 @@ export type Change =
   | {
       readonly kind: "deploy";
       readonly name: string;
-      /** Named by digest. */
+      /** An image reference with a digest. */
       readonly image: string;
       readonly replicas: number;
       /** Unchecked. The event's own fields take precedence: `{ ...spec, name, image, replicas }`. */
@@ -14,39 +14,42 @@ export type Change =
     }
   | { readonly kind: "scale"; readonly name: string; readonly replicas: number }
   | { readonly kind: "remove"; readonly name: string }
-  /** An event that will never be valid. `name` is null if it cannot be read either. */
+  /** An event that will never be valid. `name` is null if the deployment's name cannot be parsed either. */
   | { readonly kind: "unreadable"; readonly name: string | null; readonly reason: string };
 
-const named = z.object({ name: z.string() });
-const scaled = named.extend({ replicas: z.int().min(0) });
-const deployed = scaled.extend({ image: z.string(), spec: z.string().transform(parseJsonObject) });
+const removalSchema = z.object({ name: z.string() });
+const scaleSchema = removalSchema.extend({ replicas: z.int().min(0) });
+const deploySchema = scaleSchema.extend({
+  image: z.string(),
+  spec: z.string().transform(parseJsonObject),
+});
 
-const readers = {
-  ImageDeployment: deployed.transform((event) => ({ kind: "deploy" as const, ...event })),
-  ReplicasChanged: scaled.transform((event) => ({ kind: "scale" as const, ...event })),
-  ImageRemoved: named.transform((event) => ({ kind: "remove" as const, ...event })),
+const eventSchemas = {
+  ImageDeployment: deploySchema.transform((event) => ({ kind: "deploy" as const, ...event })),
+  ReplicasChanged: scaleSchema.transform((event) => ({ kind: "scale" as const, ...event })),
+  ImageRemoved: removalSchema.transform((event) => ({ kind: "remove" as const, ...event })),
 };
 
 /**
- * Never throws, because an event whose handler throws holds up all later ones.
+ * Never throws, because an event whose handler throws blocks all later events.
  *
- * @returns null for an event that does not change what runs, such as a new owner
+ * @returns null for an event that does not affect deployments, such as a change of owner
  */
 export function parseDeploymentBookEvent({ name: event, args }: ChainEvent): Change | null {
-  if (!Object.hasOwn(readers, event)) return null;
-  const read = readers[event as keyof typeof readers].safeParse(args);
-  if (read.success) return read.data;
-  const reasons = read.error.issues.map(({ path, message }) => [...path, message].join(": "));
-  const name = named.safeParse(args).data?.name ?? null;
+  if (!Object.hasOwn(eventSchemas, event)) return null;
+  const parsed = eventSchemas[event as keyof typeof eventSchemas].safeParse(args);
+  if (parsed.success) return parsed.data;
+  const reasons = parsed.error.issues.map(({ path, message }) => [...path, message].join(": "));
+  const name = removalSchema.safeParse(args).data?.name ?? null;
   return { kind: "unreadable", name, reason: `${event}: ${reasons.join("; ")}` };
 }
 
-/** The contract accepts any text. */
+/** The contract accepts any string as a spec, so it has to be validated here. */
 function parseJsonObject(text: string, { addIssue }: z.RefinementCtx): Record<string, unknown> {
   if (text === "") return {};
   try {
-    const found: unknown = JSON.parse(text);
-    if (typeof found === "object" && found !== null && !Array.isArray(found)) return { ...found };
+    const value: unknown = JSON.parse(text);
+    if (typeof value === "object" && value !== null && !Array.isArray(value)) return { ...value };
   } catch {
     // The issue below covers this case too.
   }

@@ -31,91 +31,110 @@ export function requireDeployment({ params, deployments, refuse }: NamedCall): D
 type ChangeContext = DeploymentTables & Pick<DeploymentCall, "caller" | "refuse">;
 
 /** Runs the deployment from now on, in place of an earlier one with the same name. */
-export function begin(
-  c: ChangeContext,
+export function startDeployment(
+  context: ChangeContext,
   name: string,
   spec: DeploymentSpec,
   reconcileTimer: Timer<null>,
 ) {
-  return applyDeployment(c, buildDeployment(c, name, spec, c.caller), reconcileTimer);
+  return applyDeployment(
+    context,
+    buildDeployment(context, name, spec, context.caller),
+    reconcileTimer,
+  );
 }
 
-function applyDeployment(c: ChangeContext, deployment: Deployment, reconcileTimer: Timer<null>) {
-  requireSignedIn(c);
-  storeDeployment(c, deployment.name, deployment);
-  scheduleReconcile(c, reconcileTimer);
-  return toDeploymentView(c, deployment);
+function applyDeployment(
+  context: ChangeContext,
+  deployment: Deployment,
+  reconcileTimer: Timer<null>,
+) {
+  requireSignedIn(context);
+  storeDeployment(context, deployment.name, deployment);
+  scheduleReconcile(context, reconcileTimer);
+  return toDeploymentView(context, deployment);
 }
 
-function requireSignedIn(c: ChangeContext): void {
-  if (c.caller === null && !isThisMachine(c.leader)) {
+function requireSignedIn(context: ChangeContext): void {
+  if (context.caller === null && !isThisMachine(context.leader)) {
     const detail =
       "expected somebody who has signed in, where others than this machine reach the members: enable the store's permissions";
-    c.refuse(403, "deployment.anonymous", { detail });
+    context.refuse(403, "deployment.anonymous", { detail });
   }
 }
 
 export function removeDeployment(
-  c: DeploymentTables,
+  context: DeploymentTables,
   name: string,
   reconcileTimer: Timer<null>,
 ): void {
-  storeDeployment(c, name, null);
-  scheduleReconcile(c, reconcileTimer);
+  storeDeployment(context, name, null);
+  scheduleReconcile(context, reconcileTimer);
 }
 
-/** The name that `POST /deploy` gives the image. Another image may have led to the same name, and is left alone. */
-export function nameForImage(c: ChangeContext, image: string): string {
+/**
+ * Returns the deployment name that `POST /deploy` derives from the image. If a different image has the same derived
+ * name, the call is refused, so that its deployment is not affected.
+ */
+export function nameForImage(context: ChangeContext, image: string): string {
   const name = deriveDeploymentName(image);
-  const running = c.deployments.get(name)?.spec.image ?? image;
-  if (running === image) return name;
-  const detail = `${name} runs ${running}: expected that image, or the deployment's name`;
-  return c.refuse(409, "deployment.other", { detail, name });
+  const runningImage = context.deployments.get(name)?.spec.image ?? image;
+  if (runningImage === image) return name;
+  const detail = `${name} runs ${runningImage}: expected that image, or the deployment's name`;
+  return context.refuse(409, "deployment.other", { detail, name });
 }
 
 /** @param deployment null to remove it */
 export function storeDeployment(
-  c: DeploymentTables,
+  context: DeploymentTables,
   name: string,
   deployment: Deployment | null,
 ): void {
   if (deployment === null) {
-    c.deployments.delete(name);
-    c.formers.delete(name);
-    deleteVersions(c, name);
-    c.waiting.delete(name);
-    for (const [id] of c.happenings.entries(`${name}/`)) c.happenings.delete(id);
+    context.deployments.delete(name);
+    context.formers.delete(name);
+    deleteVersions(context, name);
+    context.waiting.delete(name);
+    for (const [id] of context.happenings.entries(`${name}/`)) context.happenings.delete(id);
     return;
   }
-  const former = findRollbackVersion(c, deployment);
-  const before = c.deployments.get(name);
-  if (before !== undefined && before.generation !== deployment.generation) storeVersions(c, before);
-  if (former === null) c.formers.delete(name);
-  else c.formers.set(name, former);
-  c.deployments.set(name, deployment);
-  c.waiting.delete(name);
+  const former = findRollbackVersion(context, deployment);
+  const existing = context.deployments.get(name);
+  if (existing !== undefined && existing.generation !== deployment.generation)
+    storeVersions(context, existing);
+  if (former === null) context.formers.delete(name);
+  else context.formers.set(name, former);
+  context.deployments.set(name, deployment);
+  context.waiting.delete(name);
   const { by, spec } = deployment;
-  recordEvent(c, name, { text: `${by ?? "somebody"} asked for ${spec.replicas} of ${spec.image}` });
+  recordEvent(context, name, {
+    text: `${by ?? "somebody"} asked for ${spec.replicas} of ${spec.image}`,
+  });
 }
 
-/** The version that a deployment could roll back to: the last other one that was healthy; null if there was none. */
+/**
+ * Returns the version that a deployment could roll back to: the most recent other version that was healthy, or null if
+ * there is none.
+ */
 export function findRollbackVersion(
-  c: Pick<DeploymentTables, "deployments" | "formers" | "versions">,
+  context: Pick<DeploymentTables, "deployments" | "formers" | "versions">,
   { name, generation, spec }: Deployment,
 ): PreviousVersion | null {
-  const before = c.deployments.get(name);
-  const former = c.formers.get(name);
-  if (before !== undefined && before.generation !== generation && before.wasHealthy) {
-    return toRollbackVersion(before);
+  const existing = context.deployments.get(name);
+  const former = context.formers.get(name);
+  if (existing !== undefined && existing.generation !== generation && existing.wasHealthy) {
+    return toRollbackVersion(existing);
   }
-  if (before === undefined || former === undefined) return null;
+  if (existing === undefined || former === undefined) return null;
   if (former.generation === generation) {
-    // A rollback leaves a version that never was healthy.
-    const other = healthyVersions(c, before).findLast((each) => each.generation !== generation);
+    // This is a rollback from a version that was never healthy.
+    const other = healthyVersions(context, existing).findLast(
+      (version) => version.generation !== generation,
+    );
     return other === undefined ? null : toRollbackVersion(other);
   }
-  // A change of the number alone applies to the running replicas, whatever their version.
-  const isScaled = before.generation === generation;
+  // Scaling alone applies to the running replicas, whichever version they run.
+  const isScaled = existing.generation === generation;
   return isScaled ? { ...former, spec: { ...former.spec, replicas: spec.replicas } } : former;
 }
 
@@ -125,105 +144,120 @@ const toRollbackVersion = ({ spec, image, generation }: PreviousVersion): Previo
   generation,
 });
 
-/** The specification with another number of replicas. */
-export function scaleSpec(c: NamedCall & { readonly body: { readonly replicas: number } }) {
-  return parseSpec({ ...requireDeployment(c).spec, ...c.body }, c.refuse);
+/** Returns the spec with the requested number of replicas. */
+export function scaleSpec(context: NamedCall & { readonly body: { readonly replicas: number } }) {
+  return parseSpec({ ...requireDeployment(context).spec, ...context.body }, context.refuse);
 }
 
 /**
- * Runs a healthy version again, with the present number of replicas and the fronts that were added since. Replicas of
- * it that still run are kept. A tag means the image that it meant then.
+ * Rolls back to a healthy version, keeping the current number of replicas and any front ports that were added since.
+ * Replicas that still run that version are kept. An image tag keeps the digest that it resolved to in that version.
  *
- * @param number the version's; null for the last healthy one before this
+ * @param number the version number; null for the last healthy version before the current one
  */
 export function rollBack(
-  c: ChangeContext & NamedCall,
+  context: ChangeContext & NamedCall,
   number: string | null,
   frontPorts: PortRange | null,
   reconcileTimer: Timer<null>,
 ) {
-  const deployment = requireDeployment(c);
+  const deployment = requireDeployment(context);
   const { spec } = deployment;
-  const former = toRollbackVersion(versionToRun(c, deployment, number));
-  const restored = { ...deployment, ...former, by: c.caller, changedMs: c.now, wasHealthy: true };
+  const former = toRollbackVersion(versionToRun(context, deployment, number));
+  const restored = {
+    ...deployment,
+    ...former,
+    by: context.caller,
+    changedMs: context.now,
+    wasHealthy: true,
+  };
   const { front, closed } = frontsAfterRollback(spec, former.spec);
   const retained = { replicas: spec.replicas, ...(front.length > 0 && { front }) };
-  const targetSpec = parseSpec({ ...former.spec, ...retained }, c.refuse);
-  requireFreeFronts(c, deployment.name, targetSpec, frontPorts);
-  const view = applyDeployment(c, { ...restored, spec: targetSpec }, reconcileTimer);
+  const targetSpec = parseSpec({ ...former.spec, ...retained }, context.refuse);
+  requireFreeFronts(context, deployment.name, targetSpec, frontPorts);
+  const view = applyDeployment(context, { ...restored, spec: targetSpec }, reconcileTimer);
   for (const { at, port } of closed) {
     const text = `the rollback closed the front ${at}: this version has no port ${port}`;
-    recordEvent(c, deployment.name, { text });
+    recordEvent(context, deployment.name, { text });
   }
   return { ...view, closedFronts: closed };
 }
 
 function versionToRun(
-  c: ChangeContext,
+  context: ChangeContext,
   deployment: Deployment,
   number: string | null,
 ): PreviousVersion {
   const { name } = deployment;
-  const all = healthyVersions(c, deployment);
-  const found =
-    number === null ? c.formers.get(name) : all.find((each) => `${each.number}` === number);
-  if (found !== undefined) return found;
-  const numbers = all.map((each) => each.number).join(", ");
+  const versions = healthyVersions(context, deployment);
+  const requestedVersion =
+    number === null
+      ? context.formers.get(name)
+      : versions.find((version) => `${version.number}` === number);
+  if (requestedVersion !== undefined) return requestedVersion;
+  const numbers = versions.map((version) => version.number).join(", ");
   if (number !== null) {
-    const hint = all.length === 0 ? "none was healthy yet" : `expected one of ${numbers}`;
-    return c.refuse(404, "version.unknown", {
+    const hint = versions.length === 0 ? "none was healthy yet" : `expected one of ${numbers}`;
+    return context.refuse(404, "version.unknown", {
       detail: `${name} has no such version: ${hint}`,
       name,
     });
   }
-  const detail = all.every(({ generation }) => generation === deployment.generation)
+  const detail = versions.every(({ generation }) => generation === deployment.generation)
     ? `no other healthy version of ${name} is kept: \`run IMAGE --name ${name}\` replaces this one`
     : `the chain took back a change of ${name}: name one of its versions ${numbers}`;
-  return c.refuse(409, "deployment.first", { detail, name });
+  return context.refuse(409, "deployment.first", { detail, name });
 }
 
-/** Has a volume's member delete it. @param isForced also if a replica uses it, which is then replaced */
+/**
+ * Asks the member that holds a volume to delete it.
+ * @param isForced delete the volume even if a replica uses it; that replica is then replaced
+ */
 export function removeVolume(
-  c: ChangeContext,
+  context: ChangeContext,
   key: string,
   isForced: boolean,
   reconcileTimer: Timer<null>,
 ): void {
-  requireSignedIn(c);
-  const unknown = "expected a volume that `deployment volumes` or GET /api/v1/volumes lists";
-  const volume = c.volumes.get(key) ?? c.refuse(404, "volume.unknown", { detail: unknown });
+  requireSignedIn(context);
+  const unknownVolumeDetail =
+    "expected a volume that `deployment volumes` or GET /api/v1/volumes lists";
+  const volume =
+    context.volumes.get(key) ??
+    context.refuse(404, "volume.unknown", { detail: unknownVolumeDetail });
   const { id, deployment, member } = volume;
-  const user = findVolumeUser(c, volume);
-  if (user !== undefined && !isForced) {
-    const detail = `replica ${user.id} at ${memberName(c, member)} uses ${id}: with --force (?force=true) it ends, and the next one begins without this data`;
-    c.refuse(409, "volume.used", { detail });
+  const replicaUsingVolume = findVolumeUser(context, volume);
+  if (replicaUsingVolume !== undefined && !isForced) {
+    const detail = `replica ${replicaUsingVolume.id} at ${memberName(context, member)} uses ${id}: with --force (?force=true) it ends, and the next one begins without this data`;
+    context.refuse(409, "volume.used", { detail });
   }
-  if (user !== undefined) stop(c, user);
-  // A member that has left reports nothing. The data stays on its machine.
-  if (c.cluster.members.includes(member)) c.volumes.set(key, { ...volume, wanted: false });
-  else c.volumes.delete(key);
-  recordEvent(c, deployment, {
+  if (replicaUsingVolume !== undefined) stop(context, replicaUsingVolume);
+  // A member that has left cannot confirm the deletion, so drop the row now. The data stays on its machine.
+  if (context.cluster.members.includes(member))
+    context.volumes.set(key, { ...volume, wanted: false });
+  else context.volumes.delete(key);
+  recordEvent(context, deployment, {
     member,
-    text: `${c.caller ?? "somebody"} removed the volume ${id}`,
+    text: `${context.caller ?? "somebody"} removed the volume ${id}`,
   });
-  scheduleReconcile(c, reconcileTimer);
+  scheduleReconcile(context, reconcileTimer);
 }
 
-/** The client's own fields, without defaults, merged over the existing deployment. */
+/** Merges the fields that the client sent, without schema defaults, over the existing deployment's spec. */
 export function mergeSpec(
-  c: Pick<DeploymentCall, "deployments" | "sent" | "refuse">,
+  context: Pick<DeploymentCall, "deployments" | "sent" | "refuse">,
   name: string,
 ) {
-  const { name: _name, ...fields } = fromSnakeCase(deploymentSpec, c.sent.body) as {
+  const { name: _name, ...fields } = fromSnakeCase(deploymentSpec, context.sent.body) as {
     readonly name?: string;
   };
-  return parseSpec(mergeFields(c.deployments.get(name)?.spec, fields), c.refuse);
+  return parseSpec(mergeFields(context.deployments.get(name)?.spec, fields), context.refuse);
 }
 
 function parseSpec(fields: object, refuse: NamedCall["refuse"]): DeploymentSpec {
-  const read = deploymentSpec.safeParse(fields);
-  if (read.success) return read.data;
-  const problems = read.error.issues.map(
+  const parsed = deploymentSpec.safeParse(fields);
+  if (parsed.success) return parsed.data;
+  const problems = parsed.error.issues.map(
     ({ path, message }) => `${path.join(".") || "the deployment"}: ${message}`,
   );
   return refuse(400, "request.invalid", { detail: problems.join("; ") });
@@ -231,28 +265,28 @@ function parseSpec(fields: object, refuse: NamedCall["refuse"]): DeploymentSpec 
 
 /** The deployment after a change. If its template changes, its replicas get a new generation. */
 export function buildDeployment(
-  c: DeploymentTables,
+  context: DeploymentTables,
   name: string,
   spec: DeploymentSpec,
   by: string | null,
 ): Deployment {
-  const before = c.deployments.get(name);
-  const isSame =
-    before !== undefined &&
-    sameTemplate(before.spec, spec) &&
-    // Each replica keeps the policy under which it began.
-    JSON.stringify(before.spec.policy) === JSON.stringify(spec.policy);
+  const existing = context.deployments.get(name);
+  const isSameTemplate =
+    existing !== undefined &&
+    sameTemplate(existing.spec, spec) &&
+    // Each replica keeps the policy with which it started, so a new policy needs a new generation.
+    JSON.stringify(existing.spec.policy) === JSON.stringify(spec.policy);
   const isPinned = /^sha256:|@sha256:/.test(spec.image);
-  // The tag may mean another image by now, but nobody asked for that.
-  const previousImage = before?.spec.image === spec.image ? before.image : null;
+  // Keep the resolved image. The tag may point to a different image by now, but the caller did not ask for an update.
+  const previousImage = existing?.spec.image === spec.image ? existing.image : null;
   return {
     name,
     spec,
     by,
     image: isPinned ? spec.image : previousImage,
-    generation: isSame ? before.generation : c.index,
-    createdMs: before?.createdMs ?? c.now,
-    changedMs: c.now,
-    wasHealthy: isSame && before.wasHealthy,
+    generation: isSameTemplate ? existing.generation : context.index,
+    createdMs: existing?.createdMs ?? context.now,
+    changedMs: context.now,
+    wasHealthy: isSameTemplate && existing.wasHealthy,
   };
 }

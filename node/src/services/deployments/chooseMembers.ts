@@ -28,49 +28,62 @@ export type PlacementContext = WithStrategies & {
 export type ReplicaStart = { readonly member: string; readonly placement: string };
 type PlacementResult = {
   readonly starts: readonly ReplicaStart[];
-  /** Why there are not more; null if there is room for all. */
+  /** Why the remaining replicas cannot start; null if there is room for all of them. */
   readonly waiting: string | null;
-  /** Members that may have room, but have not answered yet. */
+  /** Capacity checks that are still needed, for members whose capacity is sealed and that may have room. */
   readonly toAsk: readonly Question[];
 };
 type DeploymentToPlace = Pick<Deployment, "name" | "spec" | "generation">;
 
 /** Chooses members for `count` more replicas. */
 export function placeReplicas(
-  c: PlacementContext,
+  context: PlacementContext,
   deployment: DeploymentToPlace,
   count: number,
 ): PlacementResult {
   if (count === 0) return { starts: [], waiting: null, toAsk: [] };
-  const staying = c.cluster.members.filter((member) => !c.cluster.departing.includes(member));
+  const remainingMembers = context.cluster.members.filter(
+    (member) => !context.cluster.departing.includes(member),
+  );
   return hasVolumes(deployment.spec)
-    ? placeWithVolumes(c, deployment, count, staying)
-    : placeAmong(c, deployment, count, staying);
+    ? placeWithVolumes(context, deployment, count, remainingMembers)
+    : placeAmong(context, deployment, count, remainingMembers);
 }
 
-/** Replicas go to their homes. Other members get one only while there are fewer homes than replicas. */
+/**
+ * Places replicas on their homes, the members that hold their volumes. Another member gets a replica only while there
+ * are fewer homes than replicas.
+ */
 function placeWithVolumes(
-  c: PlacementContext,
+  context: PlacementContext,
   deployment: DeploymentToPlace,
   count: number,
-  staying: readonly string[],
+  remainingMembers: readonly string[],
 ) {
-  const { homes } = findHomes(c, deployment);
-  const taken = [...c.replicas.entries(`${deployment.name}/`)].map(([, { member }]) => member);
+  const { homes } = findHomes(context, deployment);
+  const occupiedMembers = [...context.replicas.entries(`${deployment.name}/`)].map(
+    ([, { member }]) => member,
+  );
   const attempts = homes
-    .filter((member) => !taken.includes(member))
-    .map((member) => placeAtHome(c, deployment, member));
-  const atHome = attempts.flatMap(({ starts }) => starts).length;
-  const newCount = Math.min(count - atHome, deployment.spec.replicas - homes.length);
+    .filter((member) => !occupiedMembers.includes(member))
+    .map((member) => placeAtHome(context, deployment, member));
+  const startsAtHomeCount = attempts.flatMap(({ starts }) => starts).length;
+  const newCount = Math.min(count - startsAtHomeCount, deployment.spec.replicas - homes.length);
   if (newCount > 0) {
-    const others = staying.filter((member) => !homes.includes(member) && !taken.includes(member));
-    const full = { starts: [], waiting: onePerMemberReason, toAsk: [] };
-    attempts.push(others.length === 0 ? full : placeAmong(c, deployment, newCount, others));
+    const freeMembers = remainingMembers.filter(
+      (member) => !homes.includes(member) && !occupiedMembers.includes(member),
+    );
+    const noFreeMember = { starts: [], waiting: onePerMemberReason, toAsk: [] };
+    attempts.push(
+      freeMembers.length === 0
+        ? noFreeMember
+        : placeAmong(context, deployment, newCount, freeMembers),
+    );
   }
   const starts = attempts.flatMap((each) => each.starts).slice(0, count);
   if (starts.length === count) return { starts, waiting: null, toAsk: [] };
   const reasons = [
-    ...homes.flatMap((member) => explainUnreachableHome(c, member) ?? []),
+    ...homes.flatMap((member) => explainUnreachableHome(context, member) ?? []),
     ...attempts.flatMap(({ waiting }) => waiting ?? []),
   ];
   const waiting = reasons[0] ?? "its volumes are in use until the replica before it has ended";
@@ -82,44 +95,51 @@ function placeWithVolumes(
 }
 
 function placeAtHome(
-  c: PlacementContext,
+  context: PlacementContext,
   deployment: DeploymentToPlace,
   member: string,
 ): PlacementResult {
-  const unreachableReason = explainUnreachableHome(c, member);
+  const unreachableReason = explainUnreachableHome(context, member);
   if (unreachableReason !== null) return { starts: [], waiting: unreachableReason, toAsk: [] };
-  const { starts, waiting, toAsk: capacityQuestions } = placeAmong(c, deployment, 1, [member]);
+  const {
+    starts,
+    waiting,
+    toAsk: capacityQuestions,
+  } = placeAmong(context, deployment, 1, [member]);
   return {
     starts: starts.map(() => ({ member, placement: "its volumes are there" })),
-    waiting: waiting && `its volumes are at ${memberName(c, member)}, and ${waiting}`,
+    waiting: waiting && `its volumes are at ${memberName(context, member)}, and ${waiting}`,
     toAsk: capacityQuestions,
   };
 }
 
 /** @returns null if the member is reachable */
-function explainUnreachableHome(c: PlacementContext, member: string): string | null {
-  const isMember = c.cluster.members.includes(member);
-  if (isMember && memberSilenceMs(c, member) < lostMs) return null;
-  const how = isMember ? "is silent" : "has left the cluster";
-  return `its volumes are at ${memberName(c, member)}, which ${how}: to begin elsewhere without their data, use \`deployment remove-volume\``;
+function explainUnreachableHome(context: PlacementContext, member: string): string | null {
+  const isMember = context.cluster.members.includes(member);
+  if (isMember && memberSilenceMs(context, member) < lostMs) return null;
+  const condition = isMember ? "is silent" : "has left the cluster";
+  return `its volumes are at ${memberName(context, member)}, which ${condition}: to begin elsewhere without their data, use \`deployment remove-volume\``;
 }
 
-/** For `pareto`. Replicas are all alike, so there are few plans, and one reconciliation may place 200 deployments. */
+/**
+ * The search budget of the `pareto` strategy. It is small, because identical replicas allow few distinct plans, and one
+ * reconciliation may place 200 deployments.
+ */
 const evaluationsMax = 120;
 const onePerMemberReason = "each member that could has one already";
 
 function placeAmong(
-  c: PlacementContext,
+  context: PlacementContext,
   deployment: DeploymentToPlace,
   count: number,
-  among: readonly string[],
+  candidateMembers: readonly string[],
 ): PlacementResult {
   const { name, spec, generation } = deployment;
   const capacityQuestions: Question[] = [];
-  const hosts = findCandidateHosts(c, deployment, among, capacityQuestions);
+  const hosts = findCandidateHosts(context, deployment, candidateMembers, capacityQuestions);
   if (typeof hosts === "string") return { starts: [], waiting: hosts, toAsk: capacityQuestions };
-  const job = (nth: number): Job => ({
-    id: String(nth).padStart(3, "0"),
+  const job = (index: number): Job => ({
+    id: String(index).padStart(3, "0"),
     kind: "docker",
     needs: spec.resources,
     avoid: [],
@@ -134,64 +154,75 @@ function placeAmong(
     provider: null,
     replicaOf: `${name}/${generation}`,
   });
-  const jobs = Array.from({ length: count }, (_, nth) => job(nth));
-  const strategy = findStrategy(c, "containers");
-  // Deployments without room are reconciled repeatedly, and a search would find none either.
-  const quick = plan(hosts, jobs);
-  const isSettled = strategy === undefined || quick.assignments.length === 0;
-  const chosen = isSettled ? quick : plan(hosts, jobs, { strategy, evaluationsMax });
-  const { assignments, waiting } = chosen;
+  const jobs = Array.from({ length: count }, (_, index) => job(index));
+  const strategy = findStrategy(context, "containers");
+  // Skip the expensive search if the default plan places nothing. The search would find no room either, and such
+  // deployments are reconciled repeatedly.
+  const defaultPlan = plan(hosts, jobs);
+  const skipsSearch = strategy === undefined || defaultPlan.assignments.length === 0;
+  const chosenPlan = skipsSearch ? defaultPlan : plan(hosts, jobs, { strategy, evaluationsMax });
+  const { assignments, waiting } = chosenPlan;
   const starts = assignments
-    .filter(({ worker }, nth, all) => {
-      return !isOnePerMember(spec) || all.findIndex((each) => each.worker === worker) === nth;
+    .filter(({ worker }, index, all) => {
+      return !isOnePerMember(spec) || all.findIndex((each) => each.worker === worker) === index;
     })
-    .map((each) => ({ member: each.worker, placement: explainAssignment(chosen, each) }));
+    .map((each) => ({ member: each.worker, placement: explainAssignment(chosenPlan, each) }));
   if (starts.length === count) return { starts, waiting: null, toAsk: [] };
   const [unplaced] = waiting;
-  const why =
+  const reason =
     unplaced === undefined
       ? onePerMemberReason
-      : (describeShortage(c, spec, hosts, starts) ?? unplaced.why);
+      : (describeShortage(context, spec, hosts, starts) ?? unplaced.why);
   return {
     starts,
-    waiting: `there is no room for ${count - starts.length} more: ${why}`,
+    waiting: `there is no room for ${count - starts.length} more: ${reason}`,
     toAsk: capacityQuestions,
   };
 }
 
 /**
- * Describes the needed and the free capacity after these starts; null if no machine is large enough, or one has sealed
- * its capacity.
+ * Describes the required capacity, and the capacity that is free after these starts. Returns null if no machine is
+ * large enough, or if a large enough machine has sealed its capacity.
  */
 function describeShortage(
-  c: PlacementContext,
+  context: PlacementContext,
   { resources }: DeploymentSpec,
   hosts: readonly Worker[],
   starts: readonly ReplicaStart[],
 ): string | null {
-  const large = hosts.filter(
+  const largeEnoughHosts = hosts.filter(
     ({ total }) => total.cpu >= resources.cpu && total.memoryMb >= resources.memoryMb,
   );
-  const isSealed = large.some(({ address }) => c.members.get(address)?.sealed !== null);
-  if (large.length === 0 || isSealed) return null;
+  const isSealed = largeEnoughHosts.some(
+    ({ address }) => context.members.get(address)?.sealed !== null,
+  );
+  if (largeEnoughHosts.length === 0 || isSealed) return null;
   const formatCapacity = ({ cpu, memoryMb }: Capacity) =>
     `${Math.round(cpu * 100) / 100} CPUs and ${memoryMb} MB`;
-  const free = large.map(({ address, free }) => {
-    const here = starts.filter(({ member }) => member === address).map(() => ({ resources }));
-    return `${formatCapacity(remainingCapacity(free, here))} at ${memberName(c, address)}`;
+  const free = largeEnoughHosts.map(({ address, free }) => {
+    const startsOnHost = starts
+      .filter(({ member }) => member === address)
+      .map(() => ({ resources }));
+    return `${formatCapacity(remainingCapacity(free, startsOnHost))} at ${memberName(context, address)}`;
   });
   return `each needs ${formatCapacity(resources)}; free are ${free.join(", ")}`;
 }
 
-/** Why no member can run or look up an image; null if one can, or none has given a reason. */
+/**
+ * Explains why no member can run or resolve an image. Returns null if some member can, or if no member has reported a
+ * reason.
+ */
 export function explainNoCapableMember(
-  c: Pick<PlacementContext, "members" | "cluster">,
+  context: Pick<PlacementContext, "members" | "cluster">,
 ): string | null {
-  const members = c.cluster.members.flatMap((member) => c.members.get(member) ?? []);
+  const members = context.cluster.members.flatMap((member) => context.members.get(member) ?? []);
   const reasons = members.some(isReady) ? null : formatMemberReasons(members);
-  // Commands give up when all members lack an engine. One that is still starting may have one.
-  const unheard = c.cluster.members.length - members.length;
-  return reasons === null || unheard === 0 ? reasons : `${reasons}; ${unheard} not heard yet`;
+  // CLI commands give up when no member has a container engine. A member that is still starting may have one, so
+  // mention such members.
+  const unreportedCount = context.cluster.members.length - members.length;
+  return reasons === null || unreportedCount === 0
+    ? reasons
+    : `${reasons}; ${unreportedCount} not heard yet`;
 }
 
 function formatMemberReasons(members: readonly Member[]): string | null {
@@ -199,43 +230,50 @@ function formatMemberReasons(members: readonly Member[]): string | null {
   return reasons.length === 0 ? null : `no member can: ${reasons.join("; ")}`;
 }
 
-/** The members that may run it, or why there are none. */
+/** Returns the members that can run a replica of the deployment, or the reason why there are none. */
 function findCandidateHosts(
-  c: PlacementContext,
+  context: PlacementContext,
   { name, spec, generation }: DeploymentToPlace,
-  among: readonly string[],
+  candidateMembers: readonly string[],
   capacityQuestions: Question[],
 ): readonly Worker[] | string {
   const { members: allowed } = spec.constraints;
   const isAllowed = (member: string) => allowed.length === 0 || allowed.includes(member);
-  const members = among.filter(isAllowed).flatMap((member) => c.members.get(member) ?? []);
+  const members = candidateMembers
+    .filter(isAllowed)
+    .flatMap((member) => context.members.get(member) ?? []);
   const ready = members.filter(isReady);
   if (ready.length === 0) {
-    const otherwise =
+    const defaultReason =
       allowed.length === 0
         ? "no member has said yet what it can run"
         : "none of the members that it may run on is there";
-    return formatMemberReasons(members) ?? otherwise;
+    return formatMemberReasons(members) ?? defaultReason;
   }
-  const assigned = [...c.replicas.entries()].map(([, replica]) => replica).filter(isNotLost);
+  const assigned = [...context.replicas.entries()].map(([, replica]) => replica).filter(isNotLost);
   const workers = ready.flatMap((candidate) => {
-    const own = assigned.filter(({ member }) => member === candidate.member);
+    const memberReplicas = assigned.filter(({ member }) => member === candidate.member);
     const { sealed } = candidate;
-    if (sealed === null) return toWorker(candidate, own);
-    const room = checkSealedRoom(c.verdicts, { ...candidate, sealed }, own, spec.resources);
+    if (sealed === null) return toWorker(candidate, memberReplicas);
+    const room = checkSealedRoom(
+      context.verdicts,
+      { ...candidate, sealed },
+      memberReplicas,
+      spec.resources,
+    );
     if (typeof room === "object") capacityQuestions.push(room);
-    // Sealed capacities cannot be compared, so each counts as just enough.
+    // Sealed capacities cannot be compared, so each such member is treated as having exactly the required capacity.
     return room === true
-      ? toWorker({ ...candidate, capacity: spec.resources }, own, spec.resources)
+      ? toWorker({ ...candidate, capacity: spec.resources }, memberReplicas, spec.resources)
       : [];
   });
   if (workers.length === 0) return "none of the members that could has room, as far as they say";
   const ports = listPublishedPorts(spec);
   const hasRoom = ({ address, replicas }: Worker): boolean => {
-    const taken = assigned.flatMap(({ member, published }) =>
+    const usedPorts = assigned.flatMap(({ member, published }) =>
       member === address ? published : [],
     );
-    if (ports.some((port) => taken.includes(port))) return false;
+    if (ports.some((port) => usedPorts.includes(port))) return false;
     return !isOnePerMember(spec) || replicas?.includes(`${name}/${generation}`) !== true;
   };
   const free = workers.filter(hasRoom);
@@ -245,7 +283,7 @@ function findCandidateHosts(
     : `port ${ports.join(", ")} is taken at each member that could`;
 }
 
-/** @param free the free capacity, if it is known without counting */
+/** @param free the free capacity; by default, it is computed from the assigned replicas */
 function toWorker(
   { member, capacity }: Member,
   assigned: readonly Replica[],
@@ -275,12 +313,12 @@ function remainingCapacity(
   capacity: Capacity | null,
   assigned: readonly Pick<Replica, "resources">[],
 ): Capacity {
-  const left = (resource: keyof Capacity) =>
+  const remaining = (resource: keyof Capacity) =>
     assigned.reduce(
       (free, { resources }) => Math.max(0, free - resources[resource]),
       capacity?.[resource] ?? 0,
     );
-  return { cpu: left("cpu"), memoryMb: left("memoryMb") };
+  return { cpu: remaining("cpu"), memoryMb: remaining("memoryMb") };
 }
 
 const isReady = ({ capacity, sealed, silentMs }: Member): boolean =>
@@ -288,6 +326,6 @@ const isReady = ({ capacity, sealed, silentMs }: Member): boolean =>
 const isNotLost = ({ state }: Replica): boolean => state !== "lost";
 export const listPublishedPorts = ({ ports }: DeploymentSpec): number[] =>
   ports.flatMap(({ published }) => published ?? []);
-/** Whether it allows at most one replica for each member. */
+/** Whether the spec allows at most one replica per member. */
 const isOnePerMember = (spec: DeploymentSpec): boolean =>
   spec.spread === "require" || listPublishedPorts(spec).length > 0 || hasVolumes(spec);

@@ -1,4 +1,4 @@
-/** Applies the events of a contract that orders deployments: each one once, in their order. */
+/** Applies the events of a contract that requests deployments. Each event is applied once, in order. */
 import { type Timer, z } from "../../framework/service.ts";
 import type { ChainEvent } from "../events/handlers.ts";
 import { type Change, parseDeploymentBookEvent } from "./book.ts";
@@ -10,94 +10,105 @@ import { deleteVersions } from "./versions.ts";
 
 /** The source's name in `events`. */
 export const source = "deploymentbook";
-/** The value of `by` for such deployments. */
-const contract = "contract";
-/** A chain only reverts its newest events, and few of them. */
+/** The value of `by` for deployments that the contract requested. */
+const orderedByContract = "contract";
+/** How many undo records are kept. A chain reorganization reverts only the few newest events. */
 const undoableMax = 100;
 
 /** Must not throw: an event whose handler throws would hold up all later ones. */
-export function onOrder(c: DeploymentTables, event: ChainEvent, reconcileTimer: Timer<null>): void {
+export function onOrder(
+  context: DeploymentTables,
+  event: ChainEvent,
+  reconcileTimer: Timer<null>,
+): void {
   const order = parseDeploymentBookEvent(event);
   if (order === null) return;
-  if (event.state === "reverted") revertEvent(c, event.nth);
-  else if (!wasOverruled(c, event, order)) {
-    const desired = resolveOrder(c, order);
+  if (event.state === "reverted") revertEvent(context, event.nth);
+  else if (!wasOverruled(context, event, order)) {
+    const desired = resolveOrder(context, order);
     if (typeof desired === "string") {
       console.warn(`deployments: passed over event ${event.nth} of ${source}: ${desired}`);
       return;
     }
-    recordUndo(c, event, desired);
-    storeDeployment(c, desired.name, desired.deployment);
+    recordUndo(context, event, desired);
+    storeDeployment(context, desired.name, desired.deployment);
   }
-  scheduleReconcile(c, reconcileTimer);
+  scheduleReconcile(context, reconcileTimer);
 }
 
 type DesiredChange = { readonly name: string; readonly deployment: Deployment | null };
 
 /** The change that the order asks for, or why it is skipped. */
-function resolveOrder(c: DeploymentTables, order: Change): DesiredChange | string {
+function resolveOrder(context: DeploymentTables, order: Change): DesiredChange | string {
   if (order.kind === "unreadable") return order.reason;
   const { name } = order;
-  const known = c.deployments.get(name);
+  const existing = context.deployments.get(name);
   if (order.kind === "remove") return { name, deployment: null };
-  if (order.kind === "scale" && known === undefined) return `there is no deployment ${name}`;
+  if (order.kind === "scale" && existing === undefined) return `there is no deployment ${name}`;
   const desired =
     order.kind === "scale"
-      ? { ...known?.spec, replicas: order.replicas }
+      ? { ...existing?.spec, replicas: order.replicas }
       : { ...order.spec, image: order.image, replicas: order.replicas };
-  const read = namedSpec.safeParse({ ...desired, name });
-  if (!read.success) return z.prettifyError(read.error);
-  const { name: _name, ...spec } = read.data;
-  return { name, deployment: buildDeployment(c, name, spec, contract) };
+  const parsed = namedSpec.safeParse({ ...desired, name });
+  if (!parsed.success) return z.prettifyError(parsed.error);
+  const { name: _name, ...spec } = parsed.data;
+  return { name, deployment: buildDeployment(context, name, spec, orderedByContract) };
 }
 
 const undoKey = (nth: number): string => String(nth).padStart(12, "0");
 
 function recordUndo(
-  c: DeploymentTables,
+  context: DeploymentTables,
   { nth, transaction }: ChainEvent,
   desired: DesiredChange,
 ): void {
   const { name, deployment } = desired;
-  const before = c.deployments.get(name) ?? null;
+  const before = context.deployments.get(name) ?? null;
   const isRemoval = deployment === null;
-  c.undoable.set(undoKey(nth), { name, before, isRemoval, transaction, isOverruled: false });
-  for (const [old] of [...c.undoable.entries()].slice(0, -undoableMax)) c.undoable.delete(old);
+  context.undoable.set(undoKey(nth), { name, before, isRemoval, transaction, isOverruled: false });
+  for (const [oldKey] of [...context.undoable.entries()].slice(0, -undoableMax))
+    context.undoable.delete(oldKey);
 }
 
-/** The newest event comes first. So each finds the state before it, unless somebody else has changed it since. */
-function revertEvent(c: DeploymentTables, nth: number): void {
-  const undoable = c.undoable.get(undoKey(nth));
+/**
+ * Events are reverted newest first. So each undo finds the deployment as its event left it, unless somebody else has
+ * changed it since.
+ */
+function revertEvent(context: DeploymentTables, nth: number): void {
+  const undoable = context.undoable.get(undoKey(nth));
   if (undoable === undefined) return;
   const { name, before, isRemoval } = undoable;
-  const deployment = c.deployments.get(name);
-  if (isRemoval ? deployment !== undefined : deployment?.by !== contract) {
-    c.undoable.set(undoKey(nth), { ...undoable, isOverruled: true });
+  const deployment = context.deployments.get(name);
+  if (isRemoval ? deployment !== undefined : deployment?.by !== orderedByContract) {
+    context.undoable.set(undoKey(nth), { ...undoable, isOverruled: true });
     return;
   }
-  c.undoable.delete(undoKey(nth));
+  context.undoable.delete(undoKey(nth));
   storeDeployment(
-    c,
+    context,
     name,
-    before === null ? null : buildDeployment(c, name, before.spec, before.by),
+    before === null ? null : buildDeployment(context, name, before.spec, before.by),
   );
   // Otherwise `rollback` would run a version that the chain has reverted.
-  c.formers.delete(name);
-  // The version before it has a new generation now, and is listed again once that is healthy.
-  const generations = [before, deployment].flatMap((each) => each?.generation ?? []);
-  deleteVersions(c, name, generations);
+  context.formers.delete(name);
+  // The restored version has a new generation now, and is listed again once it is healthy.
+  const generations = [before, deployment].flatMap((version) => version?.generation ?? []);
+  deleteVersions(context, name, generations);
 }
 
-/** Most reverted transactions soon return in another block. Whatever somebody changed after the first time stays. */
+/**
+ * Most reverted transactions are soon included in another block. If somebody changed the deployment after the first
+ * inclusion, that change is kept and the repeated event is skipped.
+ */
 function wasOverruled(
-  c: DeploymentTables,
+  context: DeploymentTables,
   { nth, transaction }: ChainEvent,
   { name }: Change,
 ): boolean {
-  for (const [key, undo] of c.undoable.entries()) {
+  for (const [key, undo] of context.undoable.entries()) {
     if (!undo.isOverruled || undo.transaction !== transaction || undo.name !== name) continue;
-    c.undoable.delete(key);
-    c.undoable.set(undoKey(nth), { ...undo, isOverruled: false });
+    context.undoable.delete(key);
+    context.undoable.set(undoKey(nth), { ...undo, isOverruled: false });
     return true;
   }
   return false;

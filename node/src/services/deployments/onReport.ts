@@ -14,27 +14,30 @@ import {
 } from "./tables.ts";
 import { markUsed } from "./volumes.ts";
 
-/** Maximum number of images per log entry, which also holds their deployments. Members send the rest again. */
+/**
+ * The maximum number of resolved images per log entry, because the entry also contains their deployments. Members
+ * resend the remaining images.
+ */
 const imagesMax = 32;
 
 export function onReport(
-  c: DeploymentTables,
-  by: string,
+  context: DeploymentTables,
+  reporter: string,
   heartbeat: Heartbeat,
   reconcileTimer: Timer<null>,
 ): void {
   const { beat, endpoint, capacity, sealed, reason, replicas, gone, images, silent } = heartbeat;
-  const before = c.members.get(by);
-  const slot = c.cluster.slots[by] ?? null;
-  const name = c.cluster.names?.[by] ?? before?.name;
+  const previous = context.members.get(reporter);
+  const slot = context.cluster.slots[reporter] ?? null;
+  const name = context.cluster.names?.[reporter] ?? previous?.name;
   const boot = parseBootId(beat);
-  const isNewBoot = before === undefined || parseBootId(before.beat) !== boot;
-  const heardSince = isNewBoot ? c.index : before.heardSince;
-  const standing = before?.standing ?? "member";
+  const isNewBoot = previous === undefined || parseBootId(previous.beat) !== boot;
+  const heardSince = isNewBoot ? context.index : previous.heardSince;
+  const standing = previous?.standing ?? "member";
   const reported = {
     slot,
     ...(name === undefined ? {} : { name }),
-    member: by,
+    member: reporter,
     endpoint,
     capacity,
     sealed,
@@ -44,112 +47,117 @@ export function onReport(
     silentMs: 0,
     standing,
   };
-  c.members.set(by, reported);
-  const isChanged =
-    (before?.silentMs ?? lostMs) >= lostMs ||
-    before?.reason !== reason ||
-    before?.sealed?.memoryMb !== sealed?.memoryMb ||
-    before?.capacity?.cpu !== capacity?.cpu ||
-    before?.capacity?.memoryMb !== capacity?.memoryMb;
-  let hasChanged = isChanged;
+  context.members.set(reporter, reported);
+  const hasMemberChanged =
+    (previous?.silentMs ?? lostMs) >= lostMs ||
+    previous?.reason !== reason ||
+    previous?.sealed?.memoryMb !== sealed?.memoryMb ||
+    previous?.capacity?.cpu !== capacity?.cpu ||
+    previous?.capacity?.memoryMb !== capacity?.memoryMb;
+  let hasChanged = hasMemberChanged;
   for (const [replicaKey, report] of Object.entries(replicas)) {
-    const replica = c.replicas.get(replicaKey);
-    // A lost replica was already replaced. What is left of it is stopped, whatever the member says.
-    if (replica?.member !== by || replica.state === "lost") continue;
+    const replica = context.replicas.get(replicaKey);
+    // A lost replica has already been replaced. It is stopped regardless of what the member reports.
+    if (replica?.member !== reporter || replica.state === "lost") continue;
     const state = replica.wanted ? report.state : "stopping";
     const updated = { ...replica, ...report, state, boot: replica.boot ?? boot };
     if (replica.state !== state) {
-      c.replicas.set(replicaKey, { ...updated, sinceMs: c.now });
+      context.replicas.set(replicaKey, { ...updated, sinceMs: context.now });
       const { id, deployment, member } = replica;
-      recordEvent(c, deployment, { replica: id, member, state, text: report.reason });
-      applyHealthReport(c, replica, { ...report, state });
+      recordEvent(context, deployment, { replica: id, member, state, text: report.reason });
+      applyHealthReport(context, replica, { ...report, state });
       hasChanged = true;
-    } else c.replicas.set(replicaKey, updated);
+    } else context.replicas.set(replicaKey, updated);
   }
   for (const replicaKey of gone) {
-    const replica = c.replicas.get(replicaKey);
-    if (replica?.member !== by) continue;
-    // Another boot was heard just before. It may have started the replica since this boot last checked.
+    const replica = context.replicas.get(replicaKey);
+    if (replica?.member !== reporter) continue;
+    // The previous heartbeat came from another boot, which may have started the replica since this boot last checked.
     if (replica.atMostOnce && isNewBoot) continue;
-    c.replicas.delete(replicaKey);
+    context.replicas.delete(replicaKey);
     hasChanged = true;
   }
-  applyVolumeReports(c, by, heartbeat);
+  applyVolumeReports(context, reporter, heartbeat);
   for (const [name, image] of Object.entries(images).slice(0, imagesMax)) {
-    hasChanged = applyImageReport(c, by, name, image) || hasChanged;
+    hasChanged = applyImageReport(context, reporter, name, image) || hasChanged;
   }
-  const hasStandingChanged = updateStandings(c);
-  if (applySilenceReports(c, silent) || hasStandingChanged || hasChanged)
-    scheduleReconcile(c, reconcileTimer);
+  const hasStandingChanged = updateStandings(context);
+  if (applySilenceReports(context, silent) || hasStandingChanged || hasChanged)
+    scheduleReconcile(context, reconcileTimer);
 }
 
 function applyVolumeReports(
-  c: DeploymentTables,
-  by: string,
+  context: DeploymentTables,
+  reporter: string,
   { replicas, deletedVolumes = [] }: Heartbeat,
 ): void {
   for (const [replicaKey, { state, exitCode }] of Object.entries(replicas)) {
-    const replica = c.replicas.get(replicaKey);
-    if (replica?.member === by && (state === "healthy" || exitCode !== null)) markUsed(c, replica);
+    const replica = context.replicas.get(replicaKey);
+    if (replica?.member === reporter && (state === "healthy" || exitCode !== null))
+      markUsed(context, replica);
   }
   for (const key of deletedVolumes) {
-    const volume = c.volumes.get(key);
-    if (volume?.member === by && !volume.wanted) c.volumes.delete(key);
+    const volume = context.volumes.get(key);
+    if (volume?.member === reporter && !volume.wanted) context.volumes.delete(key);
   }
 }
 
 /**
- * Updates each member's standing, because changes on the contract trigger nothing here.
+ * Updates each member's status on the contract. This is done on each heartbeat, because changes on the contract do not
+ * notify this service.
  * @returns whether anything changed
  */
-function updateStandings(c: DeploymentTables): boolean {
-  const { members, departing } = c.cluster;
+function updateStandings(context: DeploymentTables): boolean {
+  const { members, departing } = context.cluster;
   const currentStanding = (member: string): Member["standing"] => {
     if (!members.includes(member)) return "removed";
     return departing.includes(member) ? "departing" : "member";
   };
-  const changed = [...c.members.entries()].flatMap(([, changedMember]) => {
+  const changed = [...context.members.entries()].flatMap(([, changedMember]) => {
     const standing = currentStanding(changedMember.member);
     return standing === changedMember.standing ? [] : [{ ...changedMember, standing }];
   });
-  for (const changedMember of changed) c.members.set(changedMember.member, changedMember);
+  for (const changedMember of changed) context.members.set(changedMember.member, changedMember);
   return changed.length > 0;
 }
 
 function applyHealthReport(
-  c: DeploymentTables,
+  context: DeploymentTables,
   { deployment: name, generation }: Replica,
   replica: Pick<Replica, "state" | "exitCode">,
 ): void {
-  const deployment = c.deployments.get(name);
+  const deployment = context.deployments.get(name);
   if (deployment?.generation !== generation || deployment.wasHealthy) return;
   if (isHealthyOrDone(replica, deployment.spec))
-    c.deployments.set(name, { ...deployment, wasHealthy: true });
+    context.deployments.set(name, { ...deployment, wasHealthy: true });
 }
 
 /** @returns whether anything changed */
 function applyImageReport(
-  c: DeploymentTables,
+  context: DeploymentTables,
   member: string,
   name: string,
   { generation, image, reason }: Heartbeat["images"][string],
 ): boolean {
-  const deployment = c.deployments.get(name);
+  const deployment = context.deployments.get(name);
   if (deployment?.generation !== generation || deployment.image !== null) return false;
-  const isChanged = setWaiting(c, name, reason);
-  if (image !== null) c.deployments.set(name, { ...deployment, image });
+  const isChanged = setWaiting(context, name, reason);
+  if (image !== null) context.deployments.set(name, { ...deployment, image });
   else if (!isChanged) return false;
-  recordEvent(c, name, { member, text: reason ?? `${deployment.spec.image} is ${image}` });
+  recordEvent(context, name, { member, text: reason ?? `${deployment.spec.image} is ${image}` });
   return true;
 }
 
 /** @returns whether anything changed */
-function applySilenceReports(c: DeploymentTables, silent: Heartbeat["silent"]): boolean {
-  const longer = Object.entries(silent).flatMap(([member, { beat, ms }]) => {
-    const known = c.members.get(member);
-    // The reporting member may have seen less than this leader.
-    return known?.beat === beat && ms > known.silentMs ? [{ ...known, silentMs: ms }] : [];
+function applySilenceReports(context: DeploymentTables, silent: Heartbeat["silent"]): boolean {
+  const updatedMembers = Object.entries(silent).flatMap(([member, { beat, ms }]) => {
+    const silentMember = context.members.get(member);
+    // Ignore the report if it is about an older heartbeat than the latest one that this leader has recorded.
+    return silentMember?.beat === beat && ms > silentMember.silentMs
+      ? [{ ...silentMember, silentMs: ms }]
+      : [];
   });
-  for (const member of longer satisfies readonly Member[]) c.members.set(member.member, member);
-  return longer.length > 0;
+  for (const member of updatedMembers satisfies readonly Member[])
+    context.members.set(member.member, member);
+  return updatedMembers.length > 0;
 }

@@ -24,42 +24,44 @@ import {
 } from "./tables.ts";
 import { assignVolumes, findHomes, hasVolumes } from "./volumes.ts";
 
-/** The default time that a unique replica runs on at a member that is cut off. */
+/** By default, an at-most-once replica keeps running for this long after its member is cut off. */
 const defaultStopAfterDisconnectMs = 30_000;
 /**
- * Maximum rows that one reconciliation writes, plus at most those of one more deployment. The log entry has to hold them, whatever
- * members and owners send, or nothing would ever be placed again.
+ * The maximum number of rows that one reconciliation writes. It can be exceeded by the rows of one deployment. The
+ * writes must fit in one log entry regardless of what members and owners send, or no replica would ever be placed
+ * again.
  */
 const changesMax = 200;
 const reasonLengthMax = 1_000;
 
-export function scheduleReconcile(c: DeploymentTables, reconcileTimer: Timer<null>): void {
-  if (c.isLookDue.get() === true) return;
-  c.isLookDue.set(true);
-  c.at(c.now, reconcileTimer, null);
+export function scheduleReconcile(context: DeploymentTables, reconcileTimer: Timer<null>): void {
+  if (context.isLookDue.get() === true) return;
+  context.isLookDue.set(true);
+  context.at(context.now, reconcileTimer, null);
 }
 
 /**
- * @param checkCapacity asks whether members with sealed capacity have room, and then triggers another reconciliation
- * @returns whether another reconciliation is needed: there was more to write than fits, or some replicas were started and more
- * may follow, because members with sealed capacity answer for one at a time
+ * @param checkCapacity the effect that checks whether members with sealed capacity have room, and then triggers another
+ * reconciliation
+ * @returns whether another reconciliation is needed. That is so if the writes did not fit in one entry. It is also so
+ * if only some replicas could start, because sealed capacity is checked for one replica at a time
  */
 export function reconcileAll(
-  c: DeploymentTables,
+  context: DeploymentTables,
   checkCapacity: Effect<readonly Question[]>,
 ): boolean {
-  c.isLookDue.delete();
-  let changes = markLostReplicas(c);
-  for (const [, replica] of c.replicas.entries()) {
+  context.isLookDue.delete();
+  let changes = markLostReplicas(context);
+  for (const [, replica] of context.replicas.entries()) {
     if (changes >= changesMax) return true;
-    if (!replica.wanted || c.deployments.has(replica.deployment)) continue;
-    stop(c, replica);
+    if (!replica.wanted || context.deployments.has(replica.deployment)) continue;
+    stop(context, replica);
     changes += 1;
   }
   let hasMore = false;
-  for (const [, deployment] of c.deployments.entries()) {
+  for (const [, deployment] of context.deployments.entries()) {
     if (changes >= changesMax) return true;
-    const decision = reconcileDeployment(c, deployment, checkCapacity);
+    const decision = reconcileDeployment(context, deployment, checkCapacity);
     changes += decision.changes;
     hasMore ||= decision.hasMore;
   }
@@ -67,87 +69,103 @@ export function reconcileAll(
 }
 
 function reconcileDeployment(
-  c: DeploymentTables,
+  context: DeploymentTables,
   deployment: Deployment,
   checkCapacity: Effect<readonly Question[]>,
 ) {
-  const former = c.formers.get(deployment.name) ?? null;
-  const { step, placed } = decideNextStep(c, deployment, former);
-  for (const replica of step.stop) stop(c, replica);
-  for (const [nth, each] of placed.starts.entries()) startReplica(c, deployment, each, nth);
-  // New replicas come first: those that make room for them must not take it back.
-  const before = { ...deployment, ...former };
-  const restored = placeReplicas(c, before, step.restore);
+  const former = context.formers.get(deployment.name) ?? null;
+  const { step, placed } = decideNextStep(context, deployment, former);
+  for (const replica of step.stop) stop(context, replica);
+  for (const [startIndex, replicaStart] of placed.starts.entries())
+    startReplica(context, deployment, replicaStart, startIndex);
+  // Place the new replicas first, so that restored replicas of the previous version cannot take the capacity that was
+  // freed for them.
+  const previousVersion = { ...deployment, ...former };
+  const restored = placeReplicas(context, previousVersion, step.restore);
   const { length } = placed.starts;
-  for (const [nth, each] of restored.starts.entries()) startReplica(c, before, each, length + nth);
+  for (const [startIndex, replicaStart] of restored.starts.entries())
+    startReplica(context, previousVersion, replicaStart, length + startIndex);
   const toAsk = [...placed.toAsk, ...restored.toAsk];
   for (const { left, ...question } of toAsk)
-    c.verdicts.set(verdictKey(question), { left, hasRoom: null });
-  if (toAsk.length > 0) c.run(checkCapacity, toAsk);
-  // While a question is open, the reason for waiting stays visible.
+    context.verdicts.set(verdictKey(question), { left, hasRoom: null });
+  if (toAsk.length > 0) context.run(checkCapacity, toAsk);
+  // While a capacity check is pending, the reason for waiting stays visible.
   const reason =
     deployment.image === null
-      ? explainUnresolvedImage(c, deployment)
-      : (placed.waiting ?? explainBlockedStart(c, step));
-  const why = reason?.slice(0, reasonLengthMax).toWellFormed() ?? null;
-  const isChanged = setWaiting(c, deployment.name, why);
-  if (isChanged && why !== null) recordEvent(c, deployment.name, { text: `waiting: ${why}` });
+      ? explainUnresolvedImage(context, deployment)
+      : (placed.waiting ?? explainBlockedStart(context, step));
+  const waitingReason = reason?.slice(0, reasonLengthMax).toWellFormed() ?? null;
+  const isChanged = setWaiting(context, deployment.name, waitingReason);
+  if (isChanged && waitingReason !== null)
+    recordEvent(context, deployment.name, { text: `waiting: ${waitingReason}` });
   const started = length + restored.starts.length;
   return {
     changes: step.stop.length + started + toAsk.length + Number(isChanged),
-    hasMore: started > 0 && (why ?? restored.waiting) !== null,
+    hasMore: started > 0 && (waitingReason ?? restored.waiting) !== null,
   };
 }
 
 /** Which replicas stop next, and where new ones start. It changes nothing. */
 export function decideNextStep(
-  c: PlacementContext,
+  context: PlacementContext,
   deployment: Deployment,
   former: PreviousVersion | null,
 ) {
   const isPinnedToHome = hasVolumes(deployment.spec);
-  const remaining = listPossiblyRunning(c, deployment.name).map((replica): Replica => {
-    // An update must not count on a replica that stays with a silent member.
-    return isPinnedToHome && describeSilence(c, replica) !== null
+  const remaining = listPossiblyRunning(context, deployment.name).map((replica): Replica => {
+    // A replica with volumes stays on its member even if that member is silent. An update must not count it as
+    // available.
+    return isPinnedToHome && describeSilence(context, replica) !== null
       ? { ...replica, state: "unhealthy" }
       : replica;
   });
-  const departing = isPinnedToHome ? findHomes(c, deployment).spare : c.cluster.departing;
+  const departing = isPinnedToHome
+    ? findHomes(context, deployment).spare
+    : context.cluster.departing;
   const step = nextStep(deployment, remaining, { former, departing });
-  const placed = placeReplicas(c, deployment, step.start);
+  const placed = placeReplicas(context, deployment, step.start);
   if (placed.waiting === null || placed.starts.length > 0) return { step, placed };
   // A running replica may hold the resources that the next one needs.
   const stepWithoutRoom = nextStep(deployment, remaining, { former, departing, hasRoom: false });
-  return { step: freesRoom(c, deployment, stepWithoutRoom) ? stepWithoutRoom : step, placed };
+  return { step: freesRoom(context, deployment, stepWithoutRoom) ? stepWithoutRoom : step, placed };
 }
 
-/** Members with an engine say why they cannot resolve a tag. Without any, the reason has to come from here. */
-function explainUnresolvedImage(c: DeploymentTables, { name }: Deployment): string | null {
-  const reported = c.waiting.get(name);
+/**
+ * Members that have an engine report why they cannot resolve a tag. If no member has an engine, the reason is generated
+ * here.
+ */
+function explainUnresolvedImage(context: DeploymentTables, { name }: Deployment): string | null {
+  const reported = context.waiting.get(name);
   return reported === undefined || reported.startsWith("no member can: ")
-    ? explainNoCapableMember(c)
+    ? explainNoCapableMember(context)
     : reported;
 }
 
-/** Whether stopping these replicas, besides those that stop anyway, makes room for one more. */
-function freesRoom(c: PlacementContext, deployment: Deployment, { stop }: RolloutStep): boolean {
-  const ending = stop.map(({ id }) => `${deployment.name}/${id}`);
+/** Whether stopping these replicas, in addition to the replicas that are already stopping, makes room for one more. */
+function freesRoom(
+  context: PlacementContext,
+  deployment: Deployment,
+  { stop }: RolloutStep,
+): boolean {
+  const stoppingKeys = stop.map(({ id }) => `${deployment.name}/${id}`);
   const replicas = toRows(
-    [...c.replicas.entries()].filter(([at, { wanted }]) => wanted && !ending.includes(at)),
+    [...context.replicas.entries()].filter(
+      ([replicaKey, { wanted }]) => wanted && !stoppingKeys.includes(replicaKey),
+    ),
   );
-  const { members, verdicts, volumes, cluster } = c;
-  // Any strategy finds room for one if there is some, and the default is the cheapest.
+  const { members, verdicts, volumes, cluster } = context;
+  // Every strategy finds room for a single replica if there is any, so use the default strategy, which is the fastest.
   const strategies = { get: () => undefined };
   const placed = placeReplicas(
     { replicas, members, verdicts, volumes, strategies, cluster },
     deployment,
     1,
   );
-  // A member with sealed capacity is asked once they have stopped.
+  // A member with sealed capacity counts as having room. It is checked once the replicas have stopped.
   return placed.starts.length + placed.toAsk.length > 0;
 }
 
-/** A `Map` has the type of rows too, but its `entries` ignores the prefix. */
+/** Wraps entries as `Rows`. A plain `Map` would satisfy the type, but its `entries` ignores the prefix. */
 function toRows<Row>(entries: readonly [string, Row][]): Rows<Row> {
   const rows = new Map(entries);
   return {
@@ -158,45 +176,49 @@ function toRows<Row>(entries: readonly [string, Row][]): Rows<Row> {
   };
 }
 
-/** Why no more of them can start; null if nothing prevents it. */
+/** Explains why no more replicas can start; null if nothing prevents it. */
 export function explainBlockedStart(
-  c: Pick<PlacementContext, "members">,
+  context: Pick<PlacementContext, "members">,
   { mayRun }: Pick<RolloutStep, "mayRun">,
 ) {
   if (mayRun === null) return null;
-  const where = memberName(c, mayRun.member);
-  return `replica ${mayRun.id} may still run at ${where}, where nothing ends it: this starts when that member is back, or, if its machine is gone for good, when the contract has removed it`;
+  const memberLabel = memberName(context, mayRun.member);
+  return `replica ${mayRun.id} may still run at ${memberLabel}, where nothing ends it: this starts when that member is back, or, if its machine is gone for good, when the contract has removed it`;
 }
 
 /**
- * All replicas that may still run. A lost one has certainly stopped if it was set to stop by itself, and that time has
- * passed.
+ * Returns all replicas that may still be running. A lost replica is excluded if it was configured to stop after a
+ * disconnection, and that time has passed.
  */
-function listPossiblyRunning(c: Pick<PlacementContext, "replicas" | "members">, name: string) {
-  return listReplicas(c, name).filter((replica) => {
-    const silentMs = memberSilenceMs(c, replica.member);
-    // Replicas that are not unique may have been given up early, and their member may be back since.
+function listPossiblyRunning(
+  context: Pick<PlacementContext, "replicas" | "members">,
+  name: string,
+) {
+  return listReplicas(context, name).filter((replica) => {
+    const silentMs = memberSilenceMs(context, replica.member);
+    // A replica without `atMostOnce` may have been marked lost before it stopped, and its member may have returned
+    // since.
     const hasStopped = replica.atMostOnce || silentMs >= certainlyStoppedAfterMs(replica);
     return replica.state !== "lost" || !hasStopped;
   });
 }
 
 function startReplica(
-  c: DeploymentTables,
+  context: DeploymentTables,
   deployment: Deployment,
   { member, placement }: ReplicaStart,
-  nth: number,
+  startIndex: number,
 ) {
   const { name, generation, spec } = deployment;
   const { stopGraceMs } = spec.policy;
-  const id = `${c.index}-${nth}`;
-  c.replicas.set(`${name}/${id}`, {
+  const id = `${context.index}-${startIndex}`;
+  context.replicas.set(`${name}/${id}`, {
     id,
     deployment: name,
     generation,
     member,
     wanted: true,
-    sinceMs: c.now,
+    sinceMs: context.now,
     state: "pending",
     reason: null,
     exitCode: null,
@@ -211,49 +233,50 @@ function startReplica(
       (spec.policy.atMostOnce ? defaultStopAfterDisconnectMs : null),
     placement,
     ...(stopGraceMs !== undefined && { stopGraceMs }),
-    ...(hasVolumes(spec) && { volumes: assignVolumes(c, deployment, { id, member }) }),
+    ...(hasVolumes(spec) && { volumes: assignVolumes(context, deployment, { id, member }) }),
   });
-  recordEvent(c, name, { replica: id, member, state: "pending" });
+  recordEvent(context, name, { replica: id, member, state: "pending" });
 }
 
-export function stop(c: DeploymentTables, replica: Replica): void {
+export function stop(context: DeploymentTables, replica: Replica): void {
   const { deployment, id, member } = replica;
-  const stopping = { ...replica, wanted: false, state: "stopping", sinceMs: c.now } as const;
-  c.replicas.set(`${deployment}/${id}`, stopping);
-  recordEvent(c, deployment, { replica: id, member, state: "stopping" });
+  const stopping = { ...replica, wanted: false, state: "stopping", sinceMs: context.now } as const;
+  context.replicas.set(`${deployment}/${id}`, stopping);
+  recordEvent(context, deployment, { replica: id, member, state: "stopping" });
 }
 
 /**
- * Gives up the replicas of members that were silent for too long. They no longer count, and are stopped when their
- * member is back.
+ * Marks replicas as lost if their member has been silent for too long. Lost replicas no longer count, and are stopped
+ * when their member returns.
  *
- * @returns how many rows it wrote, at most `changesMax`
+ * @returns how many rows were written, at most `changesMax`
  */
-function markLostReplicas(c: DeploymentTables): number {
+function markLostReplicas(context: DeploymentTables): number {
   let changes = 0;
-  for (const [replicaKey, replica] of c.replicas.entries()) {
+  for (const [replicaKey, replica] of context.replicas.entries()) {
     if (changes >= changesMax) break;
     const { member, deployment, id, state, atMostOnce } = replica;
-    const version = findReplicaVersion(c, replica);
+    const version = findReplicaVersion(context, replica);
     if (version !== null && isDone(replica, version.spec)) continue;
-    const isMember = c.cluster.members.includes(member);
+    const isMember = context.cluster.members.includes(member);
     if (state === "lost") {
-      // Nobody will ever report its end. Whoever removes a member is responsible for its machine.
-      if (!isMember && c.replicas.delete(replicaKey)) changes += 1;
+      // A removed member will never report that the replica has stopped. Whoever removes a member is responsible for
+      // its machine.
+      if (!isMember && context.replicas.delete(replicaKey)) changes += 1;
       continue;
     }
-    // Nobody else has its data.
+    // A replica with volumes stays assigned, because no other member has its data.
     if (isMember && replica.wanted && replica.volumes !== undefined) continue;
-    const silentMs = memberSilenceMs(c, member);
-    // The node of a removed member may run for a moment longer.
+    const silentMs = memberSilenceMs(context, member);
+    // The node of a removed member may keep running briefly, so an at-most-once replica still waits for the timeout.
     const hasLeft = !isMember && !atMostOnce;
     if (!hasLeft && silentMs < (atMostOnce ? certainlyStoppedAfterMs(replica) : lostMs)) continue;
     const reason = hasLeft
       ? "its member has left the cluster"
       : `nothing was heard of its member for ${Math.round(silentMs / 1_000)} s`;
-    const lost = { wanted: false, state: "lost", reason, sinceMs: c.now } as const;
-    c.replicas.set(replicaKey, { ...replica, ...lost, urls: [] });
-    recordEvent(c, deployment, { replica: id, member, state: "lost", text: reason });
+    const lost = { wanted: false, state: "lost", reason, sinceMs: context.now } as const;
+    context.replicas.set(replicaKey, { ...replica, ...lost, urls: [] });
+    recordEvent(context, deployment, { replica: id, member, state: "lost", text: reason });
     changes += 1;
   }
   return changes;

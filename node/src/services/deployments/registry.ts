@@ -7,6 +7,9 @@ export function parseRegistry(image: string): string {
   return rest.length > 0 && /[.:]|^localhost$/.test(first) ? first : "index.docker.io";
 }
 
-/** The owner for whom a login is sealed. It only opens for this deployment and registry, and never as variables. */
+/**
+ * The owner string to which a registry login is sealed. It ensures that the login can be decrypted only for this
+ * deployment and registry, and never as environment variables.
+ */
 export const loginOwner = (name: string, image: string): string =>
   `${name}@${parseRegistry(image)}`;

@@ -1,13 +1,16 @@
-/** Decides which replicas to start and stop next, until the wanted state is reached. Pure. */
+/** Decides which replicas to start and stop next in order to reach the desired state. It has no side effects. */
 import type { Deployment, PreviousVersion, Replica } from "./tables.ts";
 
 export type RolloutStep = {
-  /** How many more replicas to start, as far as there is room. */
+  /** How many more replicas to start, if there is room for them. */
   readonly start: number;
-  /** How many more of the former version to start, because it has to serve until the new one can. */
+  /**
+   * How many replicas of the previous version to start, because that version has to serve until the new version is
+   * healthy.
+   */
   readonly restore: number;
   readonly stop: readonly Replica[];
-  /** A replica that has to end before more are started, but may still run; null if there is none. */
+  /** A replica that may still be running, and has to stop before more replicas start; null if there is none. */
   readonly mayRun: Replica | null;
 };
 
@@ -16,61 +19,71 @@ type RolloutContext = {
   readonly former: PreviousVersion | null;
   /** Members that are about to leave. Their replicas are replaced like those of an old version. */
   readonly departing: readonly string[];
-  /** false if no more replicas can be placed. Then, without `maxUnavailable`, one of the old ones makes room. */
+  /**
+   * false if no more replicas can be placed. In that case, if `maxUnavailable` is not set, one old replica is stopped
+   * to make room.
+   */
   readonly hasRoom?: boolean;
 };
 
 /**
- * An update starts one new replica, waits until it is healthy, stops an old one, and so on. So a new image that never
- * gets healthy costs at most `maxUnavailable` of the old ones, which are kept alive meanwhile.
+ * A rolling update starts one new replica, waits until it is healthy, stops an old replica, and repeats. So a new image
+ * that never becomes healthy takes down at most `maxUnavailable` old replicas. The remaining old replicas are kept
+ * running.
  *
- * @param replicas all that may still run
+ * @param replicas all replicas that may still be running
  */
 export function nextStep(
   { spec, generation, image, wasHealthy }: Deployment,
   replicas: readonly Replica[],
   { former, departing, hasRoom = true }: RolloutContext,
 ): RolloutStep {
-  const wanted = replicas.filter((each) => each.wanted);
-  const isCurrent = (each: Replica) =>
-    each.generation === generation && (!departing.includes(each.member) || isDone(each, spec));
-  const [current, old] = [wanted.filter(isCurrent), wanted.filter((each) => !isCurrent(each))];
+  const wanted = replicas.filter((candidate) => candidate.wanted);
+  const isCurrent = (candidate: Replica) =>
+    candidate.generation === generation &&
+    (!departing.includes(candidate.member) || isDone(candidate, spec));
+  const [current, old] = [
+    wanted.filter(isCurrent),
+    wanted.filter((candidate) => !isCurrent(candidate)),
+  ];
   const worstFirst = sortWorstFirst(spec);
   const surplus = worstFirst(current).slice(0, Math.max(0, current.length - spec.replicas));
-  const missing = image === null ? 0 : Math.max(0, spec.replicas - current.length);
-  // A task that was replaced is not started again.
+  const missingCount = image === null ? 0 : Math.max(0, spec.replicas - current.length);
+  // Only a version that always restarts is restored. A one-off task that was replaced is not started again.
   const keepsPreviousVersion = !wasHealthy && former?.spec.policy.restart === "always";
   const previousCount = keepsPreviousVersion ? Math.min(former.spec.replicas, spec.replicas) : 0;
   if (spec.policy.atMostOnce) {
     const stop = image === null ? surplus : [...old, ...surplus];
     const restore = image === null && replicas.length === 0 ? previousCount : 0;
-    if (missing === 0 || replicas.length === 0) {
-      return { start: missing, restore, stop, mayRun: null };
+    if (missingCount === 0 || replicas.length === 0) {
+      return { start: missingCount, restore, stop, mayRun: null };
     }
     const mayRun = replicas.find(({ state }) => state === "lost") ?? null;
     return { start: 0, restore: 0, stop, mayRun };
   }
-  // Until their replacement's image is known, the old ones are all there is.
+  // Until the new image is resolved, no replacement can start, so no old replica may be stopped.
   const maxUnavailable = image === null ? 0 : (spec.update.maxUnavailable ?? (hasRoom ? 0 : 1));
   const availableMin = Math.max(0, spec.replicas - maxUnavailable);
-  // A proven replica that is briefly unhealthy is worth more than a new one that never was healthy.
-  const proven = [former?.generation, ...(wasHealthy ? [generation] : [])];
-  const isUseful = (each: Replica) => each.state === "healthy" || proven.includes(each.generation);
-  const useful = old.filter(isUseful);
-  const useless = image === null && spec.replicas > 0 ? [] : old.filter((each) => !isUseful(each));
-  const healthyCount = current.filter((each) => isHealthyOrDone(each, spec)).length;
-  const serving = useful.length + Math.min(healthyCount, spec.replicas);
-  const spare = worstFirst(useful).slice(0, Math.max(0, serving - availableMin));
-  const restore = Math.max(0, Math.min(previousCount, availableMin) - serving);
-  const left = wanted.length - surplus.length - useless.length - spare.length;
-  const start = Math.max(0, Math.min(missing, spec.replicas + 1 - left - restore));
-  return { start, restore, stop: [...surplus, ...useless, ...spare], mayRun: null };
+  // Prefer a temporarily unhealthy replica of a version that has been healthy to a replica of a version that never was.
+  const provenGenerations = [former?.generation, ...(wasHealthy ? [generation] : [])];
+  const isUseful = (candidate: Replica) =>
+    candidate.state === "healthy" || provenGenerations.includes(candidate.generation);
+  const usefulOld = old.filter(isUseful);
+  const uselessOld =
+    image === null && spec.replicas > 0 ? [] : old.filter((candidate) => !isUseful(candidate));
+  const healthyCount = current.filter((candidate) => isHealthyOrDone(candidate, spec)).length;
+  const servingCount = usefulOld.length + Math.min(healthyCount, spec.replicas);
+  const spareOld = worstFirst(usefulOld).slice(0, Math.max(0, servingCount - availableMin));
+  const restore = Math.max(0, Math.min(previousCount, availableMin) - servingCount);
+  const remainingCount = wanted.length - surplus.length - uselessOld.length - spareOld.length;
+  const start = Math.max(0, Math.min(missingCount, spec.replicas + 1 - remainingCount - restore));
+  return { start, restore, stop: [...surplus, ...uselessOld, ...spareOld], mayRun: null };
 }
 
 type RunState = Pick<Replica, "state" | "exitCode">;
 type Policy = { readonly policy: Pick<Deployment["spec"]["policy"], "restart"> };
 
-/** It ended successfully, and its policy does not restart it. */
+/** Whether the replica exited successfully, and its policy does not restart it. */
 export const isDone = ({ state, exitCode }: RunState, { policy }: Policy): boolean =>
   state === "exited" && exitCode === 0 && policy.restart !== "always";
 
@@ -79,7 +92,7 @@ export const isHealthyOrDone = (replica: RunState, spec: Policy): boolean =>
   replica.state === "healthy" || isDone(replica, spec);
 
 const sortWorstFirst = (spec: Policy) => (replicas: readonly Replica[]) =>
-  // Among equals the newest comes first, because older ones are better proven.
+  // On a tie, the newest replica comes first, because older replicas have been stable for longer.
   [...replicas].sort(
     (a, b) =>
       Number(isHealthyOrDone(a, spec)) - Number(isHealthyOrDone(b, spec)) || b.sinceMs - a.sinceMs,

@@ -1,17 +1,18 @@
 /**
- * Capacity that only members can read. A member publishes it encrypted, the needs of deployments are subtracted in
- * public, and members can decrypt the rest, because they share a secret from dstack.
+ * Encrypts capacity so that only members can read it. A member publishes its capacity encrypted. Anyone can subtract
+ * the requirements of deployments from the ciphertext. Members can decrypt the remainder, because they share a secret
+ * from dstack.
  *
- * It does not provide:
+ * It does not provide integrity. A member may publish any amount, and whoever can write a row can change its content.
+ * Accept rows only from members' reports: anybody else who could get ciphertexts decrypted could learn other members'
+ * amounts.
  *
- * - integrity: a member may publish any amount, and whoever can write a row can change its content. Accept rows only
- *   from members, by their reports: anybody else who had texts decrypted could learn others' amounts from them.
- * - secrecy from those who see which deployments were refused where: each refusal says that there was less, and whoever
- *   may deploy can ask until they know.
+ * It does not provide secrecy from observers who see which deployments were refused at which member. Each refusal
+ * reveals an upper bound, and anyone who may deploy can probe until they know the amount.
  *
- * Subtracting keeps the randomness. New randomness would hide which text was derived from which, and by how much. But
- * that is what a deployment asks for, which is public. Sealing uses new randomness each time, so that nobody sees
- * whether a member has published the same amount again.
+ * Subtraction does not re-randomize the ciphertext. Doing so would hide which ciphertext was derived from which, and by
+ * what amount, but that amount is a deployment's requirement, which is public anyway. Sealing uses fresh randomness
+ * each time, so that nobody can tell whether a member has published the same amount again.
  *
  * @see ElGamal encryption, with the amount as an exponent, over secp256k1
  */
@@ -56,18 +57,18 @@ export function add(sealed: string, amount: number): string {
   return sealed.slice(0, pointDigits) + masked.add(amountToPoint(amount)).toHex();
 }
 
-/** Like `add`. It may subtract more than there is. */
+/** Like `add`, but subtracts. The result may be negative. */
 export function subtract(sealed: string, amount: number): string {
   return add(sealed, -amount);
 }
 
 /**
- * Takes some 5 ms of work, in its own turn of the event loop.
+ * Decrypts an amount. This takes about 5 ms, in a separate turn of the event loop. Rejects with an Error for an invalid
+ * sealed amount.
  *
  * @param secret 32 bytes, hex
- * @returns below 0 if more was subtracted than there was; null if it is beyond 2^24 either way, or sealed to another
- * key
- * Rejects with an Error for an invalid sealed amount
+ * @returns the amount, which is negative if too much was subtracted; null if its magnitude exceeds 2^24, or if it was
+ * sealed to another key
  */
 export async function openAmount(secret: string, sealed: string): Promise<number | null> {
   await endOfTurn();

@@ -1,6 +1,7 @@
 /**
- * Whether members with sealed capacity have room. Used capacity is subtracted from the published amounts in public. An
- * effect compares the rest inside an enclave, and the state only gets yes or no.
+ * Checks whether members with sealed capacity have room. The used capacity is subtracted from the published ciphertexts
+ * without decrypting them. An effect decrypts and compares the remainder inside an enclave, and only a yes or no is
+ * stored in the replicated state.
  */
 
 import { z } from "../../framework/service.ts";
@@ -9,7 +10,7 @@ import { sealedCapacity, type verdict } from "./sealedCapacity/schema.ts";
 import { derivePublicKey, openAmount, sealAmount, subtract } from "./sealedCapacity.ts";
 import type { Capacity, Member, Replica } from "./tables.ts";
 
-/** The name of the secret to which they are sealed. */
+/** The name of the secret to which capacities are sealed. */
 export const capacityKey = "capacity";
 
 const toHundredths = (cpu: number): number => Math.round(cpu * 100);
@@ -37,42 +38,46 @@ export const verdictKey = ({ member, needs }: Pick<Question, "member" | "needs">
   `${member}/${needs.cpu}/${needs.memoryMb}`;
 
 /**
- * @param held the replicas that the member already has
- * @returns whether it has room for one more, or the question that has to be asked
+ * @param assignedReplicas the replicas that the member already has
+ * @returns whether the member has room for one more replica, or the capacity check that has to run first
  */
 export function checkSealedRoom(
   verdicts: Rows<Verdict>,
   { member, sealed }: Pick<Member, "member"> & { readonly sealed: Sealed },
-  held: readonly Replica[],
+  assignedReplicas: readonly Replica[],
   needs: Capacity,
 ): boolean | Question {
   const sum = (resource: keyof Capacity) =>
-    held.reduce((all, { resources }) => all + resources[resource], 0);
+    assignedReplicas.reduce((total, { resources }) => total + resources[resource], 0);
   const left = {
     cpu: subtract(sealed.cpu, toHundredths(sum("cpu"))),
     memoryMb: subtract(sealed.memoryMb, sum("memoryMb")),
   };
   const question = { member, needs, left };
-  const known = verdicts.get(verdictKey(question));
-  if (known?.left.cpu !== left.cpu || known.left.memoryMb !== left.memoryMb) return question;
-  return known.hasRoom ?? false;
+  const storedVerdict = verdicts.get(verdictKey(question));
+  if (storedVerdict?.left.cpu !== left.cpu || storedVerdict.left.memoryMb !== left.memoryMb)
+    return question;
+  return storedVerdict.hasRoom ?? false;
 }
 
-/** Answers the questions, as an effect. @param secret the same as for `sealCapacity` */
+/**
+ * Runs the capacity checks. It is called from an effect.
+ * @param secret the same as for `sealCapacity`
+ */
 export async function evaluateCapacityQuestions(
   questions: readonly Question[],
   secret: string,
 ): Promise<readonly (Question & { readonly hasRoom: boolean })[]> {
   const verdicts = [];
-  for (const each of questions) {
-    const { needs, left } = each;
-    // A text that cannot be opened means no room. Otherwise the question would be asked for ever.
+  for (const capacityQuestion of questions) {
+    const { needs, left } = capacityQuestion;
+    // A ciphertext that cannot be decrypted counts as no room. Otherwise the check would be repeated forever.
     const [cpu, memoryMb] = await Promise.all([
       openAmount(secret, left.cpu).catch(() => null),
       openAmount(secret, left.memoryMb).catch(() => null),
     ]);
     const hasRoom = (cpu ?? -1) >= toHundredths(needs.cpu) && (memoryMb ?? -1) >= needs.memoryMb;
-    verdicts.push({ ...each, hasRoom });
+    verdicts.push({ ...capacityQuestion, hasRoom });
   }
   return verdicts;
 }

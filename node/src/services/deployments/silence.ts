@@ -2,7 +2,9 @@
 import type { Rows } from "../../framework/tables.ts";
 import type { Member, Replica } from "./tables.ts";
 
-/** After this long without a heartbeat, a member gets no new replicas, and its own are started elsewhere. */
+/**
+ * After this long without a heartbeat, a member gets no new replicas, and its existing replicas are started elsewhere.
+ */
 export const lostMs = 10_000;
 /** Time that a member's engine may need to stop a container. */
 const endingMs = 20_000;
@@ -13,20 +15,28 @@ export function memberSilenceMs({ members }: Members, member: string): number {
   return members.get(member)?.silentMs ?? 0;
 }
 
-/** So long after its member was last heard, a replica has certainly ended; infinite if nothing ends it there. */
+/**
+ * How long after its member's last heartbeat a replica has certainly stopped. Infinite if the replica is not configured
+ * to stop after a disconnection.
+ */
 export function certainlyStoppedAfterMs({ stopAfterDisconnectMs }: Replica): number {
   return (stopAfterDisconnectMs ?? Number.POSITIVE_INFINITY) + endingMs;
 }
 
-/** Whether clients should be sent to it. At a silent member it may serve until its time to stop is over. */
-export function isServing(c: Members, replica: Replica): boolean {
+/**
+ * Whether clients should be sent to the replica. On a silent member, a replica counts as serving until its
+ * disconnection timeout has passed.
+ */
+export function isServing(tables: Members, replica: Replica): boolean {
   const { state, member, stopAfterDisconnectMs } = replica;
-  return state === "healthy" && memberSilenceMs(c, member) < (stopAfterDisconnectMs ?? lostMs);
+  return state === "healthy" && memberSilenceMs(tables, member) < (stopAfterDisconnectMs ?? lostMs);
 }
 
-/** @returns null unless its member is silent, and the replica is not replaced yet */
-export function describeSilence(c: Members, replica: Replica): string | null {
-  const silentMs = memberSilenceMs(c, replica.member);
+/**
+ * @returns a description if the replica's member is silent and the replica has not been replaced yet; otherwise null
+ */
+export function describeSilence(tables: Members, replica: Replica): string | null {
+  const silentMs = memberSilenceMs(tables, replica.member);
   const hasSucceeded = replica.exitCode === 0;
   if (silentMs < lostMs || !replica.wanted || hasSucceeded) return null;
   const silence = `its member has been silent for ${Math.round(silentMs / 1_000)} s`;

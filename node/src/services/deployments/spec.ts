@@ -31,7 +31,10 @@ const hostName = z
 const textWithoutNul = z.string().regex(/^[^\0]*$/, "expected no NUL");
 const boundedList = <Item extends z.ZodType>(item: Item, limit = 64) => z.array(item).max(limit);
 
-/** For programs that start as root and continue as another user. None of them reaches outside a container. */
+/**
+ * Linux capabilities for programs that start as root and then switch to another user. None of them has any effect
+ * outside the container.
+ */
 export const capabilities = [
   "CHOWN",
   "DAC_OVERRIDE",
@@ -45,7 +48,7 @@ export const capabilities = [
 const healthTiming = {
   everyMs: z.int().min(100).max(3_600_000).default(5_000),
   timeoutMs: z.int().min(100).max(60_000).default(2_000),
-  /** After so many failures in a row, it is unhealthy and is restarted. */
+  /** After this many consecutive failures, the replica is unhealthy and is restarted. */
   failuresMax: z.int().min(1).max(100).default(3),
   /** Failures within this time after the start do not count. */
   startMs: z.int().min(0).max(3_600_000).default(30_000),
@@ -56,7 +59,7 @@ const health = z.discriminatedUnion("kind", [
     kind: z.literal("http"),
     port,
     path: urlPath.default("/"),
-    /** The header `Host`, for a server that answers only to its own name. */
+    /** The `Host` header, for a server that responds only to its own host name. */
     host: hostName.optional(),
     ...healthTiming,
   }),
@@ -72,9 +75,9 @@ export type Health = z.output<typeof health>;
 
 /** Each variable costs the leader some time in every reconciliation. */
 const variablesMax = 500;
-/** Engines return the whole command of each container whenever they list them. */
+/** Limited because engines include each container's whole command in every container list. */
 const commandBytesMax = 32_768;
-/** For the whole specification, so that many deployments fit into one log entry. */
+/** The size limit for the whole spec, so that many deployments fit into one log entry. */
 const specBytesMax = 131_072;
 
 /** Engines mount their own files there, so these cannot be folders. */
@@ -82,10 +85,10 @@ const engineFiles = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
 const expectedImage = "expected an image, such as nginx@sha256:… or nginx:1.29";
 
 /**
- * Defines a replica's container. If it changes, the containers are replaced.
+ * Defines a replica's container. If the template changes, the containers are replaced.
  *
- * A field that is added to a release is optional and has no default. So deployments without it keep their stored
- * bytes and their `templateHash`, and members of that release can read them.
+ * A field that a new release adds must be optional and have no default. Deployments without the field then keep their
+ * stored bytes and their `templateHash`, and members of the previous release can still read them.
  */
 const template = {
   image: z
@@ -97,7 +100,10 @@ const template = {
     ),
   /** Replaces the image's own command, which its entrypoint gets as arguments. */
   command: boundedList(textWithoutNul.max(16_384)).default([]),
-  /** Replaces the image's entrypoint, and then its command is dropped too. Empty: the image's own. */
+  /**
+   * Replaces the image's entrypoint, which also drops the image's command. If empty, the image's own entrypoint is
+   * used.
+   */
   entrypoint: boundedList(textWithoutNul.max(16_384)).optional(),
   env: z
     .record(
@@ -108,14 +114,17 @@ const template = {
     .default({}),
   /** More variables, which only members can read. They take precedence over `env`. */
   sealedEnv: sealedSchema("deploy --secret").nullable().default(null),
-  /** A replica without ports has no network. `published`: on the member; null for any free port. */
+  /** A replica without ports has no network. `published` is the port on the member; null picks any free port. */
   ports: boundedList(
     z.strictObject({ port, published: port.nullable().default(null) }),
     16,
   ).default([]),
-  /** Whether it may open connections to the outside. */
+  /** Whether the replica may open outbound connections. */
   egress: z.boolean().default(false),
-  /** Deployments that it connects to: `NAME.cluster` leads to its member's fronts. */
+  /**
+   * The deployments that the replica connects to. In the container, `NAME.cluster` resolves to the front ports of the
+   * replica's member.
+   */
   uses: boundedList(deploymentName, 16).optional(),
   resources: z
     .strictObject({
@@ -123,11 +132,14 @@ const template = {
       memoryMb: z.int().min(6).max(16_777_216).default(256),
     })
     .prefault({}),
-  /** Folders that it may write to. They are in memory, count towards its limit, and are lost with the container. */
+  /**
+   * Folders that the container may write to. They are in memory, count towards its memory limit, and are lost with the
+   * container.
+   */
   writable: boundedList(folder).default([]),
   /** Like `writable`, but programs and libraries in them may be run. It may name `/tmp`. */
   executable: boundedList(folder).optional(),
-  /** Folders on its member's disk, which outlast the container. The replica stays with that member. */
+  /** Folders on the member's disk that outlive the container. A replica with volumes stays on that member. */
   volumes: boundedList(z.strictObject({ name: volumeName, path: folder }), 8).optional(),
   capabilities: boundedList(z.enum(capabilities)).default([]),
   health: health.nullable().default(null),
@@ -140,29 +152,38 @@ const fields = z.strictObject({
   ...template,
   /** Every member listens at `at`, and passes connections to `port` of a healthy replica. */
   front: boundedList(z.strictObject({ port, at: port }), 16).optional(),
-  /** A login at the image's registry, which only members can read. A new one replaces no replicas. */
+  /** A login for the image's registry, which only members can read. Changing it does not replace any replicas. */
   registryAuth: sealedSchema("deploy --registry-auth").nullable().default(null),
   constraints: z
     .strictObject({
-      /** The wallets of the only members that it may run on; empty for any member. */
+      /** Restricts the deployment to the members with these wallets. If empty, any member may run it. */
       members: boundedList(address).default([]),
     })
     .prefault({}),
-  /** Replicas go to different members where possible. With `require`, they wait for one instead. */
+  /**
+   * Replicas are placed on different members where possible. With `require`, a replica waits instead of sharing a
+   * member.
+   */
   spread: z.enum(["prefer", "require"]).default("prefer"),
   update: z
     .strictObject({
-      /** How many replicas may be missing during an update; null: one if ports are published, else none. */
+      /**
+       * How many replicas may be unavailable during an update. If null, this is 1 if ports are published, and otherwise
+       * 0.
+       */
       maxUnavailable: z.int().min(0).max(100).nullable().default(null),
     })
     .prefault({}),
   policy: z
     .strictObject({
-      /** Never run two at a time, whatever fails. A replacement waits until the previous one has certainly stopped. */
+      /**
+       * Never run two replicas at the same time, whatever fails. A replacement waits until the previous replica has
+       * certainly stopped.
+       */
       atMostOnce: z.boolean().default(false),
       /**
-       * After so long without hearing the others, a member stops its own replica; null: it lets it run, or stops it
-       * after 30 s if there may be only one.
+       * A member stops its replica after being disconnected from the cluster for this long. If null, the replica keeps
+       * running, except that an `atMostOnce` replica is stopped after 30 s.
        */
       stopAfterDisconnectMs: z.int().min(5_000).max(86_400_000).nullable().default(null),
       restart: z.enum(["always", "on-failure", "never"]).default("always"),
@@ -182,9 +203,9 @@ const variables = fields.shape.env.unwrap();
 const requestSchema = fields.extend({
   env: z
     .preprocess((input: z.input<typeof variables>, { addIssue }) => {
-      // `z.record` would silently drop it.
-      const isLost = input instanceof Object && Object.hasOwn(input, "__proto__");
-      if (isLost) addIssue("expected variables with other names than __proto__");
+      // `z.record` would silently drop a key named `__proto__`.
+      const hasProtoKey = input instanceof Object && Object.hasOwn(input, "__proto__");
+      if (hasProtoKey) addIssue("expected variables with other names than __proto__");
       return input;
     }, variables)
     .default({}),
@@ -206,40 +227,46 @@ function checkCombinations(spec: DeploymentSpec, { addIssue }: z.RefinementCtx):
     refuse("replicas", "expected at most 1 with policy.atMostOnce");
   }
   const { writable, executable = [], volumes = [] } = spec;
-  const onDisk = volumes.map(({ path }) => path);
-  for (const [field, folders] of Object.entries({ writable, executable, volumes: onDisk })) {
+  const volumePaths = volumes.map(({ path }) => path);
+  for (const [field, folders] of Object.entries({ writable, executable, volumes: volumePaths })) {
     if (folders.some((path) => posix.normalize(path) !== path)) {
-      // Engines resolve such paths, which could lead to a folder that no workload may have.
+      // Engines normalize such paths, so they could lead to a folder that is forbidden for workloads.
       refuse(field, "expected folders without //, /./ and /../");
     }
     const file = folders.find((path) => engineFiles.includes(path));
     if (file !== undefined) refuse(field, `expected folders: ${file} is a file`);
   }
   for (const problem of findVolumeProblems(spec)) refuse("volumes", problem);
-  const published = ports.flatMap((each) => each.published ?? []);
-  const own = ports.map((each) => each.port);
-  if (new Set(published).size < published.length || new Set(own).size < own.length) {
+  const published = ports.flatMap((portEntry) => portEntry.published ?? []);
+  const containerPorts = ports.map((portEntry) => portEntry.port);
+  if (
+    new Set(published).size < published.length ||
+    new Set(containerPorts).size < containerPorts.length
+  ) {
     refuse("ports", "expected each port once");
   }
   const { front = [] } = spec;
   if (new Set(front.map(({ at }) => at)).size < front.length)
     refuse("front", "expected each `at` once");
-  if (front.some((each) => !own.includes(each.port)))
+  if (front.some((portEntry) => !containerPorts.includes(portEntry.port)))
     refuse("front", "expected each `port` among the ports");
-  if (health !== null && health.kind !== "exec" && !own.includes(health.port)) {
+  if (health !== null && health.kind !== "exec" && !containerPorts.includes(health.port)) {
     refuse("health.port", "expected one of the ports");
   }
 }
 
 function* findVolumeProblems({ volumes = [], writable, executable = [], update }: DeploymentSpec) {
-  const resolved = (path: string) => posix.resolve("/", path);
-  const paths = volumes.map(({ path }) => resolved(path));
+  const toAbsolutePath = (path: string) => posix.resolve("/", path);
+  const paths = volumes.map(({ path }) => toAbsolutePath(path));
   const names = volumes.map(({ name }) => name);
   if (new Set(names).size < names.length || new Set(paths).size < paths.length) {
     yield "expected each name and each path once";
   }
-  const both = [...writable, ...executable].find((path) => paths.includes(resolved(path)));
-  if (both !== undefined) yield `expected ${both} either in memory or on a volume`;
+  const conflictingPath = [...writable, ...executable].find((path) =>
+    paths.includes(toAbsolutePath(path)),
+  );
+  if (conflictingPath !== undefined)
+    yield `expected ${conflictingPath} either in memory or on a volume`;
   if (volumes.length > 0 && update.maxUnavailable === 0) {
     yield "expected update.maxUnavailable above 0: a replica ends before the next one gets its volumes";
   }
@@ -249,23 +276,26 @@ export const deploymentSpec = requestSchema.superRefine(checkCombinations);
 export const namedSpec = requestSchema
   .extend({ name: deploymentName })
   .superRefine(checkCombinations);
-/** For `POST /deploy`. Whether it is valid depends on what already exists. */
+/**
+ * For `POST /deploy`. Combinations of fields are not checked here, because the fields are merged with the existing
+ * deployment first.
+ */
 export const shortSpec = requestSchema.extend({ name: deploymentName.optional() });
 
-/** Groups in which a client can set a single field. */
+/** Nested objects that are merged field by field, so that a client can set a single field in them. */
 export const groups = ["resources", "constraints", "update", "policy"] as const;
 type SpecInput = z.input<typeof deploymentSpec>;
 
-/** The client's fields, merged over the existing ones; `before` is undefined if there are none. */
+/** Merges the client's fields over the existing spec. `existing` is undefined for a new deployment. */
 export function mergeFields(
-  before: DeploymentSpec | undefined,
+  existing: DeploymentSpec | undefined,
   input: Partial<SpecInput>,
 ): Partial<SpecInput> {
-  const merged = groups.map((group) => [group, { ...before?.[group], ...input[group] }]);
-  return { ...before, ...input, ...Object.fromEntries(merged) };
+  const merged = groups.map((group) => [group, { ...existing?.[group], ...input[group] }]);
+  return { ...existing, ...input, ...Object.fromEntries(merged) };
 }
 
-/** Two equal templates mean the same containers. */
+/** Whether two templates are equal, and so produce the same containers. */
 export function sameTemplate(a: Template, b: Template): boolean {
   return JSON.stringify(templateSchema.parse(a)) === JSON.stringify(templateSchema.parse(b));
 }

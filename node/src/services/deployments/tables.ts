@@ -26,9 +26,12 @@ const deployment = z.object({
   generation: z.int(),
   createdMs: time,
   changedMs: time,
-  /** A user of the store, or `contract`; null for anyone else. */
+  /** Who made the last change: a user of the store, or `contract`; null for anyone else. */
   by: z.string().nullable(),
-  /** Whether a replica of this template was ever healthy. Only then may it replace others. */
+  /**
+   * Whether a replica of this template has ever been healthy. Only then may the template's replicas replace older
+   * replicas.
+   */
   wasHealthy: z.boolean().default(true),
 });
 export type Deployment = z.output<typeof deployment>;
@@ -43,16 +46,16 @@ export type PreviousVersion = z.output<typeof former>;
 const version = former.extend({
   /** Counts a deployment's healthy versions, from 1. */
   number: z.int(),
-  /** When the deployment was created. It tells the deployment from an earlier one with the same name. */
+  /** When the deployment was created. This distinguishes the deployment from an earlier one with the same name. */
   createdMs: time,
-  /** When it was asked for, and by whom; null if that was not stored. */
+  /** When this version was requested, and by whom; null if that was not stored. */
   changedMs: time.nullable(),
   by: z.string().nullable(),
 });
 export type Version = z.output<typeof version>;
 
 const volume = z.object({
-  /** Its name, and the id of its first replica. */
+  /** The volume's name, followed by the id of its first replica. */
   id: z.string(),
   deployment: deploymentName,
   name: z.string(),
@@ -63,7 +66,7 @@ const volume = z.object({
   createdMs: time,
   /** Whether a replica has run with it, so that it may hold data. */
   wasUsed: z.boolean(),
-  /** false while its member is to delete it, and to report that. */
+  /** false once the volume is marked for deletion, until its member reports that it is deleted. */
   wanted: z.boolean(),
 });
 export type Volume = z.output<typeof volume>;
@@ -77,9 +80,9 @@ export type State = (typeof states)[number];
 const url = z.object({ port: z.int(), url: z.string() });
 const reportedFields = {
   state: z.enum(states),
-  /** The reason for the state, in words; null if there is nothing to say. */
+  /** A human-readable reason for the state; null if there is none. */
   reason: z.string().max(2_048).nullable(),
-  /** The exit code if it ended by itself; null if it did not, or nobody knows. */
+  /** The exit code if the container exited by itself; null if it did not, or if the code is unknown. */
   exitCode: z.int().nullable().default(null),
   restarts: z.int().min(0),
   /** Where clients reach its ports. */
@@ -92,17 +95,23 @@ const replica = z.object({
   generation: z.int(),
   /** Its member's wallet. */
   member: z.string(),
-  /** false while its member is to stop it, and to report that. */
+  /** false once the replica is asked to stop, until its member reports that it is gone. */
   wanted: z.boolean(),
   sinceMs: time,
   /** The replica keeps this as it was assigned, even if its deployment has changed since. */
   resources: z.object({ cpu: z.number(), memoryMb: z.number() }),
   published: z.array(z.int()),
-  /** Its member stops it after so long without hearing the others; null if it runs on. */
+  /**
+   * The member stops the replica after being disconnected from the cluster for this long; null if the replica keeps
+   * running.
+   */
   stopAfterDisconnectMs: z.number().nullable(),
-  /** Nothing replaces it before it has certainly ended. */
+  /** Whether a replacement must wait until this replica has certainly stopped. */
   atMostOnce: z.boolean(),
-  /** The boot of its member that started it. If it must be unique, no other may. null: none yet; "": unknown. */
+  /**
+   * The id of the boot that started the replica. No other boot may start an at-most-once replica. null means not
+   * started yet, and "" means unknown.
+   */
   boot: z.string().nullable().default(""),
   /** The ids of its volumes; absent if it has none. */
   volumes: z.array(z.string()).optional(),
@@ -122,25 +131,27 @@ export type Capacity = z.output<typeof machine>;
 const member = z.object({
   /** Its slot on the contract; null if the leader did not see it there. */
   slot: z.int().nullable().default(null),
-  /** The name of its token. Leaders of earlier releases leave it out. */
+  /** The name of the member's membership token. Leaders of earlier releases omit it. */
   name: z.string().optional(),
   /** Its wallet. */
   member: z.string(),
-  /** Its URL for clients. Members and leaders of e48c7c7e leave it out. */
+  /** The member's URL for clients. Members and leaders that run commit e48c7c7e omit it. */
   endpoint: z.string().optional(),
   /** The capacity of its machine for workloads; null if it has no engine, or publishes it only sealed. */
   capacity: machine.nullable(),
-  /** The same, readable only by members. */
+  /** The capacity in encrypted form, which only members can read. */
   sealed: sealedCapacity.nullable().default(null),
   /** Why it has no capacity, or what is wrong with it. */
   reason: z.string().max(2_048).nullable(),
   /** Changes with each heartbeat: `BOOT/NTH`. */
   beat: z.string(),
-  /** The log index at which this boot was first heard after another one. */
+  /** The log index of this boot's first heartbeat since the last heartbeat of a different boot. */
   heardSince: z.int().default(0),
-  /** How long another member has seen no newer beat, by its own monotonic clock. */
+  /**
+   * How long another member has seen no newer heartbeat from this member, measured on the observer's monotonic clock.
+   */
   silentMs: z.number().min(0),
-  /** Its standing on the contract, at the last reconciliation. */
+  /** The member's status on the contract, as of the last reconciliation. */
   standing: z.enum(["member", "departing", "removed"]).default("member"),
 });
 export type Member = z.output<typeof member>;
@@ -151,7 +162,9 @@ const undoable = z.object({
   /** Whether the order removed the deployment. */
   isRemoval: z.boolean().default(false),
   transaction: z.string().default(""),
-  /** The chain reverted the order, but somebody had changed its result. So that stayed. */
+  /**
+   * Whether the chain reverted the order after somebody had changed the deployment again. That later change was kept.
+   */
   isOverruled: z.boolean().default(false),
 });
 
@@ -168,22 +181,25 @@ export const deploymentTables = {
   ...onChain,
   strategies,
   deployments: table(deployment, guarded),
-  /** Keyed by deployment: why replicas are missing. Separate, because it changes often, and deployments may be long. */
+  /**
+   * Keyed by deployment: why replicas are missing. This is a separate table, because it changes often and deployment
+   * rows may be large.
+   */
   waiting: table(z.string(), guarded),
   /** Keyed by deployment: the last other version that was healthy. */
   formers: table(former, guarded),
   /** Keyed by `NAME/` and the version's number. */
   versions: table(version, guarded),
-  /** Keyed by `NAME/ID`. They stay when their deployment is removed. */
+  /** Keyed by `NAME/ID`. Volumes are kept when their deployment is removed. */
   volumes: table(volume, guarded),
   /** Keyed by `NAME/ID`. */
   replicas: table(replica, guarded),
   members: table(member, guarded),
-  /** Keyed by `NAME/` and the log index. */
+  /** The deployments' event history, keyed by `NAME/` and the log index. */
   happenings: table(deploymentEvent, guarded),
-  /** Keyed by the contract's events, the newest last: what they changed, in case the chain reverts them. */
+  /** Undo records, keyed by contract event, newest last: what each event changed, in case the chain reverts it. */
   undoable: table(undoable, guarded),
-  /** Keyed by the member and what a replica needs. */
+  /** Results of checks of sealed capacity, keyed by the member and the replica's resource requirements. */
   verdicts: table(verdict, guarded),
   /** Whether a reconciliation is already scheduled. */
   isLookDue: value(z.boolean(), guarded),
@@ -206,11 +222,11 @@ export const heartbeat = z.object({
   reason: z.string().max(2_048).nullable(),
   /** Changed replicas of this member, by `NAME/ID`. */
   replicas: z.record(z.string(), z.object(reportedFields)),
-  /** Replicas of which nothing is left here. */
+  /** Replicas that have been completely removed from this member. */
   gone: z.array(z.string()),
   /** Volumes that this member has deleted, by `NAME/ID`. */
   deletedVolumes: z.array(z.string()).optional(),
-  /** Keyed by deployment: the image that a tag means, or why this member cannot resolve it. */
+  /** Keyed by deployment: the image that its tag resolves to, or why this member cannot resolve the tag. */
   images: z.record(
     z.string(),
     z.object({
@@ -219,7 +235,7 @@ export const heartbeat = z.object({
       reason: z.string().max(2_048).nullable(),
     }),
   ),
-  /** Members that have been silent since that beat, and for how long. */
+  /** Keyed by silent member: its last heartbeat, and how long ago that heartbeat was seen. */
   silent: z.record(z.string(), z.object({ beat: z.string(), ms: z.number() })),
 });
 export type Heartbeat = z.output<typeof heartbeat>;
@@ -227,38 +243,45 @@ export type HeartbeatReport = Report<Heartbeat>;
 
 /** The version of a deployment from which a replica was made, while it is still stored. */
 export function findReplicaVersion(
-  c: { readonly deployments: Rows<Deployment>; readonly formers: Rows<PreviousVersion> },
+  tables: { readonly deployments: Rows<Deployment>; readonly formers: Rows<PreviousVersion> },
   { deployment: name, generation }: Pick<Replica, "deployment" | "generation">,
 ): Deployment | null {
-  const deployment = c.deployments.get(name);
+  const deployment = tables.deployments.get(name);
   if (deployment === undefined || deployment.generation === generation) return deployment ?? null;
-  const former = c.formers.get(name);
+  const former = tables.formers.get(name);
   return former?.generation === generation ? { ...deployment, ...former } : null;
 }
 
-/** The oldest come first. */
-export function listReplicas(c: { readonly replicas: Rows<Replica> }, name: string) {
-  const all = [...c.replicas.entries(`${name}/`)].map(([, replica]) => replica);
-  return all.sort((a, b) => Number.parseInt(a.id, 10) - Number.parseInt(b.id, 10));
+/** Returns a deployment's replicas, oldest first. */
+export function listReplicas(tables: { readonly replicas: Rows<Replica> }, name: string) {
+  const replicas = [...tables.replicas.entries(`${name}/`)].map(([, replica]) => replica);
+  return replicas.sort((a, b) => Number.parseInt(a.id, 10) - Number.parseInt(b.id, 10));
 }
 
 export function findSlot({ members }: { readonly members: Rows<Member> }, wallet: string) {
   return members.get(wallet)?.slot ?? null;
 }
 
-/** The boot that sent the beat. */
+/** Returns the id of the boot that sent the heartbeat. */
 export const parseBootId = (beat: string): string => beat.split("/")[0] ?? "";
 
-/** A member's name for people, or its wallet if the name is not known. */
-export function memberName(c: { readonly members: Rows<Member> }, wallet: string): string {
-  return c.members.get(wallet)?.name ?? wallet;
+/** A member's display name, or its wallet if the name is not known. */
+export function memberName(tables: { readonly members: Rows<Member> }, wallet: string): string {
+  return tables.members.get(wallet)?.name ?? wallet;
 }
 
-/** @param why replicas of it are missing; null if none are, or they are on their way @returns whether that changed */
-export function setWaiting(c: DeploymentTables, name: string, why: string | null): boolean {
-  if ((c.waiting.get(name) ?? null) === why) return false;
-  if (why === null) c.waiting.delete(name);
-  else c.waiting.set(name, why);
+/**
+ * @param reason why replicas of the deployment are missing; null if none are missing, or if they are already starting
+ * @returns whether the reason changed
+ */
+export function setWaiting(
+  context: DeploymentTables,
+  name: string,
+  reason: string | null,
+): boolean {
+  if ((context.waiting.get(name) ?? null) === reason) return false;
+  if (reason === null) context.waiting.delete(name);
+  else context.waiting.set(name, reason);
   return true;
 }
 
@@ -266,22 +289,23 @@ const eventsMax = 100;
 
 /** Adds an event for `GET /api/v1/deployments/:name/events`, which keeps the last hundred. */
 export function recordEvent(
-  c: DeploymentTables,
+  context: DeploymentTables,
   name: string,
   details: Partial<DeploymentEvent>,
 ): void {
-  // The last replicas end after their deployment, and nobody would ever delete such events.
-  if (!c.deployments.has(name)) return;
-  const all = [...c.happenings.entries(`${name}/`)];
-  for (const [id] of all.slice(0, Math.max(0, all.length + 1 - eventsMax))) {
-    c.happenings.delete(id);
+  // The last replicas stop after their deployment is removed. Their events are dropped, because nothing would ever
+  // delete them.
+  if (!context.deployments.has(name)) return;
+  const events = [...context.happenings.entries(`${name}/`)];
+  for (const [id] of events.slice(0, Math.max(0, events.length + 1 - eventsMax))) {
+    context.happenings.delete(id);
   }
-  const keyPrefix = `${name}/${String(c.index).padStart(15, "0")}`;
-  const nth = all.filter(([id]) => id.startsWith(keyPrefix)).length;
-  const blank = { replica: null, member: null, state: null, text: null };
-  c.happenings.set(`${keyPrefix}-${String(nth).padStart(3, "0")}`, {
-    ...blank,
-    atMs: c.now,
+  const keyPrefix = `${name}/${String(context.index).padStart(15, "0")}`;
+  const nth = events.filter(([id]) => id.startsWith(keyPrefix)).length;
+  const emptyFields = { replica: null, member: null, state: null, text: null };
+  context.happenings.set(`${keyPrefix}-${String(nth).padStart(3, "0")}`, {
+    ...emptyFields,
+    atMs: context.now,
     ...details,
   });
 }

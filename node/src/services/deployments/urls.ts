@@ -13,9 +13,11 @@ export function publishedUrl(endpoint: string, port: number): string {
 }
 
 /**
- * A member that is down needs its port when it returns. Whatever took the port meanwhile would also get its clients.
+ * Refuses to publish a port that belongs to a member. A member that is down needs its port when it returns, and a
+ * workload that took the port would also receive that member's clients.
  *
- * @param endpoint the publishing member's @param addresses all members' addresses, `host:port` each
+ * @param endpoint the URL of the member that publishes the ports
+ * @param addresses all members' addresses, each as `host:port`
  * @throws Error with the port that belongs to a member
  */
 export function requireNotMemberPort(
@@ -23,14 +25,16 @@ export function requireNotMemberPort(
   published: readonly number[],
   addresses: readonly string[],
 ): void {
-  const taken = published.find((port) =>
+  const conflictingPort = published.find((port) =>
     addresses.includes(new URL(publishedUrl(endpoint, port)).host),
   );
-  if (taken === undefined) return;
-  throw new Error(`port ${taken} is a member's own: expected another one in ports.published`);
+  if (conflictingPort === undefined) return;
+  throw new Error(
+    `port ${conflictingPort} is a member's own: expected another one in ports.published`,
+  );
 }
 
-/** Whether only this machine reaches that URL. */
+/** Whether the URL has a loopback host, so that only this machine can reach it. */
 export function isThisMachine(url: string | null): boolean {
   return url !== null && ["127.0.0.1", "localhost", "[::1]"].includes(new URL(url).hostname);
 }

@@ -18,15 +18,15 @@ type ViewTables = {
   readonly members: Rows<Member>;
 };
 
-export function toDeploymentView(c: ViewTables, deployment: Deployment) {
-  const replicas = listReplicas(c, deployment.name);
-  const former = c.formers.get(deployment.name);
-  const views = replicas.map((replica) => toReplicaView(c, replica));
-  const serving = replicas.filter((replica) => isServing(c, replica));
+export function toDeploymentView(tables: ViewTables, deployment: Deployment) {
+  const replicas = listReplicas(tables, deployment.name);
+  const former = tables.formers.get(deployment.name);
+  const views = replicas.map((replica) => toReplicaView(tables, replica));
+  const serving = replicas.filter((replica) => isServing(tables, replica));
   return {
     ...deployment,
-    /** Why replicas are missing; null if none are, or they are on their way. */
-    waiting: c.waiting.get(deployment.name) ?? null,
+    /** Why replicas are missing; null if none are missing, or if they are already starting. */
+    waiting: tables.waiting.get(deployment.name) ?? null,
     /** The image that a rollback would run again; null if no other version was healthy. */
     formerImage: former === undefined ? null : (former.image ?? former.spec.image),
     healthy: views.filter(({ state }) => state === "healthy").length,
@@ -36,44 +36,44 @@ export function toDeploymentView(c: ViewTables, deployment: Deployment) {
   };
 }
 
-export function toReplicaView(c: Pick<ViewTables, "members">, replica: Replica) {
+export function toReplicaView(tables: Pick<ViewTables, "members">, replica: Replica) {
   const { deployment, id, member, generation, wanted, state, reason, restarts, urls } = replica;
   const { exitCode, sinceMs, resources } = replica;
-  const silence = describeSilence(c, replica);
+  const silence = describeSilence(tables, replica);
   return {
     deployment,
     id,
-    slot: findSlot(c, member),
+    slot: findSlot(tables, member),
     member,
-    endpoint: c.members.get(member)?.endpoint ?? null,
+    endpoint: tables.members.get(member)?.endpoint ?? null,
     generation,
     wanted,
     state: silence === null ? state : ("silent" as const),
     reason: silence ?? reason,
     restarts,
-    urls: silence === null || isServing(c, replica) ? urls : [],
+    urls: silence === null || isServing(tables, replica) ? urls : [],
     exitCode,
     sinceMs,
     resources,
-    /** Why its member was chosen; null if a leader of e48c7c7e chose it. */
+    /** Why the replica's member was chosen; null if the leader that chose it ran commit e48c7c7e. */
     placement: replica.placement ?? null,
     volumes: replica.volumes ?? [],
   };
 }
 
 /** Each member's capacity for workloads, unless it is sealed, and how much of it is in use. */
-export function listMachines(c: {
+export function listMachines(tables: {
   readonly replicas: Rows<Replica>;
   readonly members: Rows<Member>;
 }) {
-  const assigned = [...c.replicas.entries()].flatMap(([, replica]) =>
+  const assigned = [...tables.replicas.entries()].flatMap(([, replica]) =>
     replica.state === "lost" ? [] : replica,
   );
-  return [...c.members.entries()].map(
+  return [...tables.members.entries()].map(
     ([, { slot, member, endpoint = null, capacity, sealed, reason, silentMs }]) => {
-      const here = assigned.filter((each) => each.member === member);
+      const memberReplicas = assigned.filter((replica) => replica.member === member);
       const sumUsed = (resource: "cpu" | "memoryMb") =>
-        here.reduce((sum, { resources }) => sum + resources[resource], 0);
+        memberReplicas.reduce((sum, { resources }) => sum + resources[resource], 0);
       const used = { cpu: sumUsed("cpu"), memoryMb: sumUsed("memoryMb") };
       const states = { sealed: sealed !== null, lost: silentMs >= lostMs };
       return { slot, member, endpoint, capacity, used, reason, ...states };
@@ -83,8 +83,8 @@ export function listMachines(c: {
 
 /** Returns `web-shop` for `registry.example/team/web-shop:1.2`. */
 export function deriveDeploymentName(image: string): string {
-  const [last = ""] = image.split("/").pop()?.split(/[:@]/) ?? [];
-  const name = last.toLowerCase().replace(/[^a-z0-9]+/g, "-");
+  const [imageName = ""] = image.split("/").pop()?.split(/[:@]/) ?? [];
+  const name = imageName.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   const parsed = deploymentName.safeParse(name.slice(0, 40).replace(/-$/, ""));
   return parsed.success ? parsed.data : "app";
 }

@@ -10,16 +10,16 @@ import type { ChainEvent } from "./tables.ts";
 export type EncodedLog = { readonly topics: readonly string[]; readonly data: string };
 
 /**
- * Returns events by their first topic, each as "event Paid(address indexed to, uint256 amount)". Events that share a
- * topic, as `Transfer` of ERC-20 and ERC-721 do, have a line each.
+ * Returns event declarations such as "event Paid(address indexed to, uint256 amount)", keyed by their first topic.
+ * Events that share a topic, like `Transfer` in ERC-20 and ERC-721, are joined with one declaration per line.
  *
- * @param items such texts, or the items of an ABI's JSON, of which only the events with a topic of their own count
- * @throws Error if a text is not an event, or if the logs of two events cannot be told apart
+ * @param items declarations as strings, or items of a JSON ABI, of which only non-anonymous events are used
+ * @throws Error if a string is not an event, or if the logs of two events cannot be distinguished
  */
 export function eventsByTopic(items: readonly unknown[]): Readonly<Record<string, string>> {
   const declarations = items
-    .filter((item) => typeof item === "string" || isNamedByTopic(item))
-    // A JSON item may have a hash of its own. Only the hash of its text counts.
+    .filter((item) => typeof item === "string" || isNonAnonymousEvent(item))
+    // A JSON item may carry its own hash. Ignore it, and compute the topic from the declaration.
     .map((item) => (typeof item === "string" ? item : AbiEvent.format(item as AbiEvent.AbiEvent)))
     .map(parseDeclaration);
   const byTopic = Map.groupBy(declarations, ({ name, inputs }) =>
@@ -36,14 +36,21 @@ function formatTupleType(parameters: readonly Parameter[]): string {
   return `(${parameters.map(formatType).join(",")})`;
 }
 
-/** A log's number of topics tells which declaration it has. If two differ only in names, the last one counts. */
+/**
+ * A log's number of topics identifies its declaration. If two declarations differ only in parameter names, the last one
+ * wins.
+ */
 function formatDeclarations(overloads: readonly Declaration[]): string {
   const byCount = new Map<number, Declaration>();
   for (const event of overloads) {
-    const other = byCount.get(countTopics(event));
-    if (other?.inputs.some(({ indexed }, at) => indexed !== event.inputs[at]?.indexed)) {
-      const both = `"${AbiEvent.format(other)}" and "${AbiEvent.format(event)}"`;
-      throw new Error(`logs of ${both} look alike: expected only the one that the contract has`);
+    const existing = byCount.get(countTopics(event));
+    if (
+      existing?.inputs.some(({ indexed }, position) => indexed !== event.inputs[position]?.indexed)
+    ) {
+      const conflictingEvents = `"${AbiEvent.format(existing)}" and "${AbiEvent.format(event)}"`;
+      throw new Error(
+        `logs of ${conflictingEvents} look alike: expected only the one that the contract has`,
+      );
     }
     byCount.set(countTopics(event), event);
   }
@@ -59,10 +66,13 @@ export function listDeclarations(events: Readonly<Record<string, string>>): read
   return Object.values(events).flatMap((lines) => lines.split("\n"));
 }
 
-/** Returns the declaration that fits so many topics, or else the first one. */
+/** Returns the declaration with this number of topics, or else the first declaration. */
 function selectDeclaration(lines: string, topicCount: number): Declaration {
-  const all = lines.split("\n").map(parseDeclaration);
-  return all.find((event) => countTopics(event) === topicCount) ?? (all[0] as Declaration);
+  const declarations = lines.split("\n").map(parseDeclaration);
+  return (
+    declarations.find((event) => countTopics(event) === topicCount) ??
+    (declarations[0] as Declaration)
+  );
 }
 
 /** @param events from `eventsByTopic` */
@@ -70,24 +80,27 @@ export function createLogDecoder(
   events: Readonly<Record<string, string>>,
 ): (log: EncodedLog) => Pick<ChainEvent, "name" | "args" | "mismatch"> {
   // Cached, because parsing such a text takes longer than decoding a log.
-  const known = new Map<string, Declaration>();
+  const declarationCache = new Map<string, Declaration>();
   return (log) => {
     const { 0: topic = "", length } = log.topics;
     const key = `${topic} ${length}`;
-    const event = known.get(key) ?? selectDeclaration(events[topic] ?? "", length);
-    known.set(key, event);
+    const event = declarationCache.get(key) ?? selectDeclaration(events[topic] ?? "", length);
+    declarationCache.set(key, event);
     return { name: event.name, ...decodeArguments(event, log) };
   };
 }
 
-/** How many bytes or items remain of each text, byte string and list: each is tried in turn. */
+/**
+ * Limits on the bytes or items that are kept of each string, byte string and array. They are tried in order until the
+ * data fits.
+ */
 const truncationSteps = [4_096, 1_024, 256, 64];
 
 /**
- * Shortens an event's data to `lengthMax`, by keeping only the start of its texts, byte strings and lists. The result
- * is the same at all members.
+ * Truncates an event's data to `lengthMax`, by keeping only the start of its strings, byte strings and arrays. The
+ * result is the same at all members.
  *
- * @param event its value in `eventsByTopic`
+ * @param event the event's entry in the result of `eventsByTopic`
  * @returns "0x" if the data does not match the ABI
  */
 export function truncateEventData(
@@ -101,9 +114,9 @@ export function truncateEventData(
     requireNoOverlap(types, data);
     const values = AbiParameters.decode(types, data as Hex.Hex) as readonly unknown[];
     for (const bytesMax of truncationSteps) {
-      const starts = values.map((value) => truncateValue(value, bytesMax));
-      const short = AbiParameters.encode(types, starts as never);
-      if (short.length <= lengthMax) return short;
+      const truncatedValues = values.map((value) => truncateValue(value, bytesMax));
+      const truncatedData = AbiParameters.encode(types, truncatedValues as never);
+      if (truncatedData.length <= lengthMax) return truncatedData;
     }
     return "0x";
   } catch {
@@ -113,22 +126,27 @@ export function truncateEventData(
 
 const isInData = ({ indexed }: Parameter): boolean => !indexed;
 
-/** Texts are encoded like byte strings, and may be cut within a character. Without names, tuples decode to lists. */
+/**
+ * Treats strings as byte strings, which have the same encoding, because truncation may split a character. Names are
+ * dropped, so tuples decode to arrays.
+ */
 function asBytes({ type: declared, components }: Parameter): AbiParameters.Parameter {
   const type = declared.replace(/^string/, "bytes").replace(/^function/, "bytes24");
   return components === undefined ? { type } : { type, components: components.map(asBytes) };
 }
 
-/** @param bytesMax bytes to keep of a hex text; 40 keep every value of fixed length whole */
+/** @param bytesMax how many bytes of a hex string to keep. With 40, no fixed-size value is truncated */
 export function truncateValue(value: unknown, bytesMax: number, itemsMax = bytesMax): unknown {
-  const start = (item: unknown) => truncateValue(item, bytesMax, itemsMax);
+  const truncateItem = (item: unknown) => truncateValue(item, bytesMax, itemsMax);
   if (typeof value === "string") return value.slice(0, 2 + 2 * bytesMax).toWellFormed();
-  if (Array.isArray(value)) return value.slice(0, itemsMax).map(start);
+  if (Array.isArray(value)) return value.slice(0, itemsMax).map(truncateItem);
   if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, start(item)]));
+  return Object.fromEntries(
+    Object.entries(value).map(([name, item]) => [name, truncateItem(item)]),
+  );
 }
 
-/** A contract may write anything, which must not hold up later events. */
+/** Never throws, because a contract may emit arbitrary data, and that must not block later events. */
 function decodeArguments(
   event: Declaration,
   { topics, data }: EncodedLog,
@@ -141,11 +159,13 @@ function decodeArguments(
   try {
     const types = event.inputs.filter(isInData).map(asBytes);
     requireNoOverlap(types, data);
-    const inData = types.length === 0 ? [] : [...AbiParameters.decode(types, data as Hex.Hex)];
-    const inTopics = topics.slice(1);
+    const dataValues = types.length === 0 ? [] : [...AbiParameters.decode(types, data as Hex.Hex)];
+    const indexedTopics = topics.slice(1);
     const args = event.inputs.map((input, index) => [
       input.name || index,
-      input.indexed ? topicValue(input, inTopics.shift() ?? "") : asJson(input, inData.shift()),
+      input.indexed
+        ? topicValue(input, indexedTopics.shift() ?? "")
+        : asJson(input, dataValues.shift()),
     ]);
     return { args: Object.fromEntries(args) };
   } catch {
@@ -161,23 +181,25 @@ function topicValue(input: Parameter, topic: string): unknown {
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** @param value decoded by `asBytes`, because the library drops zero bytes at the start of a text */
+/** @param value decoded with the types from `asBytes`, because the library drops leading zero bytes from strings */
 function asJson(parameter: Parameter, value: unknown): unknown {
   const { type, components } = parameter;
   if (type.endsWith("]")) {
     const item = { ...parameter, type: type.slice(0, type.lastIndexOf("[")) };
-    return (value as readonly unknown[]).map((each) => asJson(item, each));
+    return (value as readonly unknown[]).map((element) => asJson(item, element));
   }
   if (components !== undefined) {
-    const parts = components.map((part, at) => asJson(part, (value as readonly unknown[])[at]));
+    const parts = components.map((part, position) =>
+      asJson(part, (value as readonly unknown[])[position]),
+    );
     if (components.some(({ name }) => name === "")) return parts;
-    return Object.fromEntries(components.map(({ name }, at) => [name, parts[at]]));
+    return Object.fromEntries(components.map(({ name }, position) => [name, parts[position]]));
   }
   if (type === "string") return utf8.decode(Hex.toBytes(value as Hex.Hex));
   return typeof value === "bigint" ? String(value) : value;
 }
 
-function isNamedByTopic(item: unknown): boolean {
+function isNonAnonymousEvent(item: unknown): boolean {
   const { type, anonymous } = Object(item) as Partial<AbiEvent.AbiEvent>;
   return type === "event" && anonymous !== true;
 }

@@ -1,7 +1,7 @@
 /**
- * Checks that ABI-encoded data contains each part once, as Solidity writes it.
+ * Checks that the parts of ABI-encoded data do not overlap, which always holds for data that Solidity encodes.
  *
- * A stranger's contract may write offsets that all point to the same bytes. Then some kilobytes decode to gigabytes,
+ * An untrusted contract may emit offsets that all point to the same bytes. A few kilobytes then decode to gigabytes,
  * which would crash every node that reads them.
  */
 import type * as AbiParameters from "ox/AbiParameters";
@@ -10,53 +10,58 @@ type Parameter = AbiParameters.Parameter;
 
 const wordBytes = 32;
 
-/** @param data 0x-hex @throws Error if its parts, laid side by side, would be longer than the data */
+/**
+ * @param data 0x-hex
+ * @throws Error if the total size of the decoded parts exceeds the size of the data
+ */
 export function requireNoOverlap(types: readonly Parameter[], data: string): void {
-  let left = (data.length - 2) / 2;
+  let remainingBytes = (data.length - 2) / 2;
 
   function consume(bytes: number): void {
-    left -= bytes;
-    // Not `left < 0`, because a length of NaN is invalid too.
-    if (!(left >= 0)) throw new Error("its parts overlap: expected each of them once");
+    remainingBytes -= bytes;
+    // Negated instead of using `< 0`, so that a length of NaN is rejected too.
+    if (!(remainingBytes >= 0)) throw new Error("its parts overlap: expected each of them once");
   }
 
-  function numberAt(at: number): number {
-    const digit = 2 + 2 * at;
-    return Number(`0x${data.slice(digit, digit + 2 * wordBytes)}`);
+  function readWord(offset: number): number {
+    const hexOffset = 2 + 2 * offset;
+    return Number(`0x${data.slice(hexOffset, hexOffset + 2 * wordBytes)}`);
   }
 
-  /** Visits parts in a row. Those of variable length have their offset from the row's start here. */
-  function visitRow(parts: readonly Parameter[], start: number): void {
-    let at = start;
+  /**
+   * Visits the components of a tuple. For a dynamic component, the tuple contains its offset from the tuple's start.
+   */
+  function visitTuple(parts: readonly Parameter[], start: number): void {
+    let offset = start;
     for (const part of parts) {
       const size = staticSize(part) ?? wordBytes;
       consume(size);
-      if (staticSize(part) === null) visit(part, start + numberAt(at));
-      at += size;
+      if (staticSize(part) === null) visit(part, start + readWord(offset));
+      offset += size;
     }
   }
 
-  function visit(part: Parameter, at: number): void {
-    const list = parseArrayType(part);
-    if (list === null && "components" in part) {
-      visitRow(part.components, at);
+  function visit(part: Parameter, offset: number): void {
+    const arrayType = parseArrayType(part);
+    if (arrayType === null && "components" in part) {
+      visitTuple(part.components, offset);
       return;
     }
-    const length = list?.length ?? numberAt(at);
-    const start = list !== null && list.length !== null ? at : at + wordBytes;
-    if (list === null) {
+    const length = arrayType?.length ?? readWord(offset);
+    const start = arrayType !== null && arrayType.length !== null ? offset : offset + wordBytes;
+    if (arrayType === null) {
       consume(wordBytes + length);
       return;
     }
-    const size = staticSize(list.item);
-    // Even items of size 0 would take time.
+    const size = staticSize(arrayType.item);
+    // Count at least one byte per item, because even empty items take time to decode.
     consume(length * Math.max(1, size ?? wordBytes));
-    for (let nth = 0; size === null && nth < length; nth += 1) {
-      visit(list.item, start + numberAt(start + nth * wordBytes));
+    for (let index = 0; size === null && index < length; index += 1) {
+      visit(arrayType.item, start + readWord(start + index * wordBytes));
     }
   }
 
-  visitRow(types, 0);
+  visitTuple(types, 0);
 }
 
 function parseArrayType(
@@ -69,10 +74,10 @@ function parseArrayType(
 
 /** The size in bytes; null if it is variable. */
 function staticSize(part: Parameter): number | null {
-  const list = parseArrayType(part);
-  if (list !== null) {
-    const size = staticSize(list.item);
-    return list.length === null || size === null ? null : list.length * size;
+  const arrayType = parseArrayType(part);
+  if (arrayType !== null) {
+    const size = staticSize(arrayType.item);
+    return arrayType.length === null || size === null ? null : arrayType.length * size;
   }
   if (!("components" in part)) return /^(bytes|string)$/.test(part.type) ? null : wordBytes;
   const sizes = part.components.map(staticSize);

@@ -1,6 +1,7 @@
 /**
- * The main events of jobs and workers. They happen in the cluster, not on a chain, and are listed like a contract's
- * under the source `cluster`. Only the last ones are stored: the histories of jobs and workers have all.
+ * The main events of jobs and workers. They happen in the cluster, not on a chain, but are listed like contract events
+ * under the source `cluster`. Only the most recent events are stored here. The histories of jobs and workers have all
+ * of them.
  */
 import { type TimerContext, table, value, z } from "../../framework/service.ts";
 import { newestFirst } from "./tables.ts";
@@ -37,13 +38,18 @@ export type ClusterEventContext = Pick<
 >;
 
 export function recordClusterEvent(
-  c: ClusterEventContext,
+  context: ClusterEventContext,
   name: ClusterEvent["name"],
   args: ClusterEvent["args"],
 ): void {
-  const nth = (c.clusterEventCount.get() ?? 0) + 1;
-  c.clusterEventCount.set(nth);
-  c.clusterEvents.set(newestFirst(clusterSource, nth), { nth, name, args, atMs: c.now });
+  const nth = (context.clusterEventCount.get() ?? 0) + 1;
+  context.clusterEventCount.set(nth);
+  context.clusterEvents.set(newestFirst(clusterSource, nth), {
+    nth,
+    name,
+    args,
+    atMs: context.now,
+  });
   if (nth > storedEventsMax)
-    c.clusterEvents.delete(newestFirst(clusterSource, nth - storedEventsMax));
+    context.clusterEvents.delete(newestFirst(clusterSource, nth - storedEventsMax));
 }

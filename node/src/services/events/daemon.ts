@@ -11,59 +11,72 @@ import type { Block } from "./tables.ts";
 type MemberContext = At<typeof tables>;
 type Tables = Parameters<Parameters<MemberContext["read"]>[0]>[0];
 export type Reports = {
+  /** Asks the cluster to start following the membership contract. */
   readonly begun: Report<null>;
+  /** Reports the blocks and logs that this member has observed after a source's cursor. */
   readonly seen: Report<LogReport>;
+  /** Reports that a chain reorganization has replaced confirmed blocks. */
   readonly gone: Report<Gone>;
 };
 
 /** The source whose cursor also gives the chain's time. */
 export const membership = "membership";
 
-/** Endpoints count calls, so the pauses grow while nothing happens. */
-const pauses = { leastMs: 1_000, mostMs: 10_000, growth: 1.5 } as const;
-/** Shorter pauses while there is more than a report holds: otherwise strangers could delay important events. */
+/**
+ * The minimum and maximum poll interval. RPC providers meter calls, so the interval grows while there are no events.
+ */
+const pollInterval = { leastMs: 1_000, mostMs: 10_000, growth: 1.5 } as const;
+/** Poll faster while the pending events exceed one report, so that spam cannot delay important events. */
 const catchUp = { pauseMs: 100, forMs: 3_000 } as const;
-/** The longest pause if only the cluster's own contract is followed. */
+/** The maximum poll interval if only the membership contract is followed. */
 const membershipOnlyPauseMsMax = 30_000;
 /** Many problems are transient, such as a change of leader. A problem is logged once it has lasted this many polls. */
 const warnAfterPolls = 4;
-/** Without events, members report how far the chain is, at this interval in seconds of the chain. */
+/**
+ * The minimum and maximum interval, in seconds of chain time, at which members report their position if there are no
+ * events.
+ */
 const idleSeconds = { least: 30, most: 3_600 } as const;
-/** A report without effect is repeated, because the members may have changed since. */
+/** A report that had no effect is repeated after this time, because the membership may have changed since. */
 const repeatAfterMs = 30_000;
 
-export async function followChain(at: MemberContext, reports: Reports): Promise<void> {
-  const memory = createPollState();
+export async function followChain(context: MemberContext, reports: Reports): Promise<void> {
+  const pollState = createPollState();
   let problemCounts = new Map<string, number>();
   let catchUpUntilMs = 0;
-  for (let pauseMs: number = pauses.leastMs; ; ) {
-    const [pendingReports, followed] = [summarizePendingReports(at), listFollowedAddresses(at)];
-    const { hasActivity, isBehind, problems } = await pollAllSources(at, reports, memory);
+  for (let pauseMs: number = pollInterval.leastMs; ; ) {
+    const [pendingReports, followed] = [
+      summarizePendingReports(context),
+      listFollowedAddresses(context),
+    ];
+    const { hasActivity, isBehind, problems } = await pollAllSources(context, reports, pollState);
     if (isBehind) catchUpUntilMs = performance.now() + catchUp.forMs;
     problemCounts = new Map(
       problems.map((reason) => [reason, (problemCounts.get(reason) ?? 0) + 1]),
     );
     for (const [reason, polls] of problemCounts) {
       if (polls === warnAfterPolls) {
-        at.warn({ reason }, "this member cannot follow the chain as others do");
+        context.warn({ reason }, "this member cannot follow the chain as others do");
       }
     }
-    const followsOnlyMembership = at.read((c) => c.sources.size) <= 1;
-    const mostMs = followsOnlyMembership ? membershipOnlyPauseMsMax : pauses.mostMs;
-    pauseMs = hasActivity ? pauses.leastMs : Math.min(pauseMs * pauses.growth, mostMs);
+    const followsOnlyMembership = context.read((state) => state.sources.size) <= 1;
+    const pauseMsMax = followsOnlyMembership ? membershipOnlyPauseMsMax : pollInterval.mostMs;
+    pauseMs = hasActivity
+      ? pollInterval.leastMs
+      : Math.min(pauseMs * pollInterval.growth, pauseMsMax);
     if (performance.now() < catchUpUntilMs) {
-      await pause(catchUp.pauseMs, undefined, { signal: at.signal });
+      await pause(catchUp.pauseMs, undefined, { signal: context.signal });
       continue;
     }
-    let leftMs = pauseMs;
+    let remainingMs = pauseMs;
     do {
-      await pause(pauses.leastMs, undefined, { signal: at.signal });
-      leftMs -= pauses.leastMs;
+      await pause(pollInterval.leastMs, undefined, { signal: context.signal });
+      remainingMs -= pollInterval.leastMs;
     } while (
-      leftMs > 0 &&
-      ["", pendingReports].includes(summarizePendingReports(at)) &&
-      // If somebody has just added a contract, its past events are awaited.
-      listFollowedAddresses(at) === followed
+      remainingMs > 0 &&
+      ["", pendingReports].includes(summarizePendingReports(context)) &&
+      // Poll immediately if a contract has just been added, because its user is waiting for its past events.
+      listFollowedAddresses(context) === followed
     );
   }
 }
@@ -77,7 +90,7 @@ function listFollowedAddresses({ read }: MemberContext): string {
 type PollState = {
   /** Keyed by source: the key and the time of the last poll. */
   readonly polls: Map<string, { readonly key: string; readonly atMs: number }>;
-  /** The newest blocks of earlier polls, the oldest first. */
+  /** The chain heads that earlier polls saw, oldest first. */
   readonly heads: { readonly head: Block; readonly atMs: number }[];
   readonly logs: LogCache;
 };
@@ -86,10 +99,13 @@ export function createPollState(): PollState {
   return { polls: new Map(), heads: [], logs: createLogCache() };
 }
 
-/** Endpoints have the logs of a block after this time. As seen, some take up to ten blocks of two seconds. */
+/**
+ * RPC endpoints are assumed to have a block's logs after this time. Some were observed to lag by up to ten two-second
+ * blocks.
+ */
 const settledAfterMs = 20_000;
 
-/** @returns the newest block that was already the newest so long ago; undefined after a start */
+/** @returns the head as of `settledAfterMs` ago; undefined if this member has not been polling for that long */
 function findSettledBlock({ heads }: PollState, head: Block, nowMs: number): Block | undefined {
   if (heads.at(-1)?.head.hash !== head.hash) heads.push({ head, atMs: nowMs });
   const settled = heads.findLastIndex(({ atMs }) => nowMs - atMs >= settledAfterMs);
@@ -97,12 +113,15 @@ function findSettledBlock({ heads }: PollState, head: Block, nowMs: number): Blo
   return settled < 0 ? undefined : heads[0]?.head;
 }
 
-/** Reports of other members that no quorum agrees on yet: a sign that there is something to see. */
+/**
+ * Summarizes other members' reports that have no quorum yet. Such reports indicate that the chain has something new to
+ * read.
+ */
 function summarizePendingReports({ read, member }: MemberContext): string {
   const pendingReports = read(({ told, chainCursors }) =>
     [...told.entries()].filter(([id, { version }]) => {
-      const [source = "", by] = id.split("/");
-      return by !== member && chainCursors.get(source)?.version === version;
+      const [source = "", reporter] = id.split("/");
+      return reporter !== member && chainCursors.get(source)?.version === version;
     }),
   );
   return pendingReports.length === 0 ? "" : JSON.stringify(pendingReports);
@@ -116,35 +135,42 @@ type PollResult = {
 
 /** A source that cannot be read does not hold up the others. */
 export async function pollAllSources(
-  at: MemberContext,
+  context: MemberContext,
   reports: Reports,
-  memory: PollState = createPollState(),
+  pollState: PollState = createPollState(),
 ): Promise<PollResult> {
-  const { polls } = memory;
+  const { polls } = pollState;
   const problems: string[] = [];
   let [hasActivity, isBehind] = [false, false];
   try {
-    const isWanted = at.read((c) => c.chainWanted.get() === true || c.sources.size > 0);
-    if (!isWanted) return { hasActivity, isBehind, problems };
-    const known = at.read((c) => c.sources.get(membership)?.address);
-    if (known !== at.chain.contract) await at.report(reports.begun, null);
-    const pendingReports = summarizePendingReports(at);
-    const head = await fetchHeader(at.rpc, "latest");
+    const isChainNeeded = context.read(
+      (state) => state.chainWanted.get() === true || state.sources.size > 0,
+    );
+    if (!isChainNeeded) return { hasActivity, isBehind, problems };
+    const membershipAddress = context.read((state) => state.sources.get(membership)?.address);
+    if (membershipAddress !== context.chain.contract) await context.report(reports.begun, null);
+    const pendingReports = summarizePendingReports(context);
+    const head = await fetchHeader(context.rpc, "latest");
     if (head === null) return { hasActivity, isBehind, problems };
-    const settled = findSettledBlock(memory, head, performance.now());
-    for (const [source, { version }] of at.read((c) => [...c.chainCursors.entries()])) {
+    const settled = findSettledBlock(pollState, head, performance.now());
+    for (const [source, { version }] of context.read((state) => [
+      ...state.chainCursors.entries(),
+    ])) {
       const poll = {
         key: [version, head.hash, settled?.hash, pendingReports].join(" "),
         atMs: performance.now(),
       };
-      const last = polls.get(source);
-      if (last?.key === poll.key && poll.atMs - last.atMs < repeatAfterMs) continue;
+      const lastPoll = polls.get(source);
+      if (lastPoll?.key === poll.key && poll.atMs - lastPoll.atMs < repeatAfterMs) continue;
       try {
-        const found = await pollSource(at, source, { head, settled }, memory.logs);
-        if (found !== null && "seen" in found) await at.report(reports.seen, found.seen);
-        if (found !== null && "gone" in found) await at.report(reports.gone, found.gone);
-        hasActivity ||= found !== null && !("seen" in found && found.seen.logs.length === 0);
-        isBehind ||= hasMoreEvents(found, head.block - at.chain.confirmations + 1);
+        const observation = await pollSource(context, source, { head, settled }, pollState.logs);
+        if (observation !== null && "seen" in observation)
+          await context.report(reports.seen, observation.seen);
+        if (observation !== null && "gone" in observation)
+          await context.report(reports.gone, observation.gone);
+        hasActivity ||=
+          observation !== null && !("seen" in observation && observation.seen.logs.length === 0);
+        isBehind ||= hasMoreEvents(observation, head.block - context.chain.confirmations + 1);
         polls.set(source, poll);
       } catch (error) {
         problems.push(`${source}: ${getErrorMessage(error)}`);
@@ -153,29 +179,35 @@ export async function pollAllSources(
   } catch (error) {
     problems.push(getErrorMessage(error));
   }
-  at.signal.throwIfAborted();
-  return { hasActivity, isBehind, problems: [...problems, ...listAlarms(at)] };
+  context.signal.throwIfAborted();
+  return { hasActivity, isBehind, problems: [...problems, ...listAlarms(context)] };
 }
 
-/** Whether there are more events up to `top` than one report holds. */
-function hasMoreEvents(found: Awaited<ReturnType<typeof readSource>>, top: number): boolean {
-  if (found === null || !("seen" in found)) return false;
-  const { blocks, logs } = found.seen;
+/** Whether the events up to `lastConfirmedBlock` exceed one report. */
+function hasMoreEvents(
+  observation: Awaited<ReturnType<typeof readSource>>,
+  lastConfirmedBlock: number,
+): boolean {
+  if (observation === null || !("seen" in observation)) return false;
+  const { blocks, logs } = observation.seen;
   const newest = blocks.at(-1);
-  return newest?.upTo !== undefined || (logs.length > 0 && (newest?.block ?? top) < top);
+  return (
+    newest?.upTo !== undefined ||
+    (logs.length > 0 && (newest?.block ?? lastConfirmedBlock) < lastConfirmedBlock)
+  );
 }
 
 async function pollSource(
-  at: MemberContext,
+  context: MemberContext,
   source: string,
   newest: Pick<Head, "head" | "settled">,
-  memory: LogCache,
+  logCache: LogCache,
 ): ReturnType<typeof readSource> {
-  const followed = at.read((c) => readFollowedSource(c, source, at.member));
-  const { confirmations } = at.chain;
+  const followed = context.read((state) => readFollowedSource(state, source, context.member));
+  const { confirmations } = context.chain;
   return followed === null
     ? null
-    : await readSource(at.rpc, { ...newest, confirmations }, followed, memory);
+    : await readSource(context.rpc, { ...newest, confirmations }, followed, logCache);
 }
 
 /** @returns null if the source is no longer followed */
@@ -198,12 +230,12 @@ export function readFollowedSource(
     startBlock: followed.startBlock,
     marks: [...marks.entries(`${source}/`)].map(([, mark]) => mark),
     told: current.flatMap(({ seals }) => Object.keys(seals).map(Number)).sort((a, b) => a - b),
-    // A member with an alarm reports soon again, because it may agree by now.
+    // A member with an alarm uses the short interval, because its endpoint may agree with the quorum by now.
     idleSeconds: source === membership || alarms.has(`${source}/${member}`) ? least : most,
   };
 }
 
-/** Alarms for this node's operator. Others see them in the service's summary. */
+/** Lists this member's alarms, for its operator. Everyone else can see them in the service's summary. */
 function listAlarms({ read, member }: MemberContext): readonly string[] {
   return read(({ alarms }) =>
     [...alarms.entries()]

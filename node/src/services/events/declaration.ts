@@ -1,8 +1,8 @@
 /**
- * Reads declarations of events, such as "event Paid(address indexed to, uint256 amount)".
+ * Parses event declarations, such as "event Paid(address indexed to, uint256 amount)".
  *
- * Libraries refuse names that today's Solidity reserves, such as `error`, `of` and `final`. But other compilers allow
- * them, so here a name is any word.
+ * Libraries reject names that current Solidity reserves, such as `error`, `of` and `final`. Other compilers allow them,
+ * so this parser accepts any word as a name.
  */
 
 export type Parameter = {
@@ -19,11 +19,12 @@ export type Declaration = {
 };
 
 const wordPattern = /^[\p{L}\p{M}\p{N}_$]+$/u;
-const sizes = (step: number) => Array.from({ length: 32 }, (_, at) => (at + 1) * step);
-const types = new Set([
+const multiplesOf = (step: number) =>
+  Array.from({ length: 32 }, (_, position) => (position + 1) * step);
+const elementaryTypes = new Set([
   ...["address", "bool", "bytes", "function", "string"],
-  ...sizes(1).map((bytes) => `bytes${bytes}`),
-  ...sizes(8).flatMap((bits) => [`int${bits}`, `uint${bits}`]),
+  ...multiplesOf(1).map((bytes) => `bytes${bytes}`),
+  ...multiplesOf(8).flatMap((bits) => [`int${bits}`, `uint${bits}`]),
 ]);
 const depthMax = 32;
 
@@ -31,56 +32,56 @@ const depthMax = 32;
 export function parseDeclaration(text: string): Declaration {
   const withoutComments = text.replace(/\/\/.*|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\//g, " ");
   const tokens = withoutComments.match(/[\p{L}\p{M}\p{N}_$]+|\[\d*\]|\S/gu) ?? [];
-  let at = 0;
-  const next = () => tokens[at] ?? "";
+  let position = 0;
+  const peek = () => tokens[position] ?? "";
 
   function fail(expected: string): never {
-    const found = next() === "" ? "its end" : `"${next().slice(0, 40)}"`;
-    throw new Error(`"${text.slice(0, 200)}" is not an event: expected ${expected}, got ${found}`);
+    const actual = peek() === "" ? "its end" : `"${peek().slice(0, 40)}"`;
+    throw new Error(`"${text.slice(0, 200)}" is not an event: expected ${expected}, got ${actual}`);
   }
 
-  function take(token: string): boolean {
-    if (next() !== token) return false;
-    at += 1;
+  function accept(token: string): boolean {
+    if (peek() !== token) return false;
+    position += 1;
     return true;
   }
 
-  function takeIf(shape: RegExp): string {
-    const token = next();
-    return shape.test(token) && take(token) ? token : "";
+  function acceptMatching(pattern: RegExp): string {
+    const token = peek();
+    return pattern.test(token) && accept(token) ? token : "";
   }
 
-  function parameters(depth: number): readonly Parameter[] {
+  function parseParameters(depth: number): readonly Parameter[] {
     if (depth > depthMax) fail(`at most ${depthMax} tuples in one another`);
-    if (!take("(")) fail('"("');
-    const all: Parameter[] = [];
-    while (!take(")")) {
-      if (all.length > 0 && !take(",")) fail('"," or ")"');
-      all.push(parameter(depth));
+    if (!accept("(")) fail('"("');
+    const parsedParameters: Parameter[] = [];
+    while (!accept(")")) {
+      if (parsedParameters.length > 0 && !accept(",")) fail('"," or ")"');
+      parsedParameters.push(parseParameter(depth));
     }
-    return all;
+    return parsedParameters;
   }
 
-  function parameter(depth: number): Parameter {
-    const components = take("tuple") || next() === "(" ? parameters(depth + 1) : undefined;
-    let type = components === undefined ? plainType() : "tuple";
-    while (/^\[\d*\]$/.test(next())) type += takeIf(/./);
-    const indexed = depth === 0 && take("indexed");
-    return { type, name: takeIf(wordPattern), indexed, ...(components && { components }) };
+  function parseParameter(depth: number): Parameter {
+    const components = accept("tuple") || peek() === "(" ? parseParameters(depth + 1) : undefined;
+    let type = components === undefined ? parseElementaryType() : "tuple";
+    while (/^\[\d*\]$/.test(peek())) type += acceptMatching(/./);
+    const indexed = depth === 0 && accept("indexed");
+    return { type, name: acceptMatching(wordPattern), indexed, ...(components && { components }) };
   }
 
-  function plainType(): string {
-    const type = next().replace(/^u?int$/, "$&256");
-    if (!types.has(type)) fail("a type of the ABI, such as uint256 or (address, bool)");
-    at += 1;
-    if (type === "address") take("payable");
+  function parseElementaryType(): string {
+    const type = peek().replace(/^u?int$/, "$&256");
+    if (!elementaryTypes.has(type)) fail("a type of the ABI, such as uint256 or (address, bool)");
+    position += 1;
+    if (type === "address") accept("payable");
     return type;
   }
 
-  take("event");
-  const name = takeIf(wordPattern) || fail("a name");
-  const inputs = parameters(0);
-  take(";");
-  if (next() !== "") fail(next() === "anonymous" ? "one with a topic of its own" : "nothing more");
+  accept("event");
+  const name = acceptMatching(wordPattern) || fail("a name");
+  const inputs = parseParameters(0);
+  accept(";");
+  if (peek() !== "") fail(peek() === "anonymous" ? "one with a topic of its own" : "nothing more");
   return { type: "event", name, inputs };
 }

@@ -1,13 +1,16 @@
 /**
- * How a service handles events of the chain. It has `...onChain` among its tables, and calls `onEvents(jobs, "jobbook",
- * (event, c) => …)` once. The handler gets each event of the source `jobbook` exactly once and in order, even across
- * restarts and changes of leader. Its writes to the service's tables (`c`) are committed together with the event. If
- * the chain reverts an event after it was handled, the event comes once more with `state: "reverted"`, the newest
- * first. If a handler throws or takes too long, the event is retried, holds up later ones, and is listed by `GET
- * /api/v1/events/unprocessed`. If strangers can make a contract write events, use `byAnyone` to skip it instead,
- * or at least `forgets`.
+ * Lets a service handle chain events. The service includes `...onChain` in its tables, and calls `onEvents(jobs,
+ * "jobbook", (event, c) => …)` once. The handler gets each event of the source `jobbook` exactly once and in order,
+ * even across restarts and changes of leader. Its writes to the service's tables (`context`) are committed together with the
+ * event.
  *
- * Deadlines run on `c.chainTime.get()?.timestamp`.
+ * If the chain reverts events after they were handled, they are delivered again with `state: "reverted"`, newest first.
+ *
+ * If a handler throws or takes too long, the event is retried, blocks later events, and is listed by `GET
+ * /api/v1/events/unprocessed`. If untrusted users can make a contract emit events, set `byAnyone` to skip failing
+ * events instead, or at least set `forgets`.
+ *
+ * Measure deadlines against `c.chainTime.get()?.timestamp`.
  */
 import { isDeepStrictEqual } from "node:util";
 import { getErrorMessage } from "../../errors.ts";
@@ -35,74 +38,88 @@ type Handler = {
 };
 export type HandlerOptions = {
   /**
-   * For events that anyone can cause: none may hold up later ones, or fill the members' memory. An event that fails is
-   * skipped, and listed by `/unprocessed`. Handled events keep only the start of their texts and lists. It implies
-   * `forgets`.
+   * Set this for events that anyone can cause, so that they cannot block later events or fill the members' memory. An
+   * event that fails is skipped, and listed by `/unprocessed`. Once an event is handled, its strings and arrays are
+   * truncated. This option implies `forgets`.
    */
   readonly byAnyone?: boolean;
   /**
-   * Whether only the last 10,000 events are stored, once all handlers of the source have had the others. All of them have
-   * to agree. If the chain reverts more, the source is read again from its start: so a handler may get an event a second time, or another one in its place, without being told that the first was reverted.
+   * Keep only the last 10,000 events, and delete older events once all handlers of the source have processed them. This
+   * applies only if every handler of the source sets it. If the chain reverts a deleted event, the source is read again
+   * from its start. A handler may then get an event a second time, or a different event in its place, without being
+   * notified of the revert.
    */
   readonly forgets?: boolean;
 };
 
 const handlers: Handler[] = [];
-/** Events in one log entry. */
+/** The maximum number of events that are handled in one log entry. */
 const eventsMax = 20;
-/** After this time the rest waits for the next entry. An entry that takes too long is ended, and writes nothing. */
+/**
+ * After this time, the remaining events wait for the next log entry. An entry that takes too long is aborted, and
+ * writes nothing.
+ */
 const batchMsMax = 100;
 /** Keyed by handler: the last batch at this node. */
 const lastBatchByHandler = new Map<string, BatchAttempt>();
-/** How often one event may be cut off for taking too long. */
+/** How many times the handling of one event may time out. */
 const timeoutsMax = 3;
 const retry = { firstMs: 1_000, mostMs: 600_000 } as const;
 /** Enough to show why it failed. */
 const errorLengthMax = 500;
 const skippedMax = 100;
-/** For sources that anyone can write to. */
+/** Retention limits for sources that anyone can emit events to. */
 const retention = { events: 10_000, textBytes: 40, items: 10 } as const;
-/** Deleted at once. There are more only if a handler was behind, or an earlier version stored all. */
+/**
+ * The maximum number of events that one log entry deletes. More are due only if a handler was behind, or if an earlier
+ * version kept all events.
+ */
 const deletedPerEntryMax = 100;
 
 export function onEvents<Of extends Fields & OnChain>(
   definition: Service<Of>,
   source: string,
-  handle: (event: ChainEvent, c: TimerContext<Of, null>) => void,
+  handle: (event: ChainEvent, context: TimerContext<Of, null>) => void,
   { byAnyone = false, forgets = byAnyone }: HandlerOptions = {},
 ): void {
   const id = `${definition.name}/${source}`;
-  const timer = definition.timer(`events of ${source}`, z.null(), (c) => {
-    const tables = c as unknown as WriteContext;
+  const timer = definition.timer(`events of ${source}`, z.null(), (context) => {
+    const tables = context as unknown as WriteContext;
     const batch = startBatch(id, tables.chainHandlers.get(id) ?? idle);
     const isDone = handleBatch(tables, { id, source, timer, byAnyone, forgets }, batch, (event) => {
-      const result: unknown = handle(event, c);
+      const result: unknown = handle(event, context);
       if (!(result instanceof Promise)) return;
       result.catch(() => undefined);
       throw new Error("it returned a promise: asynchronous work belongs in an effect");
     });
     batch.isOver = true;
-    if (!isDone) c.at(c.now, timer, null);
+    if (!isDone) context.at(context.now, timer, null);
   });
   handlers.push({ id, source, timer, byAnyone, forgets });
 }
 
 /** Services that are switched off at this node. */
-const absent = new Set<string>();
+const disabledServices = new Set<string>();
 
-/** Keeps the events that these services have not had yet, and notes which they have to undo, until they run again. */
+/**
+ * Marks these services as disabled. Until they run again, the events that they have not handled are kept, and the
+ * events that they must undo are recorded.
+ */
 export function keepEventsFor(services: readonly string[]): void {
-  for (const name of services) absent.add(name);
+  for (const name of services) disabledServices.add(name);
 }
 
-/** The ids of a source's handlers: those at this node, and those of absent services that have handled it before. */
+/**
+ * Returns the ids of a source's handlers: the handlers at this node, and the handlers of disabled services that have
+ * handled the source before.
+ */
 function listHandlerIds(
   { chainHandlers }: Pick<QueryContext<OnChain, unknown, unknown>, "chainHandlers">,
-  prefix: string,
+  sourceName: string,
 ): string[] {
-  const here = handlers.filter(({ source }) => source === prefix).map(({ id }) => id);
-  const others = [...absent].map((name) => `${name}/${prefix}`);
-  return [...here, ...others.filter((id) => chainHandlers.get(id) !== undefined)];
+  const localIds = handlers.filter(({ source }) => source === sourceName).map(({ id }) => id);
+  const disabledIds = [...disabledServices].map((name) => `${name}/${sourceName}`);
+  return [...localIds, ...disabledIds.filter((id) => chainHandlers.get(id) !== undefined)];
 }
 
 /** Whether no service still has to handle the event, or to undo it. */
@@ -110,57 +127,67 @@ export function isProcessed(
   { chainHandlers }: Pick<QueryContext<OnChain, unknown, unknown>, "chainHandlers">,
   source: string,
 ): (event: ChainEvent) => boolean {
-  const all = listHandlerIds({ chainHandlers }, source).map((id) => chainHandlers.get(id) ?? idle);
+  const handlerStates = listHandlerIds({ chainHandlers }, source).map(
+    (id) => chainHandlers.get(id) ?? idle,
+  );
   return ({ nth, state }) =>
-    all.every(({ taken, undo }) => (state === "reverted" ? !undo.includes(nth) : nth <= taken));
+    handlerStates.every(({ taken, undo }) =>
+      state === "reverted" ? !undo.includes(nth) : nth <= taken,
+    );
 }
 
 /** Wakes all handlers that have something to do. */
 export function wakeHandlers(
-  c: Pick<WriteContext, "chainCursors" | "chainHandlers" | "at" | "now">,
+  context: Pick<WriteContext, "chainCursors" | "chainHandlers" | "at" | "now">,
 ): void {
   for (const { id, source, timer } of handlers) {
-    const handling = c.chainHandlers.get(id) ?? idle;
-    const total = c.chainCursors.get(source)?.total ?? 0;
-    if (handling.isBusy || (handling.taken >= total && handling.undo.length === 0)) continue;
-    c.chainHandlers.set(id, { ...handling, isBusy: true });
-    c.at(c.now, timer, null);
+    const handlerState = context.chainHandlers.get(id) ?? idle;
+    const total = context.chainCursors.get(source)?.total ?? 0;
+    if (handlerState.isBusy || (handlerState.taken >= total && handlerState.undo.length === 0))
+      continue;
+    context.chainHandlers.set(id, { ...handlerState, isBusy: true });
+    context.at(context.now, timer, null);
   }
 }
 
 /** @param reverted the events that the chain reverted, the newest first */
 export function undoEvents(
-  c: Pick<WriteContext, "chainHandlers">,
-  prefix: string,
+  context: Pick<WriteContext, "chainHandlers">,
+  sourceName: string,
   reverted: readonly number[],
 ): void {
-  for (const id of new Set(listHandlerIds(c, prefix))) {
-    const handling = c.chainHandlers.get(id) ?? idle;
-    const taken = reverted.filter((nth) => nth <= handling.taken);
-    if (taken.length > 0) {
-      c.chainHandlers.set(id, { ...handling, undo: [...handling.undo, ...taken] });
+  for (const id of new Set(listHandlerIds(context, sourceName))) {
+    const handlerState = context.chainHandlers.get(id) ?? idle;
+    const handledEvents = reverted.filter((nth) => nth <= handlerState.taken);
+    if (handledEvents.length > 0) {
+      context.chainHandlers.set(id, {
+        ...handlerState,
+        undo: [...handlerState.undo, ...handledEvents],
+      });
     }
   }
 }
 
-/** For each handler: how many events wait, the next one with its earlier attempts, and the ones that were skipped. */
+/**
+ * Lists for each handler: how many events are pending, the next event with its failed attempts, and the skipped events.
+ */
 export function listUnprocessed(
-  c: Pick<
+  context: Pick<
     QueryContext<OnChain, unknown, unknown>,
     "chainEvents" | "chainCursors" | "chainHandlers"
   >,
 ) {
   return handlers.flatMap(({ id, source }) => {
-    const handling = c.chainHandlers.get(id) ?? idle;
-    const { taken, undo, attempts, error, retryMs, passed } = handling;
+    const handlerState = context.chainHandlers.get(id) ?? idle;
+    const { taken, undo, attempts, error, retryMs, passed } = handlerState;
     const skipped = passed.flatMap(({ nth, error }) => {
-      const event = c.chainEvents.get(newestFirst(source, nth));
+      const event = context.chainEvents.get(newestFirst(source, nth));
       const progress = { waiting: 0, attempts: 1, error, retryMs: null, isPassedOver: true };
       return event === undefined ? [] : [{ handler: id, event, ...progress }];
     });
-    const { event } = findNextEvent(c, source, handling);
+    const { event } = findNextEvent(context, source, handlerState);
     if (event === null) return skipped;
-    const waiting = (c.chainCursors.get(source)?.total ?? 0) - taken + undo.length;
+    const waiting = (context.chainCursors.get(source)?.total ?? 0) - taken + undo.length;
     return [
       ...skipped,
       { handler: id, event, waiting, attempts, error, retryMs, isPassedOver: false },
@@ -168,51 +195,54 @@ export function listUnprocessed(
   });
 }
 
-/** @returns whether the handler is idle until there is more or a failed event is retried */
+/** @returns whether the handler can stay idle until a new event arrives or a failed event is retried */
 function handleBatch(
-  c: WriteContext,
+  context: WriteContext,
   { id, source, timer, byAnyone }: Handler,
   { alone, ended }: BatchAttempt,
   handle: (event: ChainEvent) => void,
 ): boolean {
-  const sinceMs = performance.now();
+  const startMs = performance.now();
   for (let count = 0; count < (alone > 0 ? 1 : eventsMax); count += 1) {
-    if (count > 0 && performance.now() - sinceMs > batchMsMax) break;
-    const handling = c.chainHandlers.get(id) ?? idle;
-    const { event, after } = findNextEvent(c, source, handling);
+    if (count > 0 && performance.now() - startMs > batchMsMax) break;
+    const handlerState = context.chainHandlers.get(id) ?? idle;
+    const { event, after } = findNextEvent(context, source, handlerState);
     if (event === null) {
-      // The next batch may begin at the same place without this one having failed.
+      // Forget this batch, because the next batch may start at the same position and must not be mistaken for a retry.
       if (count === 0) lastBatchByHandler.delete(id);
-      c.chainHandlers.set(id, { ...after, isBusy: false });
+      context.chainHandlers.set(id, { ...after, isBusy: false });
       return true;
     }
-    const done = { ...after, attempts: 0, error: null, retryMs: null };
+    const successState = { ...after, attempts: 0, error: null, retryMs: null };
     try {
       if (ended >= timeoutsMax) throw new Error(`it took too long, ${ended} times`);
       // A skipped event had no effect, so there is nothing to revert.
-      const isUndone = event.state === "reverted";
-      const wasSkipped = isUndone && handling.passed.some(({ nth }) => nth === event.nth);
-      if (!wasSkipped) c.attempt(() => handle(event));
-      c.chainHandlers.set(id, done);
+      const isReverted = event.state === "reverted";
+      const wasSkipped = isReverted && handlerState.passed.some(({ nth }) => nth === event.nth);
+      if (!wasSkipped) context.attempt(() => handle(event));
+      context.chainHandlers.set(id, successState);
     } catch (error) {
       const reason = getErrorMessage(error).slice(0, errorLengthMax).toWellFormed();
       if (!byAnyone) {
-        const attempts = handling.attempts + 1;
-        const retryMs = c.now + Math.min(retry.firstMs * 2 ** (attempts - 1), retry.mostMs);
-        c.chainHandlers.set(id, { ...handling, attempts, error: reason, retryMs });
-        c.at(retryMs, timer, null);
+        const attempts = handlerState.attempts + 1;
+        const retryMs = context.now + Math.min(retry.firstMs * 2 ** (attempts - 1), retry.mostMs);
+        context.chainHandlers.set(id, { ...handlerState, attempts, error: reason, retryMs });
+        context.at(retryMs, timer, null);
         return true;
       }
-      const passed = [...handling.passed, { nth: event.nth, error: reason }].slice(-skippedMax);
-      c.chainHandlers.set(id, { ...done, passed });
+      const passed = [...handlerState.passed, { nth: event.nth, error: reason }].slice(-skippedMax);
+      context.chainHandlers.set(id, { ...successState, passed });
     }
-    if (byAnyone) shorten(c, event);
-    deleteOldEvents(c, id, source);
+    if (byAnyone) truncateStoredEvent(context, event);
+    deleteOldEvents(context, id, source);
   }
   return false;
 }
 
-function shorten({ chainEvents }: Pick<WriteContext, "chainEvents">, event: ChainEvent): void {
+function truncateStoredEvent(
+  { chainEvents }: Pick<WriteContext, "chainEvents">,
+  event: ChainEvent,
+): void {
   const { source, nth, state } = event;
   if (state === "reverted") return;
   const args = truncateValue(
@@ -228,32 +258,36 @@ function shorten({ chainEvents }: Pick<WriteContext, "chainEvents">, event: Chai
 
 function deleteOldEvents(
   { chainEvents, chainHandlers }: Pick<WriteContext, "chainEvents" | "chainHandlers">,
-  by: string,
-  prefix: string,
+  handlerId: string,
+  sourceName: string,
 ): void {
-  const sourceHandlers = handlers.filter(({ source }) => source === prefix);
+  const sourceHandlers = handlers.filter(({ source }) => source === sourceName);
   if (!sourceHandlers.every(({ forgets }) => forgets)) return;
-  const handled = listHandlerIds({ chainHandlers }, prefix).map((id) => {
+  const handled = listHandlerIds({ chainHandlers }, sourceName).map((id) => {
     const { taken, undo } = chainHandlers.get(id) ?? idle;
     return Math.min(taken, ...undo);
   });
-  const handling = chainHandlers.get(by) ?? idle;
-  const { forgotten } = handling;
-  const last = Math.min(Math.min(...handled) - retention.events, forgotten + deletedPerEntryMax);
-  if (last <= forgotten) return;
-  for (let nth = forgotten + 1; nth <= last; nth += 1) chainEvents.delete(newestFirst(prefix, nth));
-  chainHandlers.set(by, { ...handling, forgotten: last });
+  const handlerState = chainHandlers.get(handlerId) ?? idle;
+  const { forgotten } = handlerState;
+  const lastToDelete = Math.min(
+    Math.min(...handled) - retention.events,
+    forgotten + deletedPerEntryMax,
+  );
+  if (lastToDelete <= forgotten) return;
+  for (let nth = forgotten + 1; nth <= lastToDelete; nth += 1)
+    chainEvents.delete(newestFirst(sourceName, nth));
+  chainHandlers.set(handlerId, { ...handlerState, forgotten: lastToDelete });
 }
 
-/** How many of its first events were deleted, and so cannot be reverted one by one. */
+/** How many of the source's oldest events were deleted, and so cannot be reverted individually. */
 export function countDeletedEvents(
   { chainHandlers }: Pick<WriteContext, "chainHandlers">,
-  prefix: string,
+  sourceName: string,
 ): number {
-  const sourceHandlers = handlers.filter(({ source }) => source === prefix);
+  const sourceHandlers = handlers.filter(({ source }) => source === sourceName);
   const counts = sourceHandlers.map(({ id, byAnyone }) => {
     const { taken, forgotten } = chainHandlers.get(id) ?? idle;
-    // Earlier versions did not count them.
+    // Earlier versions did not count the events that they deleted.
     return byAnyone ? Math.max(forgotten, taken - retention.events) : forgotten;
   });
   return Math.max(0, ...counts);
@@ -261,19 +295,19 @@ export function countDeletedEvents(
 
 type BatchAttempt = {
   readonly place: string;
-  /** How many events to handle one by one: the last batch that began here has failed. */
+  /** How many more events to handle one per batch, because a batch at this position has failed. */
   readonly alone: number;
-  /** How often a single event here was cut off for taking too long. Only a false `isOver` is left of such a try. */
+  /** How many times the event at this position has timed out. A timeout is detected by `isOver` still being false. */
   readonly ended: number;
   isOver: boolean;
 };
 
 function startBatch(id: string, { taken, undo, attempts }: HandlerState): BatchAttempt {
   const position = `${taken} ${undo.length} ${attempts}`;
-  const last = lastBatchByHandler.get(id);
-  const isRetry = last?.place === position;
-  const alone = isRetry ? eventsMax : Math.max(0, (last?.alone ?? 0) - 1);
-  const ended = isRetry ? last.ended + (last.isOver ? 0 : 1) : 0;
+  const lastBatch = lastBatchByHandler.get(id);
+  const isRetry = lastBatch?.place === position;
+  const alone = isRetry ? eventsMax : Math.max(0, (lastBatch?.alone ?? 0) - 1);
+  const ended = isRetry ? lastBatch.ended + (lastBatch.isOver ? 0 : 1) : 0;
   const batch = { place: position, alone, ended, isOver: false };
   lastBatchByHandler.set(id, batch);
   return batch;
@@ -281,27 +315,30 @@ function startBatch(id: string, { taken, undo, attempts }: HandlerState): BatchA
 
 type NextEvent = { readonly event: ChainEvent | null; readonly after: HandlerState };
 
-/** Reverted events come first, because all new ones build on the chain without them. */
+/**
+ * Returns the handler's next event. Reverted events come first, because new events belong to a fork that does not
+ * contain them.
+ */
 export function findNextEvent(
   {
     chainEvents,
     chainCursors,
   }: Pick<QueryContext<OnChain, unknown, unknown>, "chainEvents" | "chainCursors">,
   source: string,
-  handling: HandlerState,
+  handlerState: HandlerState,
 ): NextEvent {
-  const [undone, ...undo] = handling.undo;
-  if (undone !== undefined) {
-    const event = chainEvents.get(newestFirst(source, undone));
-    if (event === undefined) throw new Error(`${source} has lost its event ${undone}`);
-    return { event, after: { ...handling, undo } };
+  const [revertedNth, ...undo] = handlerState.undo;
+  if (revertedNth !== undefined) {
+    const event = chainEvents.get(newestFirst(source, revertedNth));
+    if (event === undefined) throw new Error(`${source} has lost its event ${revertedNth}`);
+    return { event, after: { ...handlerState, undo } };
   }
   const total = chainCursors.get(source)?.total ?? 0;
-  let { taken } = handling;
+  let { taken } = handlerState;
   while (taken < total) {
     taken += 1;
     const event = chainEvents.get(newestFirst(source, taken));
-    if (event?.state === "confirmed") return { event, after: { ...handling, taken } };
+    if (event?.state === "confirmed") return { event, after: { ...handlerState, taken } };
   }
-  return { event: null, after: { ...handling, taken } };
+  return { event: null, after: { ...handlerState, taken } };
 }

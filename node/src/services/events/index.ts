@@ -1,6 +1,6 @@
 /**
- * Events of the chain that the membership contract is on, as a quorum of members saw them: from any contract, decoded
- * by its ABI. For handlers of events see `handlers.ts`.
+ * Serves events from the membership contract's chain, as a quorum of members observed them. Any contract can be
+ * followed, and its events are decoded with its ABI. To handle events in a service, see `handlers.ts`.
  */
 import { getErrorMessage } from "../../errors.ts";
 import { alsoNamed } from "../../framework/alias.ts";
@@ -44,45 +44,48 @@ const abi = z.array(z.union([z.string(), z.looseObject({ type: z.string() })])).
 
 const sourceDeclaration = z.strictObject({
   address: hexString(40),
-  /** As in Solidity, "event Paid(address indexed to, uint256 amount)", or items of the ABI's JSON; or a whole artifact. */
+  /**
+   * Solidity declarations such as "event Paid(address indexed to, uint256 amount)", items of a JSON ABI, or a whole
+   * compiler artifact.
+   */
   events: z.union([abi, z.looseObject({ abi })]),
   /** The first block to read; by default the newest confirmed one. */
   startBlock: z.int().min(0).optional(),
 });
 
-const begun = base.report("begun", z.null(), (c) => {
-  const { contract, members } = c.cluster;
-  const known = c.sources.get(membership);
-  if (!members.includes(c.member) || known?.address === contract) return;
-  if (known === undefined) {
+const begun = base.report("begun", z.null(), (context) => {
+  const { contract, members } = context.cluster;
+  const existing = context.sources.get(membership);
+  if (!members.includes(context.member) || existing?.address === contract) return;
+  if (existing === undefined) {
     const followed = { address: contract, events: eventsByTopic(membershipEvents), startBlock: 0 };
-    startFollowing(c, membership, followed);
-  } else if (c.chainCursors.has(membership)) stopFollowing(c, membership);
+    startFollowing(context, membership, followed);
+  } else if (context.chainCursors.has(membership)) stopFollowing(context, membership);
 });
 /** The reports of members' daemons. */
 export const reports = {
   begun,
   seen: base.report("seen", seen, applySeenReport),
-  gone: base.report("gone", gone, (c) => {
-    const { source } = c.input;
-    const reverted = applyGoneReport(c);
-    if (reverted === null) stopFollowing(c, source, { again: true });
-    else scheduleDeletion(c, source, reverted);
+  gone: base.report("gone", gone, (context) => {
+    const { source } = context.input;
+    const reverted = applyGoneReport(context);
+    if (reverted === null) stopFollowing(context, source, { again: true });
+    else scheduleDeletion(context, source, reverted);
   }),
 };
 
-/** Open, because it is public on the chain. */
+/** No permission is needed, because this data is public on the chain. */
 const open = true;
 
 export const events = base
-  .daemon("follow", (at) => followChain(at, reports))
+  .daemon("follow", (memberContext) => followChain(memberContext, reports))
   .query(
     "GET /api/v1/events",
     {
       about: "events of contracts, newest first; `reverted`: the chain took it back",
       query: querySchema,
     },
-    (c) => selectEvents(c, c.query),
+    (context) => selectEvents(context, context.query),
   )
   .query(
     "GET /api/v1/events/unprocessed",
@@ -91,12 +94,12 @@ export const events = base
         "each service's next event, why it failed and when it is retried; `isPassedOver`: skipped as unreadable",
       query: querySchema.pick({ name: true, skip: true }).extend({ limit: limit.optional() }),
     },
-    (c) => {
-      const { name, skip, limit = Infinity } = c.query;
-      const named = listUnprocessed(c).filter(
+    (context) => {
+      const { name, skip, limit = Infinity } = context.query;
+      const matchingEvents = listUnprocessed(context).filter(
         ({ event }) => name === undefined || event.name === name,
       );
-      return named.slice(skip, skip + limit);
+      return matchingEvents.slice(skip, skip + limit);
     },
   )
   .query(
@@ -121,41 +124,46 @@ export const events = base
         [...sources.entries()].map(([name, followed]) => [name, toSourceView(followed)]),
       ),
   )
-  .query("GET /api/v1/events/sources/:name", { open, about: "one followed contract" }, (c) =>
-    toSourceView(c.sources.get(c.params.name) ?? c.refuse(404, "source.unknown", c.params)),
+  .query("GET /api/v1/events/sources/:name", { open, about: "one followed contract" }, (context) =>
+    toSourceView(
+      context.sources.get(context.params.name) ??
+        context.refuse(404, "source.unknown", context.params),
+    ),
   )
   .command(
     "PUT /api/v1/events/sources/:name",
     { about: "follows a contract, given its address and ABI", body: sourceDeclaration },
-    (c) => {
-      const { name } = c.params;
+    (context) => {
+      const { name } = context.params;
       if (!sourceNamePattern.test(name)) {
-        c.refuse(400, "source.name", {
+        context.refuse(400, "source.name", {
           detail: `${sourceNamePattern} names a source, not "${name}"`,
         });
       }
-      const known = c.sources.get(name);
-      const startBlock = c.body.startBlock ?? known?.startBlock ?? c.chainTime.get()?.block ?? 0;
-      const { events: abiInput } = c.body;
+      const existing = context.sources.get(name);
+      const startBlock =
+        context.body.startBlock ?? existing?.startBlock ?? context.chainTime.get()?.block ?? 0;
+      const { events: abiInput } = context.body;
       const followed = {
-        address: c.body.address,
-        events: parseAbiEvents(Array.isArray(abiInput) ? abiInput : abiInput.abi, c.refuse),
+        address: context.body.address,
+        events: parseAbiEvents(Array.isArray(abiInput) ? abiInput : abiInput.abi, context.refuse),
         startBlock,
       };
-      if (known === undefined) {
-        startFollowing(c, name, followed);
+      if (existing === undefined) {
+        startFollowing(context, name, followed);
         return toSourceView(followed);
       }
-      const refuse = (why: string) => c.refuse(409, "source.exists", { name, detail: why });
+      const refuse = (reason: string) =>
+        context.refuse(409, "source.exists", { name, detail: reason });
       const cursor =
-        c.chainCursors.get(name) ?? refuse("it is still being deleted: try again soon");
-      const conflict = findConflict(known, followed);
+        context.chainCursors.get(name) ?? refuse("it is still being deleted: try again soon");
+      const conflict = findConflict(existing, followed);
       if (conflict !== null) refuse(`${conflict}: expected it to be deleted first`);
-      if (listDeclarations(followed.events).length > listDeclarations(known.events).length) {
+      if (listDeclarations(followed.events).length > listDeclarations(existing.events).length) {
         if (name === membership) refuse("the events of the cluster's own contract are fixed");
-        c.sources.set(name, followed);
-        // Reports that members made without the new events count no more.
-        c.chainCursors.set(name, { ...cursor, version: c.index });
+        context.sources.set(name, followed);
+        // Invalidate the reports that members made without the new events.
+        context.chainCursors.set(name, { ...cursor, version: context.index });
       }
       return toSourceView(followed);
     },
@@ -163,15 +171,15 @@ export const events = base
   .command(
     "DELETE /api/v1/events/sources/:name",
     { about: "stops following a contract, and forgets its events" },
-    (c) => {
-      const { name } = c.params;
+    (context) => {
+      const { name } = context.params;
       if (name === membership) {
-        c.refuse(409, "source.builtIn", {
+        context.refuse(409, "source.builtIn", {
           detail: "the cluster's own contract is always followed",
         });
       }
-      if (!c.chainCursors.has(name)) c.refuse(404, "source.unknown", { name });
-      stopFollowing(c, name);
+      if (!context.chainCursors.has(name)) context.refuse(404, "source.unknown", { name });
+      stopFollowing(context, name);
     },
   );
 
@@ -188,13 +196,20 @@ function parseAbiEvents(items: readonly unknown[], refuse: Refuse): Source["even
   }
 }
 
-/** A source may get more events, as a proxy's contract does. @returns what else would change; null if nothing */
-function findConflict(known: Source, requested: Source): string | null {
-  if (known.address !== requested.address) return `it follows another contract, ${known.address}`;
-  if (known.startBlock !== requested.startBlock) return `it begins at block ${known.startBlock}`;
-  const kept = new Set(listDeclarations(requested.events));
-  const lost = listDeclarations(known.events).find((event) => !kept.has(event));
-  return lost === undefined ? null : `it also follows "${lost}"`;
+/**
+ * An existing source may only gain events, for example when a proxy contract is upgraded.
+ * @returns a description of any other change; null if there is none
+ */
+function findConflict(existing: Source, requested: Source): string | null {
+  if (existing.address !== requested.address)
+    return `it follows another contract, ${existing.address}`;
+  if (existing.startBlock !== requested.startBlock)
+    return `it begins at block ${existing.startBlock}`;
+  const requestedEvents = new Set(listDeclarations(requested.events));
+  const missingEvent = listDeclarations(existing.events).find(
+    (event) => !requestedEvents.has(event),
+  );
+  return missingEvent === undefined ? null : `it also follows "${missingEvent}"`;
 }
 
 function toSourceView({ address, events, startBlock }: Source) {

@@ -1,4 +1,4 @@
-/** Reads blocks and events from an endpoint, and no more events than one report holds. */
+/** Reads blocks and events from an RPC endpoint, up to the number of events that fit in one report. */
 import { ClusterError } from "../../errors.ts";
 import { z } from "../../framework/service.ts";
 import { truncateEventData } from "./abi.ts";
@@ -22,66 +22,77 @@ export type LogFilter = {
   readonly cursor: ReadPosition;
 };
 
-/** The size of a report, in characters or so, before its last event. */
+/** The approximate size limit of a report, in characters. The last event may exceed it. */
 const weightMax = 100_000;
-/** For one event. Longer ones keep only the start of their texts, because a report has to fit into a command. */
+/** The limit on one event's data. Longer data is truncated, because a report has to fit into a command. */
 const dataLengthMax = 500_000;
-/** A large block is read for so many reports at once, because each time its endpoint has to gather all events. */
-const aheadWeightMax = 80 * weightMax;
+/**
+ * How much of a large block is read ahead. It covers many reports, because each request makes the endpoint gather all
+ * of the block's events.
+ */
+const readAheadWeightMax = 80 * weightMax;
 
 /** Keyed by source: the events of a block that were read, but not reported yet. */
 export type ReadAheadCache = Map<string, BlockPart>;
 type BlockPart = {
   readonly filter: string;
-  /** The `logIndex` after which it begins. */
+  /** This part starts after the event with this `logIndex`. */
   readonly after: number;
   readonly logs: readonly Log[];
-  /** Whether nothing follows. */
+  /** Whether this part extends to the end of the block. */
   readonly isEnd: boolean;
 };
 
-/** A member's cache between two reads, only to call its endpoint less often. */
+/** State that a member keeps between polls. Its only purpose is to reduce the number of RPC calls. */
 export type LogCache = {
   readonly ahead: ReadAheadCache;
   readonly size: RangeSize;
   /** Keyed by source: blocks without events that are not reported yet. */
-  readonly empty: Map<string, Empty>;
+  readonly empty: Map<string, EmptyRange>;
 };
-type Empty = { readonly filter: string; readonly from: number; readonly to: Block };
+type EmptyRange = { readonly filter: string; readonly from: number; readonly to: Block };
 
 export function createLogCache(): LogCache {
   return { ahead: new Map(), size: createRangeSize(rangeBlocksMax), empty: new Map() };
 }
 
 const rangeBlocksMax = 100_000;
-/** Maximum ranges in one poll. Then the member reports how far it is, so that others need not read more than that again. */
+/**
+ * The maximum number of ranges in one poll. The member then reports its position, so that other members never have to
+ * read more than this to match the report.
+ */
 const rangesMax = 100;
 
 export type ReadPlan = {
   readonly to: number;
-  /** Logs may come later than their block, but not those of this block and older ones. */
+  /**
+   * An endpoint may serve a block before its logs. The logs of this block and all older blocks are known to be
+   * available.
+   */
   readonly settled: number;
   /** The last block that has to be read even if it seems to have no events; 0 if there is none. */
   readonly wanted: number;
 };
 
 /**
- * Reads from the cursor to `to`, or until the report is full. If a later part fails, it returns what it has read.
+ * Reads from the cursor to `to`, or until the report is full. If a later request fails, it returns what it has read so
+ * far.
  *
- * An endpoint may know a block before it has its logs, or have several machines, some of which lack the block. Asked for
- * a range, it then silently omits those logs. So after `settled` that only shows whether there is something
- * to read. What counts is read by the hash of each block, which a machine refuses if it lacks that block.
+ * An endpoint may know a block before it has the block's logs, or it may balance requests over several servers, some of
+ * which lack the block. A range query then silently omits those logs. So for blocks after `settled`, a range query is
+ * used only to find out whether there is anything to read. The logs themselves are fetched by block hash, because a
+ * server rejects that query if it lacks the block.
  */
 export async function readLogs(
   rpc: Rpc,
   filter: LogFilter,
   { to, settled, wanted }: ReadPlan,
   cache: LogCache,
-): Promise<Contents> {
+): Promise<ReportContents> {
   const { cursor } = filter;
-  const begin =
+  const previousBlock =
     cursor.upTo === undefined ? await skipKnownEmptyBlocks(rpc, filter, cache) : cursor.block - 1;
-  const report = createReportBuilder(begin);
+  const report = createReportBuilder(previousBlock);
   try {
     if (cursor.upTo !== undefined) {
       const { ahead } = cache;
@@ -93,26 +104,26 @@ export async function readLogs(
       });
       report.reach(cursor.block);
     }
-    const early = Math.min(to, settled);
-    await readRanges(rpc, filter, { from: report.end() + 1, to: early }, cache, report);
+    const settledEnd = Math.min(to, settled);
+    await readRanges(rpc, filter, { from: report.end() + 1, to: settledEnd }, cache, report);
     const from = report.end() + 1;
-    if (from > early && !report.isFull()) {
+    if (from > settledEnd && !report.isFull()) {
       const newest = Math.max(wanted, await findNewestEventBlock(rpc, filter, { from, to }, cache));
       await readOneByOne(rpc, filter, { from, to: Math.min(to, newest) }, cache, report);
     }
   } catch (error) {
-    if (report.end() === begin) throw error;
+    if (report.end() === previousBlock) throw error;
   }
   return report.contents();
 }
 
-type Span = { readonly from: number; readonly to: number };
+type BlockSpan = { readonly from: number; readonly to: number };
 type Report = ReturnType<typeof createReportBuilder>;
 
 async function readRanges(
   rpc: Rpc,
   filter: LogFilter,
-  span: Span,
+  span: BlockSpan,
   cache: LogCache,
   report: Report,
 ): Promise<void> {
@@ -131,14 +142,14 @@ async function readRanges(
 async function readOneByOne(
   rpc: Rpc,
   filter: LogFilter,
-  { from, to }: Span,
+  { from, to }: BlockSpan,
   cache: LogCache,
   report: Report,
 ): Promise<void> {
   let parent: Header | null = null;
   for (let number = from; number <= to && !report.isFull(); number += 1) {
     const block = await requireHeader(rpc, number);
-    // The chain has just changed. The next poll sees how far it went back.
+    // The chain has just been reorganized. The next poll finds the fork point.
     if (parent !== null && (block.parentHash ?? parent.hash) !== parent.hash) return;
     await readWholeBlock(rpc, filter, block, cache, report);
     report.reach(number, block.hash);
@@ -150,7 +161,7 @@ async function readOneByOne(
 async function findNewestEventBlock(
   rpc: Rpc,
   filter: LogFilter,
-  span: Span,
+  span: BlockSpan,
   { size }: LogCache,
 ): Promise<number> {
   let newest = 0;
@@ -159,21 +170,21 @@ async function findNewestEventBlock(
       newest = logs === null ? until : (logs.at(-1)?.block ?? newest);
     }
   } catch {
-    // The next poll shows it.
+    // Ignore the error. The next poll reads these blocks again.
   }
   return newest;
 }
 
 type Range = {
   readonly until: number;
-  /** null for a single block with more than one response holds. */
+  /** null if the range is a single block whose logs exceed one response. */
   readonly logs: readonly Log[] | null;
 };
 
 async function* fetchRanges(
   rpc: Rpc,
   filter: LogFilter,
-  { from, to }: Span,
+  { from, to }: BlockSpan,
   size: RangeSize,
 ): AsyncGenerator<Range> {
   const { address, events } = filter;
@@ -202,18 +213,18 @@ function isTooLarge(error: unknown): boolean {
   return error instanceof ClusterError && error.fault.code === "chain.tooLarge";
 }
 
-/** @returns the last block before which there is nothing to read */
+/** @returns the last block up to which there is nothing to read */
 async function skipKnownEmptyBlocks(
   rpc: Rpc,
   filter: LogFilter,
   { empty }: LogCache,
 ): Promise<number> {
   const { block } = filter.cursor;
-  const known = empty.get(filter.source);
-  if (known === undefined || known.filter !== filterKey(filter)) return block;
-  if (block < known.from || block >= known.to.block) return block;
-  const now = await fetchHeader(rpc, known.to.block);
-  return now?.hash === known.to.hash ? known.to.block : block;
+  const cached = empty.get(filter.source);
+  if (cached === undefined || cached.filter !== filterKey(filter)) return block;
+  if (block < cached.from || block >= cached.to.block) return block;
+  const currentHeader = await fetchHeader(rpc, cached.to.block);
+  return currentHeader?.hash === cached.to.hash ? cached.to.block : block;
 }
 
 /** Call this when all blocks from the cursor to this one had no events. */
@@ -238,26 +249,32 @@ type BlockReading = {
   readonly hash: string;
   readonly after: number;
   readonly ahead: ReadAheadCache;
-  readonly take: (one: Log) => boolean;
+  readonly take: (entry: Log) => boolean;
 };
 
 /** Reads one block, however many events it has. */
 async function readBlock(
   rpc: Rpc,
-  wanted: LogFilter,
+  logFilter: LogFilter,
   { hash, ahead, take, ...from }: BlockReading,
 ) {
-  const filter = { address: wanted.address, topics: [Object.keys(wanted.events)], blockHash: hash };
+  const filter = {
+    address: logFilter.address,
+    topics: [Object.keys(logFilter.events)],
+    blockHash: hash,
+  };
   for (let { after } = from; ; ) {
-    const known = ahead.get(wanted.source);
-    const last = known?.isEnd ? Number.POSITIVE_INFINITY : (known?.logs.at(-1)?.logIndex ?? -1);
-    const isKnown =
-      known?.filter === JSON.stringify(filter) && known.after <= after && last > after;
-    const part = isKnown ? known : await readPart(rpc, wanted, filter, after);
-    ahead.set(wanted.source, part);
+    const cached = ahead.get(logFilter.source);
+    const lastCachedIndex = cached?.isEnd
+      ? Number.POSITIVE_INFINITY
+      : (cached?.logs.at(-1)?.logIndex ?? -1);
+    const isCached =
+      cached?.filter === JSON.stringify(filter) && cached.after <= after && lastCachedIndex > after;
+    const part = isCached ? cached : await readPart(rpc, logFilter, filter, after);
+    ahead.set(logFilter.source, part);
     if (!part.logs.filter(({ logIndex }) => logIndex > after).every(take)) return;
     if (part.isEnd) {
-      ahead.delete(wanted.source);
+      ahead.delete(logFilter.source);
       return;
     }
     after = part.logs.at(-1)?.logIndex ?? after;
@@ -267,56 +284,63 @@ async function readBlock(
 /** Reads events in the chain's order, in which endpoints return them. */
 async function readPart(
   rpc: Rpc,
-  wanted: LogFilter,
+  logFilter: LogFilter,
   filter: object,
   after: number,
 ): Promise<BlockPart> {
   const logs: Log[] = [];
   let [weight, isEnd] = [0, true];
   await rpc("eth_getLogs", [filter], (item) => {
-    const [one] = parseLogs([item], wanted);
-    if (one === undefined || one.logIndex <= (logs.at(-1)?.logIndex ?? after)) return true;
-    logs.push(one);
-    weight += logWeight(one);
-    isEnd = weight < aheadWeightMax;
+    const [entry] = parseLogs([item], logFilter);
+    if (entry === undefined || entry.logIndex <= (logs.at(-1)?.logIndex ?? after)) return true;
+    logs.push(entry);
+    weight += logWeight(entry);
+    isEnd = weight < readAheadWeightMax;
     return isEnd;
   });
   return { filter: JSON.stringify(filter), after, logs, isEnd };
 }
 
-type Contents = {
+type ReportContents = {
   readonly logs: readonly Log[];
-  /** The last block that was read; `upTo` is the last event of it, if it was read in part. */
+  /**
+   * The last block that was read. If it was read only in part, `upTo` is the `logIndex` of the last event that was
+   * read.
+   */
   readonly end: number;
   readonly upTo?: number | undefined;
   /** The hash of the last block, if it was read by its hash. */
   readonly hash?: string | undefined;
 };
 
-/** Every member's report is full at the same event, so that reports can be compared. @param begin the block before it */
-function createReportBuilder(begin: number) {
+/**
+ * Collects logs until the report is full. Every member's report fills up at the same event, so that reports can be
+ * compared.
+ * @param previousBlock the block before the report's first block
+ */
+function createReportBuilder(previousBlock: number) {
   const logs: Log[] = [];
   let weight = 0;
-  let full: Contents | null = null;
-  let reached: Pick<Contents, "end" | "hash"> = { end: begin };
-  function take(one: Log): boolean {
+  let fullReport: ReportContents | null = null;
+  let reached: Pick<ReportContents, "end" | "hash"> = { end: previousBlock };
+  function take(entry: Log): boolean {
     const last = logs.at(-1);
     if (last !== undefined && weight > weightMax) {
-      const upTo = one.block === last.block ? last.logIndex : undefined;
-      full = { logs, end: last.block, upTo };
+      const upTo = entry.block === last.block ? last.logIndex : undefined;
+      fullReport = { logs, end: last.block, upTo };
       return false;
     }
-    weight += logWeight(one);
-    logs.push(one);
+    weight += logWeight(entry);
+    logs.push(entry);
     return true;
   }
-  /** If a later block was read in part, it is read again. */
-  function contents(): Contents {
-    return full ?? { logs: logs.filter(({ block }) => block <= reached.end), ...reached };
+  /** Drops the logs of a later block that was read only in part. That block is read again in the next poll. */
+  function contents(): ReportContents {
+    return fullReport ?? { logs: logs.filter(({ block }) => block <= reached.end), ...reached };
   }
   return {
     take,
-    isFull: () => full !== null,
+    isFull: () => fullReport !== null,
     reach(end: number, hash?: string) {
       reached = { end, hash };
     },
@@ -340,17 +364,17 @@ type RpcLog = z.infer<typeof rpcLog>;
 const rpcLogs = z.array(rpcLog);
 
 function parseLogs(response: unknown, { address, events }: LogFilter): readonly Log[] {
-  const matchesFilter = (one: RpcLog) =>
-    one.address.toLowerCase() === address && Object.hasOwn(events, firstTopic(one));
-  const found = rpcLogs.parse(response).filter(matchesFilter);
-  const logs = found.map((one) =>
+  const matchesFilter = (entry: RpcLog) =>
+    entry.address.toLowerCase() === address && Object.hasOwn(events, firstTopic(entry));
+  const matchingLogs = rpcLogs.parse(response).filter(matchesFilter);
+  const logs = matchingLogs.map((entry) =>
     log.parse({
-      block: Number(one.blockNumber),
-      logIndex: Number(one.logIndex),
-      blockHash: one.blockHash.toLowerCase(),
-      transaction: one.transactionHash.toLowerCase(),
-      topics: one.topics.map((topic) => topic.toLowerCase()),
-      data: readLogData(one, events),
+      block: Number(entry.blockNumber),
+      logIndex: Number(entry.logIndex),
+      blockHash: entry.blockHash.toLowerCase(),
+      transaction: entry.transactionHash.toLowerCase(),
+      topics: entry.topics.map((topic) => topic.toLowerCase()),
+      data: readLogData(entry, events),
     }),
   );
   return logs.sort((a, b) => a.block - b.block || a.logIndex - b.logIndex);
@@ -358,12 +382,12 @@ function parseLogs(response: unknown, { address, events }: LogFilter): readonly 
 
 const firstTopic = ({ topics }: RpcLog) => topics[0]?.toLowerCase() ?? "";
 
-function readLogData(one: RpcLog, events: LogFilter["events"]): string {
-  const data = one.data.toLowerCase();
+function readLogData(entry: RpcLog, events: LogFilter["events"]): string {
+  const data = entry.data.toLowerCase();
   if (data.length <= dataLengthMax) return data;
   return truncateEventData(
-    events[firstTopic(one)] ?? "",
-    { topics: one.topics, data },
+    events[firstTopic(entry)] ?? "",
+    { topics: entry.topics, data },
     dataLengthMax,
   );
 }
@@ -381,11 +405,14 @@ type Header = Block & { readonly parentHash?: string | undefined };
 const hex = (value: number) => `0x${value.toString(16)}`;
 
 /** null if there is no such block. */
-export async function fetchHeader(rpc: Rpc, at: number | "latest"): Promise<Header | null> {
-  const tag = at === "latest" ? at : hex(at);
-  const found = header.parse(await rpc("eth_getBlockByNumber", [tag, false]));
-  if (found === null) return null;
-  const { number, hash, parentHash, timestamp } = found;
+export async function fetchHeader(
+  rpc: Rpc,
+  blockNumber: number | "latest",
+): Promise<Header | null> {
+  const tag = blockNumber === "latest" ? blockNumber : hex(blockNumber);
+  const fetchedHeader = header.parse(await rpc("eth_getBlockByNumber", [tag, false]));
+  if (fetchedHeader === null) return null;
+  const { number, hash, parentHash, timestamp } = fetchedHeader;
   return {
     block: Number(number),
     hash: hash.toLowerCase(),
@@ -395,7 +422,7 @@ export async function fetchHeader(rpc: Rpc, at: number | "latest"): Promise<Head
 }
 
 async function requireHeader(rpc: Rpc, number: number): Promise<Header> {
-  const found = await fetchHeader(rpc, number);
-  if (found === null) throw new Error(`the endpoint knows newer blocks, and not ${number}`);
-  return found;
+  const fetchedHeader = await fetchHeader(rpc, number);
+  if (fetchedHeader === null) throw new Error(`the endpoint knows newer blocks, and not ${number}`);
+  return fetchedHeader;
 }

@@ -1,9 +1,9 @@
 /**
- * Accepts what a quorum of the members has seen on the chain.
+ * Accepts the events that a quorum of members has observed on the chain.
  *
- * Safety assumes: the endpoints of fewer than a quorum of members lie together.
- * Liveness assumes: a quorum of members has endpoints that are at most some ten blocks apart, and that return all logs
- * of one block, however many.
+ * Safety assumes: fewer than a quorum of members have RPC endpoints that return the same false data. Liveness assumes:
+ * a quorum of members has endpoints that are at most about ten blocks apart, and that return all logs of a block,
+ * however many there are.
  */
 import { isDeepStrictEqual } from "node:util";
 import { type ReportContext, table, z } from "../../framework/service.ts";
@@ -27,21 +27,31 @@ export const tables = {
   chainWanted,
   ...clusterEventTables,
   sources: table(source, { guarded: true }),
-  /** Keyed by source and member: the last report. */
+  /** Each member's last report, keyed by source and member. `seals` are the report's digests (see `seals.ts`). */
   told: table(z.object({ version: z.int(), seals: z.record(z.string(), z.string()) }), {
     guarded: true,
   }),
-  /** Confirmed blocks, the newest first, each with the number of the last event up to its end. */
+  /**
+   * Confirmed blocks that a source can rewind to after a reorganization, newest first. `total` is the number of events
+   * up to the end of the block.
+   */
   marks: table(readPosition.extend({ total: z.int() }), { guarded: true }),
-  /** Keyed by source and member: members that differed from a quorum, and have not agreed with one since. */
+  /**
+   * Keyed by source and member: members whose report conflicted with a quorum, and that have not agreed with a quorum
+   * since.
+   */
   alarms: table(z.object({ block: z.int(), sinceMs: z.number() }), { guarded: true }),
 };
 type WriteContext<Input> = ReportContext<typeof tables, Input>;
 
+/** A member's report of a chain reorganization. */
 export const gone = z.object({
   source: z.string(),
   version: z.int(),
-  /** The newest confirmed block that is still on the chain; or one before the first block that was read. */
+  /**
+   * The fork point: the newest confirmed block that is still on the chain, or else the block before the first block
+   * that was read.
+   */
   back: z.int(),
 });
 export type Gone = z.infer<typeof gone>;
@@ -49,75 +59,81 @@ const goneSeal = "gone";
 /** How many of the last agreed blocks are stored, for members that report later. */
 const agreedBlocksMax = 8;
 
-/** Takes one member's report, and moves the cursor if it makes a quorum. */
-export function applySeenReport(c: WriteContext<LogReport>): void {
-  const { source: name, version, blocks, logs } = c.input;
-  const seals = computeSeals(c.input);
-  const cursor = c.chainCursors.get(name);
-  if (cursor === undefined || !c.cluster.members.includes(c.member)) return;
+/** Records one member's report, and advances the cursor if a quorum now agrees. */
+export function applySeenReport(context: WriteContext<LogReport>): void {
+  const { source: name, version, blocks, logs } = context.input;
+  const seals = computeSeals(context.input);
+  const cursor = context.chainCursors.get(name);
+  if (cursor === undefined || !context.cluster.members.includes(context.member)) return;
   if (version === cursor.before?.version)
-    updateAlarm(c, { source: name, member: c.member }, seals, cursor.before.seals);
+    updateAlarm(context, { source: name, member: context.member }, seals, cursor.before.seals);
   if (version !== cursor.version) return;
-  const agreed = recordReport(c, seals, blocks);
+  const agreed = recordReport(context, seals, blocks);
   const newest = agreed.at(-1);
   if (newest === undefined) return;
 
-  const stored = logs.filter((one) => one.block <= newest.block);
-  storeEvents(c, stored, cursor.total);
-  for (const one of agreed) {
-    const total = cursor.total + stored.filter(({ block: at }) => at <= one.block).length;
-    c.marks.set(newestFirst(name, one.block), { ...one, total });
+  const stored = logs.filter((item) => item.block <= newest.block);
+  storeEvents(context, stored, cursor.total);
+  for (const item of agreed) {
+    const total =
+      cursor.total + stored.filter(({ block: blockNumber }) => blockNumber <= item.block).length;
+    context.marks.set(newestFirst(name, item.block), { ...item, total });
   }
-  pruneMarks(c, name, newest.block);
-  const agreedSeals = agreed.slice(-agreedBlocksMax).map(({ block: at }) => [at, seals[at] ?? ""]);
+  pruneMarks(context, name, newest.block);
+  const agreedSeals = agreed
+    .slice(-agreedBlocksMax)
+    .map(({ block: blockNumber }) => [blockNumber, seals[blockNumber] ?? ""]);
   const before = { version, seals: Object.fromEntries(agreedSeals) };
   const total = cursor.total + stored.length;
-  c.chainCursors.set(name, { ...newest, version: c.index, total, before });
-  for (const member of c.cluster.members) {
-    const report = c.told.get(`${name}/${member}`);
+  context.chainCursors.set(name, { ...newest, version: context.index, total, before });
+  for (const member of context.cluster.members) {
+    const report = context.told.get(`${name}/${member}`);
     if (report?.version === version)
-      updateAlarm(c, { source: name, member }, report.seals, before.seals);
+      updateAlarm(context, { source: name, member }, report.seals, before.seals);
   }
-  if (newest.timestamp > (c.chainTime.get()?.timestamp ?? 0)) c.chainTime.set(newest);
-  wakeHandlers(c);
+  if (newest.timestamp > (context.chainTime.get()?.timestamp ?? 0)) context.chainTime.set(newest);
+  wakeHandlers(context);
 }
 
 /**
- * Takes one member's report that confirmed blocks are gone, and goes back if it makes a quorum.
+ * Records one member's report of a chain reorganization, and rewinds the cursor if a quorum now agrees.
  *
- * @returns the events that this reverted, by `nth`; null if some of them are deleted already: then nothing changes
+ * @returns the reverted events, by `nth`; null if some of them are already deleted, in which case nothing is rewound
  */
-export function applyGoneReport(c: WriteContext<Gone>): readonly number[] | null {
-  const { source: name, version, back } = c.input;
-  const cursor = c.chainCursors.get(name);
-  if (cursor?.version !== version || !c.cluster.members.includes(c.member)) return [];
-  if (recordReport(c, { [back]: goneSeal }, [{ block: back }]).length === 0) return [];
+export function applyGoneReport(context: WriteContext<Gone>): readonly number[] | null {
+  const { source: name, version, back } = context.input;
+  const cursor = context.chainCursors.get(name);
+  if (cursor?.version !== version || !context.cluster.members.includes(context.member)) return [];
+  if (recordReport(context, { [back]: goneSeal }, [{ block: back }]).length === 0) return [];
 
-  const mark = c.marks.get(newestFirst(name, back)) ?? {
+  const mark = context.marks.get(newestFirst(name, back)) ?? {
     block: back,
     hash: "",
     timestamp: 0,
     total: 0,
   };
-  if (mark.total < countDeletedEvents(c, name)) return null;
+  if (mark.total < countDeletedEvents(context, name)) return null;
   const reverted: number[] = [];
-  for (const [id, event] of c.chainEvents.entries(`${name}/`)) {
+  for (const [id, event] of context.chainEvents.entries(`${name}/`)) {
     if (event.nth <= mark.total) break;
     if (event.state === "reverted") continue;
-    c.chainEvents.set(id, { ...event, state: "reverted" });
+    context.chainEvents.set(id, { ...event, state: "reverted" });
     reverted.push(event.nth);
   }
-  for (const [id, { block: at }] of c.marks.entries(`${name}/`)) {
-    if (at <= back) break;
-    c.marks.delete(id);
+  for (const [id, { block: blockNumber }] of context.marks.entries(`${name}/`)) {
+    if (blockNumber <= back) break;
+    context.marks.delete(id);
   }
-  c.chainCursors.set(name, { ...mark, version: c.index, total: cursor.total });
-  undoEvents(c, name, reverted);
-  wakeHandlers(c);
+  context.chainCursors.set(name, { ...mark, version: context.index, total: cursor.total });
+  undoEvents(context, name, reverted);
+  wakeHandlers(context);
   return reverted;
 }
 
-/** Stores a member's report. @returns those of the blocks on which a quorum agrees */
+/**
+ * Stores a member's report.
+ * @returns the reported blocks on which a quorum agrees
+ */
 function recordReport<Of extends { readonly block: number }>(
   { told, member, cluster, input }: WriteContext<LogReport | Gone>,
   seals: Seals,
@@ -127,10 +143,11 @@ function recordReport<Of extends { readonly block: number }>(
   const id = `${name}/${member}`;
   const report = { version, seals };
   if (!isDeepStrictEqual(told.get(id), report)) told.set(id, report);
-  const reports = cluster.members.map((one) => told.get(`${name}/${one}`));
-  return blocks.filter(({ block: at }) => {
+  const reports = cluster.members.map((item) => told.get(`${name}/${item}`));
+  return blocks.filter(({ block: blockNumber }) => {
     const matching = reports.filter(
-      (other) => other?.version === version && other.seals[at] === seals[at],
+      (otherReport) =>
+        otherReport?.version === version && otherReport.seals[blockNumber] === seals[blockNumber],
     );
     return matching.length > cluster.members.length / 2;
   });
@@ -143,44 +160,50 @@ function updateAlarm(
   agreed: Seals,
 ): void {
   const id = `${reporter.source}/${reporter.member}`;
-  const common = Object.keys(agreed).filter((block) => block in seals);
+  const commonBlocks = Object.keys(agreed).filter((block) => block in seals);
   const isGone = Object.values(seals).includes(goneSeal);
-  const other = isGone ? Object.keys(agreed)[0] : common.find((at) => agreed[at] !== seals[at]);
-  if (other === undefined && common.length > 0) alarms.delete(id);
-  if (other !== undefined && !alarms.has(id))
-    alarms.set(id, { block: Number(other), sinceMs: now });
+  const otherReport = isGone
+    ? Object.keys(agreed)[0]
+    : commonBlocks.find((blockNumber) => agreed[blockNumber] !== seals[blockNumber]);
+  if (otherReport === undefined && commonBlocks.length > 0) alarms.delete(id);
+  if (otherReport !== undefined && !alarms.has(id))
+    alarms.set(id, { block: Number(otherReport), sinceMs: now });
 }
 
-/** Members hold all events in memory, so longer data is stored only once, decoded. */
+/** Members keep all events in memory, so data longer than this is stored only in decoded form. */
 const rawBytesMax = 512;
 
-function storeEvents(c: WriteContext<LogReport>, logs: readonly Log[], total: number): void {
-  const { source: name } = c.input;
-  const source = c.sources.get(name);
-  const read = createLogDecoder(source?.events ?? {});
-  for (const [at, { topics, data, ...where }] of logs.entries()) {
-    const nth = total + at + 1;
-    c.chainEvents.set(newestFirst(name, nth), {
+function storeEvents(context: WriteContext<LogReport>, logs: readonly Log[], total: number): void {
+  const { source: name } = context.input;
+  const source = context.sources.get(name);
+  const decodeLog = createLogDecoder(source?.events ?? {});
+  for (const [offset, { topics, data, ...logPosition }] of logs.entries()) {
+    const nth = total + offset + 1;
+    context.chainEvents.set(newestFirst(name, nth), {
       source: name,
       nth,
-      ...read({ topics, data }),
+      ...decodeLog({ topics, data }),
       raw: { topics, data: data.length > 2 + 2 * rawBytesMax ? null : data },
       contract: source?.address ?? "",
-      ...where,
+      ...logPosition,
       state: "confirmed",
     });
   }
 }
 
-/** Keeps fewer marks the older they are. A deep reorganisation then returns to one that is somewhat older still. */
+/**
+ * Thins out the marks, keeping fewer as they get older. A deep reorganization then rewinds somewhat further back than
+ * the fork point.
+ */
 function pruneMarks(
   { marks }: Pick<WriteContext<unknown>, "marks">,
   name: string,
   newest: number,
 ): void {
-  let last = Number.POSITIVE_INFINITY;
-  for (const [id, { block: at }] of marks.entries(`${name}/`)) {
-    if (last - at < Math.floor((newest - at) / recentBlocks)) marks.delete(id);
-    else last = at;
+  let lastKeptBlock = Number.POSITIVE_INFINITY;
+  for (const [id, { block: blockNumber }] of marks.entries(`${name}/`)) {
+    if (lastKeptBlock - blockNumber < Math.floor((newest - blockNumber) / recentBlocks))
+      marks.delete(id);
+    else lastKeptBlock = blockNumber;
   }
 }

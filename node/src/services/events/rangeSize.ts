@@ -1,47 +1,56 @@
 /**
- * How many blocks to read the logs of at once. Endpoints allow from 10 blocks to any number, some depending on what is
- * in them, and few say how many. So the size that works is searched for, kept, and probed again now and then.
+ * Chooses how many blocks one log query covers. Endpoints allow anything from 10 blocks to an unlimited number,
+ * sometimes depending on the blocks' content, and few report their limit. So the limit is found by binary search, and
+ * probed again periodically.
  */
 export type RangeSize = {
   blocks(): number;
-  /** Call this after a range of so many blocks was read. */
+  /** Call this after a range of this many blocks was read successfully. */
   worked(blocks: number): void;
-  /** Call this after a range of so many blocks was too long. */
+  /** Call this after the endpoint refused a range of this many blocks as too large. */
   refused(blocks: number): void;
 };
 
-/** After so many ranges of the longest size, a longer one is tried. The pause doubles each time that is refused. */
-const retryAfter = { least: 4, most: 128 } as const;
+/**
+ * The minimum and maximum number of full-size reads before a larger size is tried. The number doubles each time the
+ * larger size is refused.
+ */
+const probeInterval = { least: 4, most: 128 } as const;
 
-/** @param most the first size that is tried */
-export function createRangeSize(most: number): RangeSize {
-  let size = most;
-  let allowed = 0;
-  let tooLong = Number.POSITIVE_INFINITY;
-  let [readsToRetry, sinceTried]: [number, number] = [retryAfter.least, 0];
+/** @param sizeMax the first size that is tried */
+export function createRangeSize(sizeMax: number): RangeSize {
+  let size = sizeMax;
+  let largestAccepted = 0;
+  let smallestRefused = Number.POSITIVE_INFINITY;
+  let [readsPerProbe, readsSinceProbe]: [number, number] = [probeInterval.least, 0];
 
   function worked(blocks: number): void {
-    // A shorter range, such as the last one before the newest block, tells nothing.
+    // A shorter range, such as the last range before the head, reveals nothing about the limit.
     if (blocks < size) return;
-    allowed = size;
-    if (tooLong <= allowed) [tooLong, readsToRetry] = [Number.POSITIVE_INFINITY, retryAfter.least];
-    if (tooLong > allowed + 1) {
-      size = Math.min(most, 2 * allowed, Math.floor((allowed + tooLong) / 2));
+    largestAccepted = size;
+    if (smallestRefused <= largestAccepted)
+      [smallestRefused, readsPerProbe] = [Number.POSITIVE_INFINITY, probeInterval.least];
+    if (smallestRefused > largestAccepted + 1) {
+      size = Math.min(
+        sizeMax,
+        2 * largestAccepted,
+        Math.floor((largestAccepted + smallestRefused) / 2),
+      );
       return;
     }
-    sinceTried += 1;
-    if (sinceTried === readsToRetry) [size, sinceTried] = [2 * allowed, 0];
+    readsSinceProbe += 1;
+    if (readsSinceProbe === readsPerProbe) [size, readsSinceProbe] = [2 * largestAccepted, 0];
   }
 
   function refused(blocks: number): void {
-    if (blocks >= tooLong) {
-      readsToRetry = Math.min(retryAfter.most, 2 * readsToRetry);
-      size = Math.max(1, allowed);
+    if (blocks >= smallestRefused) {
+      readsPerProbe = Math.min(probeInterval.most, 2 * readsPerProbe);
+      size = Math.max(1, largestAccepted);
       return;
     }
-    if (allowed >= blocks) allowed = 0;
-    tooLong = blocks;
-    size = Math.max(1, Math.floor((allowed + tooLong) / 2));
+    if (largestAccepted >= blocks) largestAccepted = 0;
+    smallestRefused = blocks;
+    size = Math.max(1, Math.floor((largestAccepted + smallestRefused) / 2));
   }
 
   return { blocks: () => size, worked, refused };

@@ -1,4 +1,7 @@
-/** Members compare seals: hashes of a block and of all events between the cursor and it. */
+/**
+ * Members compare their reports by seals. A seal is a hash of a block and of all events from the cursor up to that
+ * block.
+ */
 import { createHash } from "node:crypto";
 import { z } from "../../framework/service.ts";
 import { type ReadPosition, readPosition } from "./tables.ts";
@@ -29,21 +32,39 @@ export type LogReport = z.infer<typeof seen>;
 /** Keyed by block number. */
 export type Seals = Readonly<Record<string, string>>;
 
-/** A chain may well revert blocks this recent. So each one with events is compared, and can be returned to. */
+/**
+ * The chain may well revert blocks that are this recent. So members compare each such block that has events, and can
+ * rewind to it.
+ */
 export const recentBlocks = 64;
 
 const sealCharacters = 32;
 
 export function computeSeals({ blocks, logs }: Pick<LogReport, "blocks" | "logs">): Seals {
-  let [events, next] = ["", 0];
+  let [eventsDigest, nextLogIndex] = ["", 0];
   return Object.fromEntries(
-    blocks.map((one: ReadPosition) => {
-      for (let at = logs[next]; at !== undefined && at.block <= one.block; at = logs[next]) {
-        const { blockHash, transaction, logIndex, topics, data } = at;
-        events = digest([events, at.block, blockHash, transaction, logIndex, topics, data]);
-        next += 1;
+    blocks.map((position: ReadPosition) => {
+      for (
+        let entry = logs[nextLogIndex];
+        entry !== undefined && entry.block <= position.block;
+        entry = logs[nextLogIndex]
+      ) {
+        const { blockHash, transaction, logIndex, topics, data } = entry;
+        eventsDigest = digest([
+          eventsDigest,
+          entry.block,
+          blockHash,
+          transaction,
+          logIndex,
+          topics,
+          data,
+        ]);
+        nextLogIndex += 1;
       }
-      return [one.block, digest([one.block, one.hash, one.timestamp, one.upTo, events])];
+      return [
+        position.block,
+        digest([position.block, position.hash, position.timestamp, position.upTo, eventsDigest]),
+      ];
     }),
   );
 }

@@ -23,26 +23,29 @@ type Bounds = {
 const eventsPerStep = 50;
 
 export function* selectEvents(
-  c: Tables,
+  state: Tables,
   { skip, limit, fromBlock = 0, toBlock = Infinity, ...filter }: EventFilter & Bounds,
 ): Steps<readonly ListedEvent[]> {
   const conditions = Object.entries(filter).filter(([, value]) => value !== undefined);
-  const found: ListedEvent[] = [];
-  let [left, scanned] = [skip, 0];
-  for (const event of isAboutCluster(c, filter)
-    ? listClusterEvents(c)
-    : listChainEvents(c, filter)) {
+  const selected: ListedEvent[] = [];
+  let [remainingToSkip, scanned] = [skip, 0];
+  for (const event of isAboutCluster(state, filter)
+    ? listClusterEvents(state)
+    : listChainEvents(state, filter)) {
     scanned += 1;
     if (scanned % eventsPerStep === 0) yield;
     if (event.block < fromBlock || event.block > toBlock) continue;
     if (conditions.some(([name, value]) => event[name as keyof EventFilter] !== value)) continue;
-    if (left > 0) left -= 1;
-    else if (found.push(event) === limit) break;
+    if (remainingToSkip > 0) remainingToSkip -= 1;
+    else if (selected.push(event) === limit) break;
   }
-  return found;
+  return selected;
 }
 
-/** A followed contract goes first: with the source's name, and with the names of its events. */
+/**
+ * Whether the filter refers to the cluster's own events. A followed contract takes precedence if it uses the same
+ * source name or event name.
+ */
 function isAboutCluster({ sources }: Tables, { source, name }: EventFilter): boolean {
   if (source !== undefined) return source === clusterSource && !sources.has(source);
   if (!clusterEventName.safeParse(name).success) return false;
@@ -50,7 +53,7 @@ function isAboutCluster({ sources }: Tables, { source, name }: EventFilter): boo
   return !declared.some((text) => text.includes(`event ${name}(`));
 }
 
-/** They are on no chain: the fields that name a place there are empty. */
+/** These events are not on a chain, so the fields that locate an event on the chain are empty. */
 function* listClusterEvents({ clusterEvents }: Tables): Generator<ListedEvent> {
   for (const [, event] of clusterEvents.entries()) {
     yield {
@@ -67,12 +70,12 @@ function* listClusterEvents({ clusterEvents }: Tables): Generator<ListedEvent> {
   }
 }
 
-function* listChainEvents(c: Tables, { source }: EventFilter): Generator<ListedEvent> {
-  const all = [...c.sources.entries()].map(([name]) => name);
-  const names = all.filter((name) => source === undefined || name === source);
-  const marks = new Map(names.map((name) => [name, isProcessed(c, name)]));
-  for (const event of mergeNewestFirst(c.chainEvents, names)) {
-    yield { ...event, processed: marks.get(event.source)?.(event) === true };
+function* listChainEvents(state: Tables, { source }: EventFilter): Generator<ListedEvent> {
+  const sourceNames = [...state.sources.entries()].map(([name]) => name);
+  const names = sourceNames.filter((name) => source === undefined || name === source);
+  const isProcessedBySource = new Map(names.map((name) => [name, isProcessed(state, name)]));
+  for (const event of mergeNewestFirst(state.chainEvents, names)) {
+    yield { ...event, processed: isProcessedBySource.get(event.source)?.(event) === true };
   }
 }
 
@@ -81,17 +84,20 @@ function* mergeNewestFirst(
   sources: readonly string[],
 ): Generator<ChainEvent> {
   const rows = sources.map((source) => events.entries(`${source}/`));
-  const heads = rows.map((each) => each.next().value?.[1]);
+  const heads = rows.map((iterator) => iterator.next().value?.[1]);
   for (;;) {
-    const at = heads.reduce((best, one, index) => (isNewer(one, heads[best]) ? index : best), 0);
-    const event = heads[at];
+    const newestIndex = heads.reduce(
+      (best, candidate, index) => (isNewer(candidate, heads[best]) ? index : best),
+      0,
+    );
+    const event = heads[newestIndex];
     if (event === undefined) return;
     yield event;
-    heads[at] = rows[at]?.next().value?.[1];
+    heads[newestIndex] = rows[newestIndex]?.next().value?.[1];
   }
 }
 
-function isNewer(one: ChainEvent | undefined, other: ChainEvent | undefined): boolean {
-  if (one === undefined || other === undefined) return one !== undefined;
-  return (one.block - other.block || one.logIndex - other.logIndex) > 0;
+function isNewer(candidate: ChainEvent | undefined, other: ChainEvent | undefined): boolean {
+  if (candidate === undefined || other === undefined) return candidate !== undefined;
+  return (candidate.block - other.block || candidate.logIndex - other.logIndex) > 0;
 }

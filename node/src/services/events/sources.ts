@@ -5,41 +5,45 @@ import { newestFirst } from "./tables.ts";
 
 /** How long reverted events stay visible. */
 const revertedRetentionMs = 86_400_000;
-/** Rows deleted in one log entry. */
+/** The maximum number of rows that one log entry deletes. */
 const deletedMax = 1_000;
 
 export const base = service("events", tables);
 
-const dropped = z.object({ source: z.string(), again: z.boolean().default(false) });
+const deleteSourceInput = z.object({ source: z.string(), again: z.boolean().default(false) });
 
-const drop = base.timer("drop", dropped, (c) => {
-  const { source, again } = c.input;
+const deleteSourceTimer = base.timer("drop", deleteSourceInput, (context) => {
+  const { source, again } = context.input;
   let count = 0;
-  for (const rows of [c.chainEvents, c.marks, c.told, c.alarms]) {
+  for (const rows of [context.chainEvents, context.marks, context.told, context.alarms]) {
     for (const [id] of rows.entries(`${source}/`)) {
-      if (count === deletedMax) return void c.at(c.now, drop, c.input);
+      if (count === deletedMax)
+        return void context.at(context.now, deleteSourceTimer, context.input);
       rows.delete(id);
       count += 1;
     }
   }
-  const followed = c.sources.get(source);
-  if (again && followed !== undefined) startFollowing(c, source, followed);
-  else c.sources.delete(source);
+  const followed = context.sources.get(source);
+  if (again && followed !== undefined) startFollowing(context, source, followed);
+  else context.sources.delete(source);
 });
 
-const forget = base.timer(
+const deleteRevertedTimer = base.timer(
   "forget",
   z.object({ source: z.string(), reverted: z.array(z.int()) }),
-  (c) => {
-    const { source, reverted } = c.input;
-    const awaited = [...c.chainHandlers.entries()].filter(([id]) => id.endsWith(`/${source}`));
-    const undo = new Set(awaited.flatMap(([, handling]) => handling.undo));
-    const kept = reverted.filter((nth) => undo.has(nth));
+  (context) => {
+    const { source, reverted } = context.input;
+    const sourceHandlers = [...context.chainHandlers.entries()].filter(([id]) =>
+      id.endsWith(`/${source}`),
+    );
+    const undo = new Set(sourceHandlers.flatMap(([, handlerState]) => handlerState.undo));
+    const stillNeeded = reverted.filter((nth) => undo.has(nth));
     for (const nth of reverted) {
       const id = newestFirst(source, nth);
-      if (!undo.has(nth) && c.chainEvents.get(id)?.state === "reverted") c.chainEvents.delete(id);
+      if (!undo.has(nth) && context.chainEvents.get(id)?.state === "reverted")
+        context.chainEvents.delete(id);
     }
-    scheduleDeletion(c, source, kept);
+    scheduleDeletion(context, source, stillNeeded);
   },
 );
 
@@ -48,27 +52,33 @@ type WriteContext = Pick<
   "sources" | "chainCursors" | "chainHandlers" | "at" | "now" | "index"
 >;
 
-export function startFollowing(c: WriteContext, name: string, followed: Source): void {
-  c.sources.set(name, followed);
-  const before = { block: followed.startBlock - 1, hash: "", timestamp: 0 };
-  c.chainCursors.set(name, { ...before, version: c.index, total: 0 });
+export function startFollowing(context: WriteContext, name: string, followed: Source): void {
+  context.sources.set(name, followed);
+  const startPosition = { block: followed.startBlock - 1, hash: "", timestamp: 0 };
+  context.chainCursors.set(name, { ...startPosition, version: context.index, total: 0 });
 }
 
-/** @param again whether to follow it again from its first block; else its name is free once its rows are deleted */
-export function stopFollowing(c: WriteContext, source: string, { again = false } = {}): void {
-  c.chainCursors.delete(source);
-  for (const [id] of c.chainHandlers.entries()) {
-    if (id.endsWith(`/${source}`)) c.chainHandlers.delete(id);
+/**
+ * @param again whether to follow the source again from its first block. Otherwise its name becomes available once its
+ * rows are deleted
+ */
+export function stopFollowing(context: WriteContext, source: string, { again = false } = {}): void {
+  context.chainCursors.delete(source);
+  for (const [id] of context.chainHandlers.entries()) {
+    if (id.endsWith(`/${source}`)) context.chainHandlers.delete(id);
   }
-  c.at(c.now, drop, { source, again });
+  context.at(context.now, deleteSourceTimer, { source, again });
 }
 
 /** @param reverted events by their `nth` */
 export function scheduleDeletion(
-  c: WriteContext,
+  context: WriteContext,
   source: string,
   reverted: readonly number[],
 ): void {
   if (reverted.length > 0)
-    c.at(c.now + revertedRetentionMs, forget, { source, reverted: [...reverted] });
+    context.at(context.now + revertedRetentionMs, deleteRevertedTimer, {
+      source,
+      reverted: [...reverted],
+    });
 }

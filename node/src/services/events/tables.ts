@@ -1,7 +1,10 @@
 /** The stored events and state of the chain that the membership contract is on. */
 import { table, value, z } from "../../framework/service.ts";
 
-const key = (name: string) => ({ key: `dstack-cluster/events/${name}`, guarded: true });
+const sharedFieldOptions = (name: string) => ({
+  key: `dstack-cluster/events/${name}`,
+  guarded: true,
+});
 
 export const chainEvent = z.object({
   /** The name under which its contract is followed. */
@@ -10,8 +13,8 @@ export const chainEvent = z.object({
   nth: z.int(),
   name: z.string(),
   /**
-   * By name or position, with large numbers as decimal text. If the event exceeds 250,000 bytes, or strangers can cause
-   * it, texts and lists keep only their start. null if the data does not match the ABI.
+   * The arguments, keyed by name or position, with large numbers as decimal strings. If the event exceeds 250,000
+   * bytes, or if anyone can cause it, strings and arrays are truncated. null if the data does not match the ABI.
    */
   args: z.record(z.string(), z.json()).nullable(),
   /** Why `args` is null. Events from earlier releases lack it. */
@@ -47,48 +50,51 @@ export const readPosition = block.extend({
 export type ReadPosition = z.infer<typeof readPosition>;
 
 export const cursor = readPosition.extend({
-  /** Changes with the cursor. A member's report counts for the cursor that it was made for. */
+  /** Changes whenever the cursor moves. A member's report counts only for the cursor version that it was made for. */
   version: z.int(),
   /** How many events the source has had. */
   total: z.int(),
-  /** The seals that the last change was agreed on, for members that report later. */
+  /** The seals on which a quorum agreed when the cursor last moved. Late reports are checked against them. */
   before: z.object({ version: z.int(), seals: z.record(z.string(), z.string()) }).optional(),
 });
 
 const handler = z.object({
-  /** The last event that it handled, by `nth`. */
+  /** The `nth` of the last event that the handler has handled. */
   taken: z.int().default(0),
-  /** Events that it handled and the chain reverted, which it has not been told yet. */
+  /** Handled events that the chain has reverted, and that the handler has not undone yet. */
   undo: z.array(z.int()).default([]),
-  /** How many of the source's first events were deleted after it had handled them. */
+  /** How many of the source's oldest events have been deleted after the handler handled them. */
   forgotten: z.int().default(0),
-  /** Whether its timer is set. */
+  /** Whether the handler's timer is set. */
   isBusy: z.boolean().default(false),
   /** How often the next event has failed, the last reason, and when it is retried. */
   attempts: z.int().default(0),
   error: z.string().nullable().default(null),
   retryMs: z.number().nullable().default(null),
-  /** The last events that it skipped, the newest last, and why. */
+  /** The most recent events that the handler skipped, newest last, each with its error. */
   passed: z.array(z.object({ nth: z.int(), error: z.string() })).default([]),
 });
 export type HandlerState = z.infer<typeof handler>;
 export const idle: HandlerState = handler.parse({});
 
-/** Whether somebody needs the chain's time. Other services' commands may set it too. An idle cluster writes nothing. */
-export const chainWanted = value(z.boolean(), key("wanted"));
+/**
+ * Whether any service needs the chain's time. Other services' commands may set it too. It lets an idle cluster avoid
+ * writing to the log.
+ */
+export const chainWanted = value(z.boolean(), sharedFieldOptions("wanted"));
 
 /** For services that handle events: add these to their own tables. Only this folder writes them. */
 export const onChain = {
   /** The newest confirmed block. Deadlines run on its `timestamp`, never on a host's clock. */
-  chainTime: value(block, key("time")),
-  chainEvents: table(chainEvent, key("events")),
-  chainCursors: table(cursor, key("cursors")),
-  chainHandlers: table(handler, key("handlers")),
+  chainTime: value(block, sharedFieldOptions("time")),
+  chainEvents: table(chainEvent, sharedFieldOptions("events")),
+  chainCursors: table(cursor, sharedFieldOptions("cursors")),
+  chainHandlers: table(handler, sharedFieldOptions("handlers")),
 };
 
 const digits = 12;
 
-/** The key of an event (by `nth`) or of a block, so that the newest comes first. */
+/** Builds the key of an event (by `nth`) or of a block, such that the newest sorts first. */
 export function newestFirst(source: string, nth: number): string {
   return `${source}/${String(10 ** digits - 1 - nth).padStart(digits, "0")}`;
 }

@@ -1,6 +1,6 @@
 /**
- * The cluster's governance, as its contracts report it: balances and stakes, proposals, and the parameters in force. It
- * only reads: to act, a wallet signs a transaction and sends it to the chain.
+ * Serves the state of the cluster's governance contracts: balances and stakes, proposals, and the current parameters.
+ * The service is read-only. To act, a wallet signs a transaction and sends it to the chain.
  */
 import { type QueryContext, type Rows, service } from "../../framework/service.ts";
 import type { Steps } from "../../store/steps.ts";
@@ -23,48 +23,54 @@ import {
 import { type GovernanceTables, governanceTables } from "./tables.ts";
 import { unknownProposal, withCallsToSign } from "./toSign.ts";
 
-/** The contracts, by the names under which they are followed, each with the tables that hold only its data. */
+/** The contracts, keyed by their source names. Each lists the tables that contain only that contract's data. */
 const contracts = {
   clustertoken: {
-    handle(c: GovernanceTables, event: ChainEvent) {
+    handle(context: GovernanceTables, event: ChainEvent) {
       const { to } = event.args ?? {};
       // Burning reduces the supply, on which quorums depend.
-      if (to === zeroAddress) snapshotQuorums(c);
-      onToken(c, event);
+      if (to === zeroAddress) snapshotQuorums(context);
+      onToken(context, event);
     },
-    tables: (c: GovernanceTables) => [c.balances],
+    tables: (context: GovernanceTables) => [context.balances],
   },
   staking: {
     handle: onStaking,
-    tables: (c: GovernanceTables) => [c.stakes, c.stakeTotals, c.sharing, c.earnedByDay],
+    tables: (context: GovernanceTables) => [
+      context.stakes,
+      context.stakeTotals,
+      context.sharing,
+      context.earnedByDay,
+    ],
   },
   governor: {
     handle: onGovernor,
-    tables: (c: GovernanceTables) => [
-      c.proposals,
-      c.proposed,
-      c.tallies,
-      c.votes,
-      c.quorumPercent,
-      c.expiry,
+    tables: (context: GovernanceTables) => [
+      context.proposals,
+      context.proposed,
+      context.tallies,
+      context.votes,
+      context.quorumPercent,
+      context.expiry,
     ],
   },
-  timelock: { handle: onTimelock, tables: (c: GovernanceTables) => [c.operations] },
+  timelock: { handle: onTimelock, tables: (context: GovernanceTables) => [context.operations] },
   clusterparams: {
     handle: onParams,
-    tables: (c: GovernanceTables) => [c.parameterChanges, c.suspectAfterMs],
+    tables: (context: GovernanceTables) => [context.parameterChanges, context.suspectAfterMs],
   },
-  jobbook: { handle: onJobBook, tables: (c: GovernanceTables) => [c.jobFees] },
+  jobbook: { handle: onJobBook, tables: (context: GovernanceTables) => [context.jobFees] },
 };
 
 const base = service("governance", governanceTables);
-for (const [source, { handle: take, tables: kept }] of Object.entries(contracts)) {
-  const handle = (event: ChainEvent, c: GovernanceTables) => {
-    // The first event of a contract that replaces another one.
-    if (event.nth === 1 && event.state === "confirmed") kept(c).forEach(clear);
-    take(c, event);
+for (const [source, { handle: applyEvent, tables: listTables }] of Object.entries(contracts)) {
+  const handle = (event: ChainEvent, context: GovernanceTables) => {
+    // A source's first event may come from a contract that replaces an earlier one, so clear the earlier contract's
+    // data.
+    if (event.nth === 1 && event.state === "confirmed") listTables(context).forEach(clearField);
+    applyEvent(context, event);
   };
-  // Other services need the job book's events whole, and may skip none.
+  // Other services need the job book's events untruncated, and must not skip any.
   onEvents(base, source, handle, { byAnyone: source !== "jobbook", forgets: true });
 }
 
@@ -72,7 +78,7 @@ type ClearableField =
   | { entries(): Iterable<[id: string, row: unknown]>; delete(id: string): boolean }
   | { delete(): boolean };
 
-function clear(rows: ClearableField): void {
+function clearField(rows: ClearableField): void {
   if ("entries" in rows) for (const [id] of rows.entries()) rows.delete(id);
   else rows.delete();
 }
@@ -84,7 +90,7 @@ function isFollowed({ chainCursors }: Following, source: keyof typeof contracts)
   return chainCursors.has(source);
 }
 
-/** Open, because it is public on the chain. */
+/** No permission is needed, because this data is public on the chain. */
 const open = true;
 const listedMax = 100;
 
@@ -110,15 +116,17 @@ export const governance = withCallsToSign(base)
   .query(
     "GET /api/v1/governance/accounts/:address",
     { open, about: "an account's balance, stake, votes and rewards" },
-    (c) => {
-      const read = address.safeParse(c.params.address);
-      if (!read.success) {
-        const detail = `expected an address, 0x and 40 hex digits, not ${c.params.address.slice(0, 80)}`;
-        return c.refuse(400, "governance.address", { detail });
+    (context) => {
+      const parsed = address.safeParse(context.params.address);
+      if (!parsed.success) {
+        const detail = `expected an address, 0x and 40 hex digits, not ${context.params.address.slice(0, 80)}`;
+        return context.refuse(400, "governance.address", { detail });
       }
-      const balance = isFollowed(c, "clustertoken") ? c.balances.get(read.data) : undefined;
-      const stake = isFollowed(c, "staking") ? c.stakes.get(read.data) : undefined;
-      return { address: read.data, balance: balance ?? "0", ...toStakeView(c, stake) };
+      const balance = isFollowed(context, "clustertoken")
+        ? context.balances.get(parsed.data)
+        : undefined;
+      const stake = isFollowed(context, "staking") ? context.stakes.get(parsed.data) : undefined;
+      return { address: parsed.data, balance: balance ?? "0", ...toStakeView(context, stake) };
     },
   )
   .query(
@@ -128,44 +136,51 @@ export const governance = withCallsToSign(base)
       about:
         "100 proposals: unfinished ones by votes, then the newest. `isCut`: the text is shortened; `phase`: the Governor's state; `quorum`: needed from votes for and abstentions together",
     },
-    (c) =>
-      (isFollowed(c, "governor") ? [...c.proposals.entries()] : [])
-        .map(([, proposal]) => withPhase(c, proposal))
+    (context) =>
+      (isFollowed(context, "governor") ? [...context.proposals.entries()] : [])
+        .map(([, proposal]) => withPhase(context, proposal))
         .sort(byUrgency)
         .slice(0, listedMax),
   )
   .query(
     "GET /api/v1/governance/proposals/:id",
     { open, about: "one whole proposal, with the 500 heaviest votes" },
-    (c) => {
-      const { id } = c.params;
-      const known = isFollowed(c, "governor") ? c.proposals.get(id) : undefined;
-      const proposal = known ?? c.refuse(404, "proposal.unknown", unknownProposal(id));
-      const votes = [...c.votes.entries(`${id}/`)];
+    (context) => {
+      const { id } = context.params;
+      const storedProposal = isFollowed(context, "governor")
+        ? context.proposals.get(id)
+        : undefined;
+      const proposal =
+        storedProposal ?? context.refuse(404, "proposal.unknown", unknownProposal(id));
+      const votes = [...context.votes.entries(`${id}/`)];
       const voters = votes.map(([key, vote]) => ({
         voter: key.slice(key.lastIndexOf("/") + 1),
         ...vote,
       }));
-      return { ...withPhase(c, proposal), ...c.proposed.get(id), voters: voters.reverse() };
+      return {
+        ...withPhase(context, proposal),
+        ...context.proposed.get(id),
+        voters: voters.reverse(),
+      };
     },
   );
 
 type ReadContext = QueryContext<typeof governanceTables, unknown, unknown>;
 
-function buildOverview(c: ReadContext) {
-  const { earnedPerUnit: _earned, ...stakes } = readStakeTotals(c);
+function buildOverview(context: ReadContext) {
+  const { earnedPerUnit: _earned, ...stakes } = readStakeTotals(context);
   const earnings = {
-    earnedPerToken: perToken(earnedNow(c)),
-    earnedPerTokenIn30Days: perToken(earnedInLast30Days(c)),
+    earnedPerToken: perToken(earnedNow(context)),
+    earnedPerTokenIn30Days: perToken(earnedInLast30Days(context)),
   };
   const ifFollowed = <Value>(source: keyof typeof contracts, value: Value) =>
-    isFollowed(c, source) ? value : null;
+    isFollowed(context, source) ? value : null;
   return {
-    supply: ifFollowed("clustertoken", readSupply(c)),
+    supply: ifFollowed("clustertoken", readSupply(context)),
     stakes: ifFollowed("staking", { ...stakes, ...earnings }),
     parameters: ifFollowed("clusterparams", {
-      ...readParameters(c.parameterChanges),
-      ...(isFollowed(c, "jobbook") && { JOB_FEE_BASIS_POINTS: readJobFee(c) }),
+      ...readParameters(context.parameterChanges),
+      ...(isFollowed(context, "jobbook") && { JOB_FEE_BASIS_POINTS: readJobFee(context) }),
     }),
   };
 }
@@ -173,12 +188,12 @@ function buildOverview(c: ReadContext) {
 /** About 0.3 ms of work. */
 const rowsPerStep = 50;
 
-function* computeStats(c: ReadContext) {
-  const overview = buildOverview(c);
+function* computeStats(context: ReadContext) {
+  const overview = buildOverview(context);
   const { supply, stakes } = overview;
   const balanceOfContract = (source: string) => {
-    const [, event] = c.chainEvents.entries(`${source}/`).next().value ?? [];
-    return BigInt((event && c.balances.get(event.contract)) ?? 0);
+    const [, event] = context.chainEvents.entries(`${source}/`).next().value ?? [];
+    return BigInt((event && context.balances.get(event.contract)) ?? 0);
   };
   const noPrice = "the cluster knows no price of its token; see stakes.earnedPerTokenIn30Days";
   return {
@@ -187,18 +202,20 @@ function* computeStats(c: ReadContext) {
       supply &&
       String(BigInt(supply) - balanceOfContract("staking") - balanceOfContract("timelock")),
     staked: stakes?.staked ?? null,
-    stakers: stakes && (yield* countRows(c.stakes, ({ staked }) => staked !== "0")),
-    proposals: isFollowed(c, "governor") ? yield* countRows(c.proposals, () => true) : null,
+    stakers: stakes && (yield* countRows(context.stakes, ({ staked }) => staked !== "0")),
+    proposals: isFollowed(context, "governor")
+      ? yield* countRows(context.proposals, () => true)
+      : null,
     marketCap: null,
     apr: null,
     reasons: { marketCap: noPrice, apr: noPrice },
   };
 }
 
-function* countRows<Row>(rows: Rows<Row>, counts: (row: Row) => boolean): Steps<number> {
+function* countRows<Row>(rows: Rows<Row>, predicate: (row: Row) => boolean): Steps<number> {
   let [scanned, count] = [0, 0];
   for (const [, row] of rows.entries()) {
-    count += Number(counts(row));
+    count += Number(predicate(row));
     scanned += 1;
     if (scanned % rowsPerStep === 0) yield;
   }

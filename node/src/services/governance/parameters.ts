@@ -9,10 +9,13 @@ import type { GovernanceTables } from "./tables.ts";
 
 type Changes = Rows<{ readonly name: string; readonly value: number }>;
 
-/** All parameters that members follow. `value` counts until a vote changes it. Votes are clamped to the bounds. */
+/**
+ * All governed parameters. `value` is the default until a vote changes it. A voted value is clamped to the range from
+ * `least` to `most`.
+ */
 export const governedParameters = {
-  // With a lower value, a leader would be deposed for the time that its services take. With a higher one, writes would
-  // fail for long after a leader's end.
+  // With a lower value, a leader could be deposed just for the time that its services take. With a higher value, writes
+  // would fail for a long time after a leader crashes.
   SUSPECT_AFTER_MS: { value: 1_000, least: 1_000, most: 60_000 },
   REPUTATION_FIRST: { value: 500, least: 0, most: 1_000 },
   REPUTATION_VERIFIED_LEAST: { value: 600, least: 0, most: 1_000 },
@@ -28,7 +31,7 @@ export type GovernedParameters = Readonly<Record<keyof typeof governedParameters
 const parameterSet = z.object({
   version: z.coerce.number(),
   name: z.string(),
-  /** Values that a number cannot represent exactly become the largest that it can. */
+  /** Values too large to represent exactly are clamped to the largest safe integer. */
   value: z.coerce.number().transform((value) => Math.min(value, Number.MAX_SAFE_INTEGER)),
 });
 
@@ -40,15 +43,17 @@ export function readParameters(changes: Changes): Readonly<Record<string, number
 /** The values in force. */
 export function readEffectiveParameters(changes: Changes): GovernedParameters {
   const changed = readParameters(changes);
-  const all = Object.entries(governedParameters).map(([name, { value, least, most }]) => {
-    return [name, Math.min(most, Math.max(least, changed[name] ?? value))];
-  });
-  return Object.fromEntries(all);
+  const effectiveValues = Object.entries(governedParameters).map(
+    ([name, { value, least, most }]) => {
+      return [name, Math.min(most, Math.max(least, changed[name] ?? value))];
+    },
+  );
+  return Object.fromEntries(effectiveValues);
 }
 
 const feeSet = z.object({ basisPoints: z.coerce.number() });
 
-/** The job book's own fee. Members only report it, because the contract takes it. */
+/** Records the job book's fee. Members only display it, because the contract itself collects the fee. */
 export function onJobBook(
   { jobFees }: GovernanceTables,
   { name, args, nth, state }: ChainEvent,

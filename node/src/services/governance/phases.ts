@@ -20,16 +20,26 @@ export type PhaseContext = Pick<
 
 export const noVotes: Tally = { against: "0", for: "0", abstain: "0", voters: 0 };
 
-/** A proposal with its votes, and the `quorum` that votes for it and abstentions have to reach together. */
-export function withPhase(c: PhaseContext, { operation, extendedTo, ...rest }: Proposal) {
-  const done = operation === null ? undefined : c.operations.get(operation);
-  const outcome = rest.outcome ?? done ?? null;
-  const votes = c.tallies.get(rest.id) ?? noVotes;
+/**
+ * Returns a proposal with its phase, its votes, and the `quorum` that votes in favor and abstentions must reach
+ * together.
+ */
+export function withPhase(context: PhaseContext, { operation, extendedTo, ...rest }: Proposal) {
+  const operationOutcome = operation === null ? undefined : context.operations.get(operation);
+  const outcome = rest.outcome ?? operationOutcome ?? null;
+  const votes = context.tallies.get(rest.id) ?? noVotes;
   const endsAt = Math.max(rest.endsAt, extendedTo ?? 0);
-  const proposal = { ...rest, endsAt, outcome, quorum: rest.quorum ?? currentQuorum(c), votes };
-  const phase = computePhase(proposal, secondsNow(c));
-  const isOver = secondsNow(c) > endsAt + (c.expiry.get() ?? Number.POSITIVE_INFINITY);
-  const isExpired = isOver && (phase === "succeeded" || phase === "queued");
+  const proposal = {
+    ...rest,
+    endsAt,
+    outcome,
+    quorum: rest.quorum ?? currentQuorum(context),
+    votes,
+  };
+  const phase = computePhase(proposal, secondsNow(context));
+  const isPastExpiry =
+    secondsNow(context) > endsAt + (context.expiry.get() ?? Number.POSITIVE_INFINITY);
+  const isExpired = isPastExpiry && (phase === "succeeded" || phase === "queued");
   return { ...proposal, phase: isExpired ? ("expired" as const) : phase };
 }
 
@@ -44,18 +54,18 @@ function computePhase(proposal: TalliedProposal, nowSeconds: number): Phase {
 }
 
 function hasPassed({ quorum, votes }: TalliedProposal): boolean {
-  const [yes, no, abstain] = [votes.for, votes.against, votes.abstain].map(BigInt) as Three;
+  const [yes, no, abstain] = [votes.for, votes.against, votes.abstain].map(BigInt) as VoteWeights;
   return yes > no && yes + abstain >= BigInt(quorum ?? 0);
 }
-type Three = [bigint, bigint, bigint];
+type VoteWeights = [bigint, bigint, bigint];
 
 type ProposalView = TalliedProposal & { readonly phase: Phase };
 
 /** For sorting: open proposals come first, so that newer ones cannot hide them. */
-export function byUrgency(one: ProposalView, other: ProposalView): number {
-  const open = Number(isOpen(other.phase)) - Number(isOpen(one.phase));
-  const voted = isOpen(one.phase) ? Number(totalVoteWeight(other) - totalVoteWeight(one)) : 0;
-  return open || voted || other.startsAt - one.startsAt;
+export function byUrgency(left: ProposalView, right: ProposalView): number {
+  const openOrder = Number(isOpen(right.phase)) - Number(isOpen(left.phase));
+  const voteOrder = isOpen(left.phase) ? Number(totalVoteWeight(right) - totalVoteWeight(left)) : 0;
+  return openOrder || voteOrder || right.startsAt - left.startsAt;
 }
 
 const totalVoteWeight = ({ votes }: TalliedProposal): bigint =>
@@ -65,18 +75,22 @@ export function isOpen(phase: Phase): boolean {
   return ["pending", "active", "succeeded", "queued"].includes(phase);
 }
 
-/** Call it before the supply or the share changes, because a vote keeps the quorum that applied when it began. */
-export function snapshotQuorums(c: GovernanceTables): void {
-  const quorum = currentQuorum(c);
+/**
+ * Call this before the supply or the quorum percentage changes, because a vote keeps the quorum that applied when it
+ * started.
+ */
+export function snapshotQuorums(context: GovernanceTables): void {
+  const quorum = currentQuorum(context);
   if (quorum === null) return;
-  for (const [id, proposal] of c.proposals.entries()) {
-    const hasBegun = secondsNow(c) > proposal.startsAt;
-    if (proposal.quorum === null && hasBegun) c.proposals.set(id, { ...proposal, quorum });
+  for (const [id, proposal] of context.proposals.entries()) {
+    const hasVoteStarted = secondsNow(context) > proposal.startsAt;
+    if (proposal.quorum === null && hasVoteStarted)
+      context.proposals.set(id, { ...proposal, quorum });
   }
 }
 
 /** null until the token's and the governor's events are known. */
-function currentQuorum(c: Pick<PhaseContext, "balances" | "quorumPercent">): string | null {
-  const [supply, percent] = [BigInt(readSupply(c)), c.quorumPercent.get()];
+function currentQuorum(context: Pick<PhaseContext, "balances" | "quorumPercent">): string | null {
+  const [supply, percent] = [BigInt(readSupply(context)), context.quorumPercent.get()];
   return supply === 0n || percent === undefined ? null : String((supply * BigInt(percent)) / 100n);
 }

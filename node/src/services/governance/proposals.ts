@@ -1,6 +1,7 @@
 /**
- * Proposals and their votes, from the events of `ClusterGovernor`. Anyone can vote, and anyone with a small stake can
- * propose. So both must cost little here, however long and many they are, and votes without weight are skipped.
+ * Tracks proposals and their votes, from the events of `ClusterGovernor`. Anyone can vote, and anyone with a small
+ * stake can propose. So the cost of storing proposals and votes must be bounded, however large and numerous they are.
+ * Votes without weight are skipped.
  */
 import { isDeepStrictEqual } from "node:util";
 import * as AbiParameters from "ox/AbiParameters";
@@ -13,7 +14,7 @@ import { type GovernanceTables, type Proposal, type Proposed, sides } from "./ta
 
 const number = z.coerce.number();
 const text = z.coerce.string();
-const created = z.object({
+const createdArgs = z.object({
   proposer: z.string(),
   description: z.string(),
   targets: z.array(z.string()),
@@ -23,8 +24,8 @@ const created = z.object({
   voteEnd: number,
 });
 const proposed = AbiParameters.from("address[], uint256[], bytes[], bytes32");
-const scheduled = AbiParameters.from("address[], uint256[], bytes[], bytes32, bytes32");
-const cast = z.object({
+const operationParameters = AbiParameters.from("address[], uint256[], bytes[], bytes32, bytes32");
+const voteCastArgs = z.object({
   voter: z.string(),
   support: z.int().min(0).max(2),
   weight: z.coerce.bigint(),
@@ -38,57 +39,60 @@ const storedBounds = {
 };
 const listedBounds = { description: 500, calls: 10, data: 2_000 };
 const reasonLengthMax = 1_000;
-/** For so many proposals, members store all of this. */
+/** How many proposals are stored in full, within `storedBounds`. */
 const proposalsMax = 100;
-/** For other open proposals they store this, and the votes, so that no flood hides one. */
-const openMax = 2_000;
+/**
+ * Further open proposals, up to this total, are stored within `minimalBounds` together with their votes, so that spam
+ * cannot hide a proposal.
+ */
+const openProposalsMax = 2_000;
 const minimalBounds = { description: 100, calls: 0, data: 0 };
-/** The heaviest votes that are stored for one proposal. All votes are counted. */
+/** How many votes are stored per proposal, keeping the votes with the most weight. The tally counts all votes. */
 const votesMax = 500;
 const weightDigits = 78;
 
-const queued = z.object({ etaSeconds: number });
-const extended = z.object({ extendedDeadline: number });
+const queuedArgs = z.object({ etaSeconds: number });
+const extendedArgs = z.object({ extendedDeadline: number });
 const expirySet = z.object({ expiry: number });
 const quorumUpdated = z.object({ oldQuorumNumerator: number, newQuorumNumerator: number });
 
-export function onGovernor(c: GovernanceTables, event: ChainEvent): void {
+export function onGovernor(context: GovernanceTables, event: ChainEvent): void {
   const { name, args, state } = event;
-  const isUndone = state === "reverted";
+  const isReverted = state === "reverted";
   if (name === "QuorumNumeratorUpdated") {
     const { oldQuorumNumerator, newQuorumNumerator } = quorumUpdated.parse(args);
-    snapshotQuorums(c);
-    c.quorumPercent.set(isUndone ? oldQuorumNumerator : newQuorumNumerator);
+    snapshotQuorums(context);
+    context.quorumPercent.set(isReverted ? oldQuorumNumerator : newQuorumNumerator);
     return;
   }
   if (name === "ExpirySet") {
-    if (isUndone) c.expiry.delete();
-    else c.expiry.set(expirySet.parse(args).expiry);
+    if (isReverted) context.expiry.delete();
+    else context.expiry.set(expirySet.parse(args).expiry);
     return;
   }
   const { proposalId: id } = args ?? {};
   // The event is not about a proposal.
   if (typeof id !== "string") return;
   if (name === "ProposalCreated") {
-    if (isUndone) deleteProposal(c, id);
-    else storeProposal(c, id, event);
+    if (isReverted) deleteProposal(context, id);
+    else storeProposal(context, id, event);
     return;
   }
   if (name === "VoteCast" || name === "VoteCastWithParams") {
-    applyVote(c, id, event);
+    applyVote(context, id, event);
     return;
   }
-  const known = c.proposals.get(id);
-  if (known === undefined) return;
+  const existing = context.proposals.get(id);
+  if (existing === undefined) return;
   if (name === "ProposalQueued") {
-    const { etaSeconds } = queued.parse(args);
-    c.proposals.set(id, { ...known, readyAt: isUndone ? null : etaSeconds });
+    const { etaSeconds } = queuedArgs.parse(args);
+    context.proposals.set(id, { ...existing, readyAt: isReverted ? null : etaSeconds });
   } else if (name === "ProposalExtended") {
-    const { extendedDeadline } = extended.parse(args);
-    c.proposals.set(id, { ...known, extendedTo: isUndone ? null : extendedDeadline });
+    const { extendedDeadline } = extendedArgs.parse(args);
+    context.proposals.set(id, { ...existing, extendedTo: isReverted ? null : extendedDeadline });
   } else if (name === "ProposalExecuted" || name === "ProposalCanceled") {
     const outcome = name === "ProposalExecuted" ? "executed" : "canceled";
-    c.proposals.set(id, { ...known, outcome: isUndone ? null : outcome });
+    context.proposals.set(id, { ...existing, outcome: isReverted ? null : outcome });
   }
 }
 
@@ -108,26 +112,34 @@ export function onTimelock(
   else operations.set(id, name === "CallExecuted" ? "executed" : "canceled");
 }
 
-/** The end of a description that only this account can propose, by the governor's rule. */
+/** The description suffix with which, by the governor's rule, only this account can submit the proposal. */
 export const proposerMark = (proposer: string): string => `#proposer=${proposer.toLowerCase()}`;
-const mark = /#proposer=0x[0-9a-f]{40}$/i;
+const proposerSuffixPattern = /#proposer=0x[0-9a-f]{40}$/i;
 
-function storeProposal(c: GovernanceTables, id: string, { args, contract }: ChainEvent): void {
-  const event = created.parse(args);
+function storeProposal(
+  context: GovernanceTables,
+  id: string,
+  { args, contract }: ChainEvent,
+): void {
+  const event = createdArgs.parse(args);
   const { proposer, targets, values, calldatas } = event;
-  const calls = targets.map((to, at) => ({
+  const calls = targets.map((to, index) => ({
     to,
-    value: values[at] ?? "0",
-    data: calldatas[at] ?? "0x",
+    value: values[index] ?? "0",
+    data: calldatas[index] ?? "0x",
   }));
   const hashes = computeHashes(id, event, contract);
   const isCut = hashes.descriptionHash === null;
-  const whole = { description: event.description.replace(mark, ""), isCut, calls };
-  c.proposed.set(id, truncateProposal(whole, storedBounds));
-  c.proposals.set(id, {
+  const fullProposal = {
+    description: event.description.replace(proposerSuffixPattern, ""),
+    isCut,
+    calls,
+  };
+  context.proposed.set(id, truncateProposal(fullProposal, storedBounds));
+  context.proposals.set(id, {
     id,
     proposer,
-    ...truncateProposal(whole, listedBounds),
+    ...truncateProposal(fullProposal, listedBounds),
     ...hashes,
     startsAt: event.voteStart,
     endsAt: event.voteEnd,
@@ -136,23 +148,26 @@ function storeProposal(c: GovernanceTables, id: string, { args, contract }: Chai
     outcome: null,
     quorum: null,
   });
-  c.tallies.set(id, noVotes);
-  makeRoom(c);
+  context.tallies.set(id, noVotes);
+  evictProposals(context);
 }
 
-function makeRoom(c: GovernanceTables): void {
-  const all = [...c.proposals.entries()].map(([, one]) => one);
-  if (all.length <= proposalsMax) return;
-  const least = selectProposalToEvict(c, all);
-  if (all.length > openMax || !isOpen(withPhase(c, least).phase)) {
-    deleteProposal(c, least.id);
+function evictProposals(context: GovernanceTables): void {
+  const allProposals = [...context.proposals.entries()].map(([, item]) => item);
+  if (allProposals.length <= proposalsMax) return;
+  const evictionCandidate = selectProposalToEvict(context, allProposals);
+  if (
+    allProposals.length > openProposalsMax ||
+    !isOpen(withPhase(context, evictionCandidate).phase)
+  ) {
+    deleteProposal(context, evictionCandidate.id);
     return;
   }
-  const whole = all.filter(({ id }) => c.proposed.has(id));
-  if (whole.length <= proposalsMax) return;
-  const one = selectProposalToEvict(c, whole);
-  c.proposed.delete(one.id);
-  c.proposals.set(one.id, { ...one, ...truncateProposal(one, minimalBounds) });
+  const fullyStored = allProposals.filter(({ id }) => context.proposed.has(id));
+  if (fullyStored.length <= proposalsMax) return;
+  const item = selectProposalToEvict(context, fullyStored);
+  context.proposed.delete(item.id);
+  context.proposals.set(item.id, { ...item, ...truncateProposal(item, minimalBounds) });
 }
 
 function deleteProposal(
@@ -164,46 +179,50 @@ function deleteProposal(
 }
 
 /**
- * Selects the proposal to drop: the oldest that is over. If none is, somebody may be flooding: then the newest proposal
- * of the proposer with the fewest votes now, and among those of the one with the most proposals. One stake can propose
- * under many names, but its votes are only in one place at a time.
+ * Selects the proposal to drop: the oldest finished proposal. If none is finished, somebody may be spamming, so it
+ * selects the newest proposal of the proposer with the least current voting power. Ties go to the proposer with the
+ * most proposals. One stake can propose from many addresses, but its voting power belongs to only one address at a
+ * time.
  */
 function selectProposalToEvict(
-  c: PhaseContext & Pick<GovernanceTables, "stakes">,
-  all: readonly Proposal[],
+  context: PhaseContext & Pick<GovernanceTables, "stakes">,
+  allProposals: readonly Proposal[],
 ): Proposal {
-  const newestFirst = all.toSorted((one, other) => other.startsAt - one.startsAt);
-  const over = newestFirst.filter((one) => !isOpen(withPhase(c, one).phase));
+  const newestFirst = allProposals.toSorted((item, other) => other.startsAt - item.startsAt);
+  const finishedProposals = newestFirst.filter((item) => !isOpen(withPhase(context, item).phase));
   const byProposer = [...Map.groupBy(newestFirst, ({ proposer }) => proposer)].map(
     ([proposer, proposals]) => ({
       theirs: proposals,
-      votes: BigInt(c.stakes.get(proposer)?.votes ?? 0),
+      votes: BigInt(context.stakes.get(proposer)?.votes ?? 0),
     }),
   );
-  const [least] = byProposer.sort(
-    (one, other) => Number(one.votes - other.votes) || other.theirs.length - one.theirs.length,
+  const [weakestProposer] = byProposer.sort(
+    (item, other) => Number(item.votes - other.votes) || other.theirs.length - item.theirs.length,
   );
-  return over.at(-1) ?? (least?.theirs[0] as Proposal);
+  return finishedProposals.at(-1) ?? (weakestProposer?.theirs[0] as Proposal);
 }
 
 type Bounds = typeof storedBounds;
 
 function truncateProposal({ description, calls, isCut }: Proposed, limit: Bounds): Proposed {
-  const start = {
+  const truncated = {
     description: truncate(description, limit.description),
     calls: calls
       .slice(0, limit.calls)
-      .map((one) => ({ ...one, data: one.data.slice(0, limit.data) })),
+      .map((item) => ({ ...item, data: item.data.slice(0, limit.data) })),
   };
-  return { ...start, isCut: isCut || !isDeepStrictEqual(start, { description, calls }) };
+  return { ...truncated, isCut: isCut || !isDeepStrictEqual(truncated, { description, calls }) };
 }
 
 type ProposalContent = Pick<
-  z.output<typeof created>,
+  z.output<typeof createdArgs>,
   "description" | "targets" | "values" | "calldatas"
 >;
 
-/** A proposal's id is the hash of its content. Both are null if the stored content is incomplete. */
+/**
+ * Computes the description hash and the timelock's operation id. Both are null if the content was truncated, which is
+ * detected because a proposal's id is the hash of its content.
+ */
 function computeHashes(id: string, { description, ...content }: ProposalContent, governor: string) {
   const hash = Hash.keccak256(Hex.fromString(description));
   const calls = [content.targets, content.values.map(BigInt), content.calldatas] as const;
@@ -214,28 +233,36 @@ function computeHashes(id: string, { description, ...content }: ProposalContent,
   // The salt of `GovernorTimelockControl`, without a predecessor.
   const salt = Hex.fromNumber((BigInt(governor) << 96n) ^ BigInt(hash), { size: 32 });
   const zeroHash = Hex.fromNumber(0, { size: 32 });
-  const operation = AbiParameters.encode(scheduled, [...calls, zeroHash, salt] as never);
+  const operation = AbiParameters.encode(operationParameters, [...calls, zeroHash, salt] as never);
   return { descriptionHash: hash, operation: Hash.keccak256(operation) };
 }
 
-/** Without half a character at its end, which could not be stored. */
+/** Truncates without leaving half of a surrogate pair, which could not be stored. */
 const truncate = (text: string, limit: number) => text.slice(0, limit).toWellFormed();
 
-function applyVote(c: GovernanceTables, id: string, { args, state }: ChainEvent): void {
-  const { voter, support, weight, reason } = cast.parse(args);
+function applyVote(context: GovernanceTables, id: string, { args, state }: ChainEvent): void {
+  const { voter, support, weight, reason } = voteCastArgs.parse(args);
   if (weight === 0n) return;
-  const tally = c.tallies.get(id);
+  const tally = context.tallies.get(id);
   if (tally === undefined) return;
   const side = sides[support] ?? "abstain";
   const key = `${id}/${String(weight).padStart(weightDigits, "0")}/${voter}`;
   const [sign, voters] = state === "reverted" ? [-1n, tally.voters - 1] : [1n, tally.voters + 1];
-  c.tallies.set(id, { ...tally, voters, [side]: String(BigInt(tally[side]) + sign * weight) });
+  context.tallies.set(id, {
+    ...tally,
+    voters,
+    [side]: String(BigInt(tally[side]) + sign * weight),
+  });
   if (state === "reverted") {
-    c.votes.delete(key);
+    context.votes.delete(key);
     return;
   }
-  c.votes.set(key, { side, weight: String(weight), reason: truncate(reason, reasonLengthMax) });
+  context.votes.set(key, {
+    side,
+    weight: String(weight),
+    reason: truncate(reason, reasonLengthMax),
+  });
   if (voters <= votesMax) return;
-  const [[lightest] = [key]] = c.votes.entries(`${id}/`);
-  c.votes.delete(lightest);
+  const [[lightest] = [key]] = context.votes.entries(`${id}/`);
+  context.votes.delete(lightest);
 }

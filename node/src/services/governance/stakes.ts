@@ -1,6 +1,6 @@
 /**
- * Balances, stakes and rewards, from the events of `ClusterToken` and `ClusterStaking`. If the chain reverts events,
- * their opposites are applied, the newest first.
+ * Tracks balances, stakes and rewards, from the events of `ClusterToken` and `ClusterStaking`. If the chain reverts
+ * events, their inverses are applied, newest first.
  */
 import { z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
@@ -28,19 +28,23 @@ const emptyTotals: StakeTotals = {
 
 const amount = z.coerce.bigint();
 const transfer = z.object({ from: z.string(), to: z.string(), value: amount });
-const moved = z.object({ account: z.string(), amount });
+const accountAmountArgs = z.object({ account: z.string(), amount });
 const slashed = z.object({ account: z.string(), staked: amount, cooling: amount });
 const paidIn = z.object({ amount });
-const changed = sharing.extend({ earnedPerUnit: amount });
-const counted = z.object({ delegate: z.string(), previousVotes: amount, newVotes: amount });
+const sharingChangedArgs = sharing.extend({ earnedPerUnit: amount });
+const votesChangedArgs = z.object({
+  delegate: z.string(),
+  previousVotes: amount,
+  newVotes: amount,
+});
 
 export function onToken({ balances }: GovernanceTables, { name, args, state }: ChainEvent): void {
   if (name !== "Transfer") return;
   const { from, to, value } = transfer.parse(args);
-  const signed = state === "reverted" ? -value : value;
+  const signedValue = state === "reverted" ? -value : value;
   for (const [account, change] of [
-    [from, -signed],
-    [to, signed],
+    [from, -signedValue],
+    [to, signedValue],
   ] as const) {
     const balance = sum(balances.get(account), change);
     // Anyone can transfer an amount of 0 between any two accounts.
@@ -53,62 +57,66 @@ export function readSupply({ balances }: { readonly balances: Rows<string> }): s
   return sum("0", -BigInt(balances.get(zeroAddress) ?? 0));
 }
 
-export function onStaking(c: GovernanceTables, event: ChainEvent): void {
+export function onStaking(context: GovernanceTables, event: ChainEvent): void {
   const { name, args, state } = event;
   const sign = state === "reverted" ? -1n : 1n;
   if (name === "Staked") {
-    const { account, amount } = moved.parse(args);
-    adjustStake(c, account, { staked: sign * amount });
+    const { account, amount } = accountAmountArgs.parse(args);
+    adjustStake(context, account, { staked: sign * amount });
   } else if (name === "Unstaked") {
-    const { account, amount } = moved.parse(args);
-    adjustStake(c, account, { staked: -sign * amount, cooling: sign * amount });
+    const { account, amount } = accountAmountArgs.parse(args);
+    adjustStake(context, account, { staked: -sign * amount, cooling: sign * amount });
   } else if (name === "Withdrawn") {
-    const { account, amount } = moved.parse(args);
-    adjustStake(c, account, { cooling: -sign * amount });
+    const { account, amount } = accountAmountArgs.parse(args);
+    adjustStake(context, account, { cooling: -sign * amount });
   } else if (name === "Slashed") {
     const { account, staked, cooling } = slashed.parse(args);
-    adjustStake(c, account, { staked: -sign * staked, cooling: -sign * cooling });
-    addToTotals(c, { slashed: sign * (staked + cooling) });
+    adjustStake(context, account, { staked: -sign * staked, cooling: -sign * cooling });
+    addToTotals(context, { slashed: sign * (staked + cooling) });
   } else if (name === "RewardsPaidIn") {
     const { amount } = paidIn.parse(args);
-    addToTotals(c, { paidIn: sign * amount });
-    // Contracts of earlier releases share it at once.
-    if (c.sharing.get() === undefined) {
-      earn(c, (sign * amount * rewardPrecision) / BigInt(readStakeTotals(c).staked));
+    addToTotals(context, { paidIn: sign * amount });
+    // Contracts of earlier releases distribute the reward immediately.
+    if (context.sharing.get() === undefined) {
+      accrueRewards(
+        context,
+        (sign * amount * rewardPrecision) / BigInt(readStakeTotals(context).staked),
+      );
     }
   } else if (name === "SharingChanged") {
-    const { earnedPerUnit, ...rest } = changed.parse(args);
-    c.sharing.set(state === "reverted" ? sharingBefore(c, event) : rest);
-    earn(c, sign * earnedPerUnit);
+    const { earnedPerUnit, ...rest } = sharingChangedArgs.parse(args);
+    context.sharing.set(state === "reverted" ? sharingBefore(context, event) : rest);
+    accrueRewards(context, sign * earnedPerUnit);
   } else if (name === "RewardClaimed") {
-    const { account, amount } = moved.parse(args);
-    const stake = c.stakes.get(account) ?? emptyStake;
-    c.stakes.set(account, { ...stake, claimed: sum(stake.claimed, sign * amount) });
-    addToTotals(c, { claimed: sign * amount });
+    const { account, amount } = accountAmountArgs.parse(args);
+    const stake = context.stakes.get(account) ?? emptyStake;
+    context.stakes.set(account, { ...stake, claimed: sum(stake.claimed, sign * amount) });
+    addToTotals(context, { claimed: sign * amount });
   } else if (name === "DelegateVotesChanged") {
-    const { delegate, previousVotes, newVotes } = counted.parse(args);
+    const { delegate, previousVotes, newVotes } = votesChangedArgs.parse(args);
     const votes = String(state === "reverted" ? previousVotes : newVotes);
-    c.stakes.set(delegate, { ...(c.stakes.get(delegate) ?? emptyStake), votes });
+    context.stakes.set(delegate, { ...(context.stakes.get(delegate) ?? emptyStake), votes });
   }
 }
 
-const notShared: Sharing = { perSecond: "0", since: 0, time: 0 };
+const noDistribution: Sharing = { perSecond: "0", since: 0, time: 0 };
 
-/** As the chain has it once all that it reverted is undone. */
+/** Returns the reward distribution that applies once all reverted events are undone. */
 function sharingBefore({ chainEvents }: GovernanceTables, { source, nth }: ChainEvent): Sharing {
   for (const [, event] of chainEvents.entries(`${source}/`)) {
     const isSharingChange = event.name === "SharingChanged" && event.state === "confirmed";
     if (isSharingChange && event.nth < nth) return sharing.parse(event.args);
   }
-  return notShared;
+  return noDistribution;
 }
 
-/** @param perUnit what each unit has earned since the last time */
-function earn(c: GovernanceTables, perUnit: bigint): void {
-  addToTotals(c, { earnedPerUnit: perUnit });
-  const today = toDayKey(c.now);
-  c.earnedByDay.set(today, sum(c.earnedByDay.get(today), perUnit));
-  for (const [day] of c.earnedByDay.entries()) if (isPast(day, c.now)) c.earnedByDay.delete(day);
+/** @param perUnit the reward that each staked unit has earned since the last update */
+function accrueRewards(context: GovernanceTables, perUnit: bigint): void {
+  addToTotals(context, { earnedPerUnit: perUnit });
+  const today = toDayKey(context.now);
+  context.earnedByDay.set(today, sum(context.earnedByDay.get(today), perUnit));
+  for (const [day] of context.earnedByDay.entries())
+    if (isOutsideRetention(day, context.now)) context.earnedByDay.delete(day);
 }
 
 type Staking = { readonly stakeTotals: { get(): StakeTotals | undefined } };
@@ -122,16 +130,19 @@ export function readStakeTotals({ stakeTotals }: Staking): StakeTotals {
   return stakeTotals.get() ?? emptyTotals;
 }
 
-/** The total reward of a unit that was staked from the beginning, as the contract reckons it now. */
-export function earnedNow(c: Earning): string {
-  const { earnedPerUnit, staked } = readStakeTotals(c);
-  const { perSecond, since, time } = c.sharing.get() ?? notShared;
+/** The total reward of a unit that was staked from the beginning, as the contract would calculate it now. */
+export function earnedNow(context: Earning): string {
+  const { earnedPerUnit, staked } = readStakeTotals(context);
+  const { perSecond, since, time } = context.sharing.get() ?? noDistribution;
   if (staked === "0") return earnedPerUnit;
-  const passed = Math.min(time, Math.max(0, Math.floor(secondsNow(c)) - since));
-  return sum(earnedPerUnit, (BigInt(perSecond) * BigInt(passed)) / BigInt(staked));
+  const elapsedSeconds = Math.min(time, Math.max(0, Math.floor(secondsNow(context)) - since));
+  return sum(earnedPerUnit, (BigInt(perSecond) * BigInt(elapsedSeconds)) / BigInt(staked));
 }
 
-/** The contracts use their chain's time. Members learn that only with events. */
+/**
+ * Estimates the chain's current time, which the contracts use. Members learn the chain's time only from events, so this
+ * takes the later of that time and the cluster time.
+ */
 export function secondsNow({ chainTime, now }: Pick<Earning, "chainTime" | "now">): number {
   return Math.max(now / 1_000, chainTime.get()?.timestamp ?? 0);
 }
@@ -139,51 +150,54 @@ export function secondsNow({ chainTime, now }: Pick<Earning, "chainTime" | "now"
 const dayMs = 86_400_000;
 const daysKept = 30;
 const toDayKey = (now: number) => String(Math.floor(now / dayMs));
-const isPast = (day: string, now: number) => Number(day) <= Number(toDayKey(now)) - daysKept;
+const isOutsideRetention = (day: string, now: number) =>
+  Number(day) <= Number(toDayKey(now)) - daysKept;
 
 type Earned = Earning & { readonly earnedByDay: Rows<string> };
 
 /** The reward of one unit in the last 30 days, including today, in the unit of `earnedPerUnit`. */
-export function earnedInLast30Days(c: Earned): string {
-  const days = [...c.earnedByDay.entries()].filter(([day]) => !isPast(day, c.now));
-  const sinceChange = BigInt(earnedNow(c)) - BigInt(readStakeTotals(c).earnedPerUnit);
-  return days.reduce((all, [, earned]) => sum(all, BigInt(earned)), String(sinceChange));
+export function earnedInLast30Days(context: Earned): string {
+  const days = [...context.earnedByDay.entries()].filter(
+    ([day]) => !isOutsideRetention(day, context.now),
+  );
+  const sinceChange = BigInt(earnedNow(context)) - BigInt(readStakeTotals(context).earnedPerUnit);
+  return days.reduce((total, [, earned]) => sum(total, BigInt(earned)), String(sinceChange));
 }
 
-/** In wei, for a token with 18 decimals. */
+/** Converts a reward per unit to wei per whole token, for a token with 18 decimals. */
 export const perToken = (perUnit: string): string => String(BigInt(perUnit) / 10n ** 18n);
 
 /** Adds `claimable`: the reward in wei that can be paid now. */
-export function toStakeView(c: Earning, stake: Stake = emptyStake) {
+export function toStakeView(context: Earning, stake: Stake = emptyStake) {
   const { notEarned, ...rest } = stake;
-  const earned = BigInt(rest.staked) * BigInt(earnedNow(c)) - BigInt(notEarned);
+  const earned = BigInt(rest.staked) * BigInt(earnedNow(context)) - BigInt(notEarned);
   return { ...rest, claimable: String(earned / rewardPrecision - BigInt(rest.claimed)) };
 }
 
 function adjustStake(
-  c: GovernanceTables,
+  context: GovernanceTables,
   account: string,
   { staked = 0n, cooling = 0n }: { readonly staked?: bigint; readonly cooling?: bigint },
 ): void {
-  const stake = c.stakes.get(account) ?? emptyStake;
-  c.stakes.set(account, {
+  const stake = context.stakes.get(account) ?? emptyStake;
+  context.stakes.set(account, {
     ...stake,
     staked: sum(stake.staked, staked),
     cooling: sum(stake.cooling, cooling),
-    notEarned: sum(stake.notEarned, staked * BigInt(readStakeTotals(c).earnedPerUnit)),
+    notEarned: sum(stake.notEarned, staked * BigInt(readStakeTotals(context).earnedPerUnit)),
   });
-  addToTotals(c, { staked, cooling });
+  addToTotals(context, { staked, cooling });
 }
 
 function addToTotals(
-  c: GovernanceTables,
+  context: GovernanceTables,
   changes: { readonly [Name in keyof StakeTotals]?: bigint },
 ): void {
-  const before = readStakeTotals(c);
+  const before = readStakeTotals(context);
   const after = Object.entries(changes).map(([name, change]) => {
     return [name, sum(before[name as keyof StakeTotals], change)];
   });
-  c.stakeTotals.set({ ...before, ...Object.fromEntries(after) });
+  context.stakeTotals.set({ ...before, ...Object.fromEntries(after) });
 }
 
 function sum(before: string | undefined, change: bigint): string {

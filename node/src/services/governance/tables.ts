@@ -11,15 +11,15 @@ const amount = z.string();
 const guarded = { guarded: true } as const;
 
 const stake = z.object({
-  /** The part that votes and earns. */
+  /** The staked amount, which has voting power and earns rewards. */
   staked: amount,
-  /** The part that is being withdrawn. It can still be slashed. */
+  /** The amount in its cooldown period before withdrawal. It can still be slashed. */
   cooling: amount,
-  /** Its own votes, and those delegated to it. */
+  /** The account's own votes, plus the votes delegated to it. */
   votes: amount,
-  /** Rewards that it was paid, in wei. */
+  /** The rewards paid to the account, in wei. */
   claimed: amount,
-  /** The reward that its stake would have earned before it was staked, in the unit of `earnedPerUnit`. */
+  /** The reward debt: what the stake would have earned before it was staked, in the unit of `earnedPerUnit`. */
   notEarned: amount,
 });
 export type Stake = z.output<typeof stake>;
@@ -28,7 +28,7 @@ const stakeTotals = z.object({
   staked: amount,
   cooling: amount,
   slashed: amount,
-  /** Rewards in wei that were shared among stakes, and those that were paid out. */
+  /** The total rewards in wei that were paid in for distribution (`paidIn`), and that were paid out (`claimed`). */
   paidIn: amount,
   claimed: amount,
   /** The total reward of a unit that was staked from the beginning, in 10^-36 wei. */
@@ -36,13 +36,13 @@ const stakeTotals = z.object({
 });
 export type StakeTotals = z.output<typeof stakeTotals>;
 
-/** How rewards are shared from a moment on. */
+/** The rate and period of the current reward distribution. */
 export const sharing = z.object({
-  /** All that is shared in a second, in 10^-36 wei. */
+  /** The total reward distributed per second, in 10^-36 wei. */
   perSecond: amount,
-  /** That moment, in seconds since the Unix epoch. */
+  /** The start of the period, in seconds since the Unix epoch. */
   since: z.coerce.number(),
-  /** For so many seconds. */
+  /** The length of the period, in seconds. */
   time: z.coerce.number(),
 });
 export type Sharing = z.output<typeof sharing>;
@@ -57,9 +57,9 @@ const proposal = z.object({
   /** The governor's id for it, in decimal digits. */
   id: z.string(),
   proposer: z.string(),
-  /** The start of its text, without the `#proposer=` at the end, which `proposer` has. */
+  /** The start of the description, without the `#proposer=` suffix, which repeats `proposer`. */
   description: z.string(),
-  /** Whether the text or the calls were cut. */
+  /** Whether the description or the calls were truncated. */
   isCut: z.boolean(),
   /** The argument for `queue` and `execute`; null if members know only a part of the proposal. */
   descriptionHash: z.string().nullable(),
@@ -67,15 +67,21 @@ const proposal = z.object({
   calls: z.array(call),
   /** The timelock's id for it; null if members know only a part of the proposal. */
   operation: z.string().nullable().default(null),
-  /** In seconds since the Unix epoch. Stakes count as they are when the vote starts. */
+  /** In seconds since the Unix epoch. Voting power is measured at the start of the vote. */
   startsAt: z.int(),
   endsAt: z.int(),
-  /** The new end if the vote was extended: a late decision would leave nobody time to answer. Otherwise null. */
+  /**
+   * The new deadline if the vote was extended, otherwise null. A vote is extended if a late decision would leave nobody
+   * time to respond.
+   */
   extendedTo: z.int().nullable().default(null),
   /** The time from which it can be executed; null if it is not queued. */
   readyAt: z.int().nullable(),
   outcome: z.enum(["executed", "canceled"]).nullable(),
-  /** The votes that it needs. It is stored once a vote that begins now may need another number. */
+  /**
+   * The number of votes that the proposal needs. It is null until the supply or the quorum percentage changes after the
+   * vote has started.
+   */
   quorum: amount.nullable().default(null),
 });
 export type Proposal = z.output<typeof proposal>;
@@ -105,20 +111,25 @@ export const governanceTables = {
   parameterChanges,
   /** The one parameter that the protocol itself uses; unset until a vote sets it. */
   suspectAfterMs: value(z.int(), { key: suspectAfterKey, ...guarded }),
-  /** The share of jobs' rewards that votes have set as a fee, from the job book's events; the newest last. */
+  /** The fees on job rewards that votes have set, from the job book's events, newest last. */
   jobFees: table(z.int(), guarded),
-  /** The zero address has the negated supply. */
+  /** The balance of the zero address is the negated total supply. */
   balances: table(amount, guarded),
   stakes: table(stake, guarded),
   stakeTotals: value(stakeTotals, guarded),
-  /** Unset for contracts of earlier releases, which share rewards at once. */
+  /** Unset for contracts of earlier releases, which distribute rewards immediately. */
   sharing: value(sharing, guarded),
-  /** Keyed by day since the Unix epoch: the reward of one unit then, like `earnedPerUnit`. Only for recent days. */
+  /**
+   * The reward per staked unit on each recent day, in the unit of `earnedPerUnit`. Keyed by days since the Unix epoch.
+   */
   earnedByDay: table(amount, guarded),
   proposals: table(proposal, guarded),
   /** The quorum as a share of the supply. */
   quorumPercent: value(z.int(), guarded),
-  /** Seconds after its vote in which a proposal can be executed; unset for contracts of earlier releases: no limit. */
+  /**
+   * For how many seconds after its vote a proposal can be executed. Unset for contracts of earlier releases, which have
+   * no limit.
+   */
   expiry: value(z.int(), guarded),
   /** Keyed by proposal: all of its calls, and more of its text. */
   proposed: table(proposed, guarded),
@@ -126,7 +137,7 @@ export const governanceTables = {
   operations: table(z.enum(["executed", "canceled"]), guarded),
   /** Keyed by proposal. A separate table, because each vote writes one, and rows of proposals can be large. */
   tallies: table(tally, guarded),
-  /** Keyed by proposal, weight and voter, `…/…/0x…`, so that the lightest comes first. */
+  /** Keyed by proposal, weight and voter (`…/…/0x…`), so that the vote with the least weight sorts first. */
   votes: table(vote, guarded),
 };
 export type GovernanceTables = Omit<TimerContext<typeof governanceTables, unknown>, "input">;

@@ -1,16 +1,16 @@
 /**
- * The alarm NOSPACE as an operator raises it, in the name of any member. Until it is disarmed, etcd's API puts no keys
- * and grants no leases. Services continue, as they keep the cluster running.
+ * The NOSPACE alarm, which an operator can raise on behalf of any member. Until it is disarmed, etcd's API refuses puts
+ * and lease grants. Services continue, because they keep the cluster running.
  */
 import { singleKey, toBytes } from "../../store/bytes.ts";
 import type { Transaction } from "../transaction.ts";
 import { EtcdError } from "./errors.ts";
 import type { Lookup } from "./rights.ts";
 
-/** Holds the members' ids, with commas between them. */
+/** The value of this key is a comma-separated list of member ids. */
 const alarmKey = toBytes("alarm/noSpace");
 
-/** The ids of the members in whose name the alarm is raised. */
+/** The ids of the members for which the alarm is raised. */
 export function readAlarmedMembers(lookup: Lookup): readonly bigint[] {
   return lookup(alarmKey)?.split(",").map(BigInt) ?? [];
 }

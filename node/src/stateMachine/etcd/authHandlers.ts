@@ -45,21 +45,20 @@ function writeRecord(
   transaction.put("system", authRecordKey(prefix, name), encodeRecord(value));
 }
 
-/** While permissions are enabled, somebody must remain who can change them. */
+/** While permissions are enabled, a root user must remain, so that somebody can change them. */
 function protectRoot(transaction: Transaction, isRoot: boolean): void {
   if (isRoot && isEnabled(transaction.lookup)) throw new EtcdError("invalidManagement");
 }
 
 /**
- * A user who was root may know the secret that signs tokens, for example from a disk. So when such a user is deleted,
- * loses the role or gets another password, all tokens become invalid. The members create a new secret for the next
- * ones.
+ * A user who was root may know the secret that signs tokens, for example from a disk. So when a root user is deleted,
+ * loses the role or changes password, all tokens become invalid. The members create a new secret for later tokens.
  */
 function invalidateTokensIfRoot(transaction: Transaction, { roles }: User): void {
   if (roles.includes(rootRole)) transaction.delete("system", singleKey(secretKey));
 }
 
-/** A request that only root may make, or anybody until permissions are enabled. */
+/** A handler for a request that requires root. Until permissions are enabled, anybody may make the request. */
 function adminHandler<Request>(
   request: Message<Request>,
   run: (transaction: Transaction, request: Request) => void,
@@ -164,10 +163,12 @@ export const authHandlers = {
       const { permissions } = requireRole(transaction, name);
       if (perm === null) throw new EtcdError("invalidManagement");
       const { key, range_end, permType: type } = perm;
-      const others = permissions.filter((each) => !isSameRange(each, perm));
-      const all = [...others, { type, key, range_end }];
+      const otherPermissions = permissions.filter((each) => !isSameRange(each, perm));
+      const updatedPermissions = [...otherPermissions, { type, key, range_end }];
       writeRecord(transaction, rolePrefix, name, {
-        permissions: all.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key)),
+        permissions: updatedPermissions.sort(
+          (a, b) => Number(a.key > b.key) - Number(a.key < b.key),
+        ),
       });
     },
   ),
@@ -184,8 +185,8 @@ export const authHandlers = {
 
 type Range = Pick<Permission, "key" | "range_end">;
 
-function isSameRange(one: Range, other: Range): boolean {
-  return one.key === other.key && one.range_end === other.range_end;
+function isSameRange(first: Range, second: Range): boolean {
+  return first.key === second.key && first.range_end === second.range_end;
 }
 
 function listUsers({ visit }: Transaction): readonly (readonly [name: string, user: User])[] {

@@ -86,7 +86,7 @@ export const errors = {
   ],
   authNotEnabled: ["etcdserver: authentication is not enabled", codes.failedPrecondition],
   invalidToken: ["etcdserver: invalid auth token", codes.unauthenticated],
-  /** Not in etcd. Clients open the stream again, with a new token if they can get one. */
+  /** Not in etcd. Clients reopen the stream, with a new token if they can get one. */
   tokenEnded: ["etcdserver: the stream's auth token has ended", codes.unavailable],
   invalidManagement: ["etcdserver: invalid auth management", codes.invalidArgument],
   /** Not in etcd, so no client compares it. */
@@ -101,10 +101,7 @@ export const errors = {
     codes.permissionDenied,
   ],
   requestTooLarge: ["etcdserver: request is too large", codes.invalidArgument],
-  /**
-   * About the size of the writes, which may be far larger than the
-   * request: a deletion names each key.
-   */
+  /** Refers to the size of the writes, which may be far larger than the request, because a deletion lists each key. */
   writesTooLarge: [
     `etcdserver: request is too large: it would write more than ${entryBytesMax / mebibyte} MiB; change or delete fewer keys at a time`,
     codes.invalidArgument,
@@ -155,9 +152,9 @@ export class EtcdError extends Error {
   }
 }
 
-/** The status code for an error's text. If the text is not one of etcd's, the fault is internal. */
+/** The status code for an error's text. Any text that is not in the table gets the code `internal`. */
 export function findStatusCode(text: string): number {
-  return Object.values(errors).find(([known]) => known === text)?.[1] ?? codes.internal;
+  return Object.values(errors).find(([errorText]) => errorText === text)?.[1] ?? codes.internal;
 }
 
 /** Whether the error is about the caller rather than the request. */

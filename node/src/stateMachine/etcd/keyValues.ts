@@ -1,11 +1,14 @@
-/** Versions as etcd's `KeyValue`. A value that is in a file is read only when it is needed. */
+/** Converts key versions to etcd's `KeyValue`. A value that is stored in a file is read only when it is needed. */
 import { type Bytes, noBytes, toBytes } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { StoredVersion, visitLoaded } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import type { KeyValue } from "./schema.ts";
 
-/** Before it is encoded, call `readValues`, or send it as a large response. Otherwise its getter blocks on the disk. */
+/**
+ * A `KeyValue` whose value is in a file. Call `readValues` before encoding it, or send it in a large response.
+ * Otherwise the `value` getter blocks on the disk.
+ */
 export class StoredKeyValue implements KeyValue {
   readonly key: Bytes;
   readonly create_revision: number;
@@ -15,7 +18,7 @@ export class StoredKeyValue implements KeyValue {
   readonly stored: StoredVersion;
   /** Set by `readValues`. */
   loaded: Bytes | null = null;
-  /** Whether an encoder has taken the value. */
+  /** Whether an encoder has read `value`. */
   isTaken = false;
 
   constructor(stored: StoredVersion) {
@@ -52,7 +55,7 @@ export function measureKeyValue(kv: KeyValue): number {
   return kv.key.length + (kv instanceof StoredKeyValue ? kv.stored.valueBytes : kv.value.length);
 }
 
-/** In a large store, each pass over a long list waits for scattered memory. So its size is kept. */
+/** Caches the sizes of long lists. In a large store, each pass over such a list is slow because of CPU cache misses. */
 const sizes = new WeakMap<readonly KeyValue[], number>();
 const cachedLengthMin = 100;
 
@@ -61,7 +64,7 @@ export function cacheSize(kvs: readonly KeyValue[], bytes: number): void {
   if (kvs.length >= cachedLengthMin) sizes.set(kvs, bytes);
 }
 
-/** The length of all keys and values, but at most `bytesMax`. */
+/** The total length of all keys and values, capped at `bytesMax`. */
 export function measureKeyValues(kvs: readonly KeyValue[], bytesMax: number): number {
   const cached = sizes.get(kvs);
   if (cached !== undefined) return Math.min(cached, bytesMax);
@@ -97,13 +100,16 @@ export function* readValues(kvs: readonly (KeyValue | null)[]): Steps<void> {
 export function decodeLeaseId(lease: Bytes): bigint {
   if (lease === "") return 0n;
   let id = 0n;
-  for (let at = 0; at < lease.length; at += 1) id = (id << 8n) | BigInt(lease.charCodeAt(at));
+  for (let index = 0; index < lease.length; index += 1)
+    id = (id << 8n) | BigInt(lease.charCodeAt(index));
   return BigInt.asIntN(64, id);
 }
 
 export function encodeLeaseId(id: bigint): Bytes {
   if (id === 0n) return toBytes("");
   const bits = BigInt.asUintN(64, id);
-  const bytes = Array.from({ length: 8 }, (_, at) => Number((bits >> BigInt(56 - 8 * at)) & 255n));
+  const bytes = Array.from({ length: 8 }, (_, index) =>
+    Number((bits >> BigInt(56 - 8 * index)) & 255n),
+  );
   return toBytes(String.fromCharCode(...bytes));
 }

@@ -1,23 +1,28 @@
 /**
- * Keeps the remaining time of long leases in the store, so that the next leader continues where the last one stopped.
+ * Keeps the remaining time of long leases in the store, so that the next leader continues where the previous leader
+ * stopped.
  *
- * "Lease time" is the sum of the times that leaders have counted on their monotonic clocks. It stands still between
- * two leaders, so it never runs faster than real time, and no wall clock affects it. The store holds one checkpoint of
- * it, and for each long lease a lease time that is not before its last grant or renewal. An idle lease therefore costs
- * no writes. A renewal stores a time that lies ahead, so that the renewals until then cost none either.
+ * "Lease time" is the sum of the times that leaders have counted on their monotonic clocks. It stops while there is no
+ * leader, so it never runs faster than real time, and no wall clock affects it. The store holds one checkpoint of the
+ * lease time, and for each long lease a lease time that is not before its last grant or renewal. An idle lease
+ * therefore costs no writes. A renewal stores a time in the future, so that further renewals until then need no writes
+ * either.
  *
- * A leader of an earlier release renews leases without recording that. So a new leader uses the records only if the
- * checkpoint is from the term of the last command. Otherwise all leases count as renewed now.
+ * A leader of an earlier release renews leases without recording the renewals. So a new leader uses the records only if
+ * the checkpoint is from the term of the last command. Otherwise all leases count as renewed now.
  */
 import { type Bytes, singleKey, toBytes } from "../../store/bytes.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Lookup } from "./rights.ts";
 
-/** A change of leader adds up to this much to a long lease, beside the time without a leader. */
+/** A change of leader extends a long lease by up to this time, in addition to the time without a leader. */
 export const checkpointEveryMs = 5_000;
-/** A long lease is written at most once in this time. Changes of leader add up to this much to one that was renewed. */
+/**
+ * A long lease's renewal is written at most once in this period. Changes of leader extend a renewed lease by up to this
+ * time.
+ */
 const recordedAheadMs = 300_000;
-/** In seconds. A shorter lease gets its full time from each new leader. */
+/** The minimum TTL of a long lease, in seconds. Each new leader resets a shorter lease to its full TTL. */
 const longTtlMin = 60;
 
 /** Holds the three numbers of a `LeaseCheckpoint`, with spaces between them. */
@@ -44,7 +49,10 @@ export function readCheckpoint(lookup: Lookup): LeaseCheckpoint | null {
   return { term, leaseTimeMs, allRenewedMs };
 }
 
-/** Writes a checkpoint if the last one is old, or from another term. @returns the checkpoint as of now */
+/**
+ * Writes a checkpoint if the stored checkpoint is old or from another term.
+ * @returns the checkpoint as of now
+ */
 export function updateCheckpoint(transaction: Transaction): LeaseCheckpoint {
   const { lookup, leaseTimes, place, formerTerm } = transaction;
   const { term } = place;
@@ -65,7 +73,10 @@ export function isCheckpointDue(
   return stored?.term !== now.term || now.leaseTimeMs - stored.leaseTimeMs >= checkpointEveryMs;
 }
 
-/** Many long leases are never renewed, so a grant stores the time to the second. */
+/**
+ * Many long leases are never renewed, so a grant stores the current time, rounded up to a second, and not a future
+ * time.
+ */
 export function recordGrant(transaction: Transaction, lease: Bytes): void {
   recordLeaseTime(transaction, lease, 0);
 }

@@ -1,7 +1,7 @@
 /**
  * Leases and the keys attached to them, stored next to the clients' keys.
  *
- * Their time is counted elsewhere: in the leader's runtime, by its own clock. See also leaseCheckpoints.ts.
+ * The lease timers run in the leader's runtime, on the leader's clock. See also leaseCheckpoints.ts.
  */
 import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
 import { type Keyspace, readKeyPage } from "../../store/keyspace.ts";
@@ -47,24 +47,25 @@ export function visitLeaseKeys(
 }
 
 /**
- * A caller must be allowed to write all keys of a lease to revoke it, or to attach another key: they are deleted
- * together when it ends.
+ * To revoke a lease or attach another key to it, a caller must be allowed to write all its keys, because they are
+ * deleted together when the lease ends.
  *
  * @throws EtcdError permissionDenied
  */
 export function* requireWriteOnLeaseKeys(transaction: Transaction, lease: Bytes): Steps<void> {
   const { rights } = transaction;
   if (rights === allRights) return;
-  const ends: { first?: Bytes; last?: Bytes } = {};
+  const keyBounds: { first?: Bytes; last?: Bytes } = {};
   yield* visitLeaseKeys(transaction, lease, (key) => {
-    ends.first ??= key;
-    ends.last = key;
+    keyBounds.first ??= key;
+    keyBounds.last = key;
     return true;
   });
-  if (ends.first === undefined || ends.last === undefined) return;
+  if (keyBounds.first === undefined || keyBounds.last === undefined) return;
   try {
-    // Usually one interval that the caller may write covers all keys, so that thousands of them need no check each.
-    rights.requireWrite({ from: ends.first, to: keyAfter(ends.last) });
+    // Usually one interval that the caller may write covers all the keys, which avoids checking thousands of keys one
+    // by one.
+    rights.requireWrite({ from: keyBounds.first, to: keyAfter(keyBounds.last) });
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     yield* visitLeaseKeys(transaction, lease, (key) => {
@@ -78,7 +79,9 @@ function attachmentRange(lease: Bytes) {
   return prefixInterval(toBytes(keyPrefix + lease));
 }
 
-/** The keys attached to a lease at a revision of the system's keys; null if they are too many for one step. */
+/**
+ * The keys attached to a lease at a revision of the system keyspace; null if there are too many to read in one step.
+ */
 export function listLeaseKeysIfFew(
   system: Keyspace,
   lease: Bytes,
@@ -98,7 +101,10 @@ export function detach(transaction: Transaction, lease: Bytes, key: Bytes): void
   transaction.delete("system", singleKey(toBytes(keyPrefix + lease + key)));
 }
 
-/** The record of a lease that has ended, and still has keys to delete. Other records hold the lease's seconds. */
+/**
+ * The record of a lease that has ended, but still has keys to delete. The record of any other lease holds its TTL in
+ * seconds.
+ */
 export const endedLease = toBytes("0");
 
 /** Also true while the keys of an ended lease are deleted. */
@@ -113,7 +119,7 @@ export function isGranted({ get }: Transaction, lease: Bytes): boolean {
 /** @param ttl in seconds */
 export function grant(transaction: Transaction, lease: Bytes, ttl: number): void {
   transaction.put("system", leaseRecordKey(lease), toBytes(String(ttl)));
-  // The leader may still count the time of an earlier lease with this id.
+  // The leader may still have a timer for an earlier lease with this id.
   transaction.leaseTimes.renew(lease, ttl);
   if (isLong(ttl)) recordGrant(transaction, lease);
 }
@@ -127,30 +133,38 @@ export function renew(transaction: Transaction, lease: Bytes, ttl: number): void
 /** The length of a lease's id. */
 const leaseBytes = 8;
 
-/** Records the renewals that the leader has made without an entry. @param leases their ids, one after the other */
+/**
+ * Records the renewals that the leader has made without a log entry.
+ * @param leases the concatenated lease ids
+ */
 export function recordRenewals(transaction: Transaction, leases: string): void {
-  for (let at = 0; at < leases.length; at += leaseBytes) {
-    const lease = toBytes(leases.slice(at, at + leaseBytes));
+  for (let offset = 0; offset < leases.length; offset += leaseBytes) {
+    const lease = toBytes(leases.slice(offset, offset + leaseBytes));
     if (isGranted(transaction, lease)) recordRenewal(transaction, lease);
   }
 }
 
-/** In seconds, rounded up. A new leader may be asked before it has started to count the lease's time. */
+/**
+ * The lease's remaining time in seconds, rounded up. A new leader may be asked before it has started the lease's timer.
+ */
 export function findRemaining(transaction: Transaction, lease: Bytes, ttl: number): number {
-  const counted = transaction.leaseTimes.remaining(lease);
-  if (counted !== null || !isLong(ttl)) return counted ?? ttl;
+  const remainingSeconds = transaction.leaseTimes.remaining(lease);
+  if (remainingSeconds !== null || !isLong(ttl)) return remainingSeconds ?? ttl;
   const now = updateCheckpoint(transaction);
   return Math.ceil(readRemainingMs(transaction.lookup, { lease, ttl }, now) / 1_000);
 }
 
-/** The most that one revision deletes of a lease's keys. With both limits, the deletions fit into one entry. */
+/**
+ * Limits on how many of a lease's keys one revision deletes. Together they ensure that the deletions fit into one
+ * entry.
+ */
 const revokedMax = { bytes: 524_288, keys: 50_000 };
-/** Takes about 0.3 ms. */
+/** Keys deleted per step, which takes about 0.3 ms. */
 const revokedAtOnce = 200;
 
 /**
- * Deletes all keys of a lease in one revision. If there are too many, it deletes only the first ones. The lease then
- * stays as `endedLease`, so that nobody can renew it, and every leader revokes it again.
+ * Deletes all keys of a lease in one revision. If there are too many, it deletes only the first keys. The lease then
+ * remains as `endedLease`, so that nobody can renew it, and every leader revokes it again.
  *
  * @returns whether keys are left
  */
@@ -164,14 +178,17 @@ export function* revoke(transaction: Transaction, lease: Bytes): Steps<boolean> 
     bytes += key.length;
     return isWithinLimit();
   });
-  const next = isWithinLimit() ? undefined : keys.pop();
-  for (const [at, key] of keys.entries()) {
-    if (at % revokedAtOnce === revokedAtOnce - 1) yield;
+  const firstRemainingKey = isWithinLimit() ? undefined : keys.pop();
+  for (const [index, key] of keys.entries()) {
+    if (index % revokedAtOnce === revokedAtOnce - 1) yield;
     transaction.delete("data", singleKey(key));
   }
   const { from, to } = attachmentRange(lease);
-  if (next !== undefined) {
-    yield* transaction.deleteInSteps("system", { from, to: toBytes(keyPrefix + lease + next) });
+  if (firstRemainingKey !== undefined) {
+    yield* transaction.deleteInSteps("system", {
+      from,
+      to: toBytes(keyPrefix + lease + firstRemainingKey),
+    });
     transaction.put("system", leaseRecordKey(lease), endedLease);
     transaction.leaseTimes.renew(lease, 0);
     return true;

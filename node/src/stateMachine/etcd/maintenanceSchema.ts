@@ -1,4 +1,4 @@
-/** Messages to compare, copy and downgrade etcd's members, and to move the leadership. */
+/** etcd's maintenance messages: hashes, snapshots, downgrades and leadership transfer. */
 import { bytes, int, message, nested, oneOf, text, uint32, uint64 } from "./message.ts";
 import { header } from "./schema.ts";
 

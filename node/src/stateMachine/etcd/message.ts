@@ -1,8 +1,8 @@
 /**
- * Protocol buffer messages (proto3) of etcd's API: tables of fields, and the types that follow from them.
+ * Protocol buffer messages (proto3) of etcd's API: tables of fields, and the types derived from them.
  *
- * Values use the store's types. Bytes and text are `Bytes`, revisions and counts are numbers, and any 64 bits are a
- * bigint. A field that was not sent has its default: "", 0, false, null, or an empty list.
+ * Values use the store's types. Bytes and text are `Bytes`, revisions and counts are numbers, and other 64-bit values
+ * are bigints. A field that was not sent has its default: "", 0, false, null, or an empty list.
  */
 import type { Bytes } from "../../store/bytes.ts";
 import { EtcdError } from "./errors.ts";
@@ -14,10 +14,10 @@ export type Names = readonly string[];
 export type Field = {
   readonly number: number;
   readonly type: Scalar | Names | (() => Message<unknown>);
-  /** Follows from `type`. It is always a string, so V8 can compare it by its address. */
+  /** Derived from `type`. It is always a string, so V8 can compare it by its address. */
   readonly kind: Scalar | "enumeration" | "message";
   readonly repeated: boolean;
-  /** For a field of a choice: null unless it was sent. */
+  /** True for a field of a `oneof`, whose value is null unless it was sent. */
   readonly optional: boolean;
   /** The value of a field that was not sent. All messages share it. */
   readonly initial: unknown;
@@ -45,9 +45,9 @@ type Values<Of extends Fields> = { readonly [Name in keyof Of]: ValueOf<Of[Name]
 export function message<Of extends Fields>(fields: Of): Message<Values<Of>> {
   const sorted = Object.entries(fields).sort(([, a], [, b]) => a.number - b.number);
   const empty = Object.fromEntries(sorted.map(([name, { initial }]) => [name, initial]));
-  const named = sorted.map(([name, each]) => ({ ...each, name }));
+  const named = sorted.map(([name, definition]) => ({ ...definition, name }));
   const byNumber: NamedField[] = [];
-  for (const each of named) byNumber[each.number] = each;
+  for (const definition of named) byNumber[definition.number] = definition;
   return { fields: named, byNumber, empty };
 }
 
@@ -66,7 +66,7 @@ function field<Value>(
   type: Field["type"],
   { repeated = false, optional = false }: Partial<Pick<Field, "repeated" | "optional">> = {},
 ): Typed<Value> {
-  const initial = repeated ? none : optional ? null : defaultValue(type);
+  const initial = repeated ? emptyList : optional ? null : defaultValue(type);
   return { number, type, kind: fieldKind(type), repeated, optional, initial };
 }
 
@@ -75,7 +75,7 @@ function fieldKind(type: Field["type"]): Field["kind"] {
   return typeof type === "function" ? "message" : "enumeration";
 }
 
-const none = Object.freeze([]);
+const emptyList = Object.freeze([]);
 
 function defaultValue(type: Field["type"]): unknown {
   if (typeof type === "function") return null;
@@ -101,19 +101,19 @@ export const list = <Of extends Scalar>(number: number, scalar: Of) =>
   field<readonly ScalarValues[Of][]>(number, scalar, { repeated: true });
 export const choices = <const Of extends Names>(number: number, names: Of) =>
   field<readonly Of[number][]>(number, names, { repeated: true });
-/** A field of a `oneof`: at most one of them is sent. */
+/** A field of a `oneof`. At most one field of a `oneof` is sent. */
 export const choice = <Of extends Scalar>(number: number, scalar: Of) =>
   field<ScalarValues[Of] | null>(number, scalar, { optional: true });
 
-/** Converts 64 bits to an `int`. Limits, revisions and times beyond 2^53 all mean the same. */
+/** Clamps a 64-bit value to an `int`. For limits, revisions and times, all values above 2^53 have the same effect. */
 export function clampToInt(bits: bigint): number {
   const { MIN_SAFE_INTEGER: min, MAX_SAFE_INTEGER: max } = Number;
   return Math.min(Math.max(Number(bits), min), max);
 }
 
 /**
- * Maximum depth of nested messages. Only transactions can be nested: etcd accepts 128, with two messages
- * each, and the last one has content.
+ * Maximum depth of nested messages. Only transactions can be nested: etcd accepts 128 levels of two messages each, and
+ * the innermost transaction needs a few more levels for its content.
  */
 const depthMax = 2 * 128 + 8;
 
@@ -122,7 +122,7 @@ export function checkDepth(depth: number): void {
   if (depth > depthMax) throw new EtcdError("tooManyOps");
 }
 
-/** A message with the given fields, and defaults for the others. */
+/** A message with the given fields, and defaults for all other fields. */
 export function create<Value>({ empty }: Message<Value>, fields: Partial<Value>): Value {
   const value: Record<string, unknown> = { ...empty };
   for (const name in fields) {

@@ -27,7 +27,10 @@ export type ReadView = {
   readonly compacted: number;
 };
 
-/** Without an end: one key. With an end of one zero byte: all keys from `key` on. */
+/**
+ * Converts etcd's `key` and `range_end` to an interval. An empty end means one key, and an end of one zero byte means
+ * all keys from `key` on.
+ */
 export function toInterval(key: Bytes, end: Bytes): Interval {
   if (end === "") return singleKey(key);
   return { from: key, to: end === "\0" ? null : end };
@@ -40,8 +43,8 @@ export function* range(reading: ReadView, request: RangeRequest): Steps<RangeRes
   const revision = resolveRevision(reading, request.revision);
   const selection = createSelection(request, reading.data);
   let count = 0;
-  for (const part of visibleIntervals(toInterval(key, range_end))) {
-    let rest: Interval | null = part;
+  for (const interval of visibleIntervals(toInterval(key, range_end))) {
+    let rest: Interval | null = interval;
     while (rest !== null) {
       if (!isKept(reading.data, revision)) throw new EtcdError("compacted");
       const wanted = selection.wanted();
@@ -67,7 +70,7 @@ export function* range(reading: ReadView, request: RangeRequest): Steps<RangeRes
       count,
     });
   } catch (error) {
-    // After a compaction, cleaning may have deleted the files that these values were in.
+    // After a compaction, garbage collection (cleaning.ts) may have deleted the files that held these values.
     const isCleaned = error instanceof ValueUnavailableError && !isKept(reading.data, revision);
     throw isCleaned ? new EtcdError("compacted") : error;
   }
@@ -88,50 +91,52 @@ function* readSelected(selected: readonly Version[], keysOnly: boolean): Steps<K
   return kvs;
 }
 
-/** A smaller response is encoded at once. A larger one reads its values while it is sent. */
+/** A response below this size is encoded at once. A larger response reads its values while it is sent. */
 export const largeResponseBytes = 1_048_576;
 
-/** Takes about 0.1 ms. */
+/** Keys converted per step, which takes about 0.1 ms. */
 const keysAtOnce = 500;
 
 /**
- * Up to this limit, the found keys are kept sorted from the start. Sorting all of them would take many times longer.
+ * For a `limit` up to this number, matching keys are inserted into a sorted list as they are found. Sorting all of them
+ * would take many times longer.
  */
 const keptInOrderMax = 1_000;
 
-/** Whether all found keys have to be sorted. */
+/** Whether all matching keys have to be sorted. */
 export function sortsAll(request: RangeRequest): boolean {
   const { limit, count_only } = request;
-  const isShort = limit > 0 && limit <= keptInOrderMax;
-  return !count_only && !isShort && createComparator(request) !== null;
+  const hasSmallLimit = limit > 0 && limit <= keptInOrderMax;
+  return !count_only && !hasSmallLimit && createComparator(request) !== null;
 }
 
-/** Selects which of the found keys are in the response. */
+/** Selects the matching keys that go into the response. */
 function createSelection(request: RangeRequest, { fileBytes }: Keyspace) {
   const { limit, count_only, keys_only } = request;
   const order = createComparator(request);
   const filter = isFiltered(request);
   const selectedMax = limit > 0 ? limit : Number.POSITIVE_INFINITY;
   const isByValue = request.sort_target === "VALUE" && fileBytes > 0;
-  const isShort = selectedMax <= keptInOrderMax && !isByValue;
-  const found: Version[] = [];
+  const hasSmallLimit = selectedMax <= keptInOrderMax && !isByValue;
+  const matches: Version[] = [];
   let [passed, bytes] = [0, 0];
 
-  function requireRoom(version: Version): void {
+  function checkResponseSize(version: Version): void {
     bytes += numbersBytes + version.key.length + (keys_only ? 0 : valueSize(version));
     if (bytes > responseBytesMax) throw new EtcdError("rangeTooLarge");
   }
 
   function select(version: Version): void {
-    if (order !== null && isShort) insertInOrder(found, version, { order, countMax: selectedMax });
-    else if (order !== null || found.length < selectedMax) found.push(version);
+    if (order !== null && hasSmallLimit)
+      insertInOrder(matches, version, { order, countMax: selectedMax });
+    else if (order !== null || matches.length < selectedMax) matches.push(version);
     // Without a limit, this key is in the response whatever else is found.
-    if (limit <= 0) requireRoom(version);
+    if (limit <= 0) checkResponseSize(version);
   }
 
   return {
     passed: () => passed,
-    /** How many more keys can change the response. One key beyond the limit decides `more`. */
+    /** How many more keys could change the response. One key beyond the limit is needed to set `more`. */
     wanted(): number {
       if (count_only || (order === null && passed > selectedMax)) return 0;
       return order === null && !filter ? selectedMax + 1 - passed : Number.POSITIVE_INFINITY;
@@ -144,9 +149,9 @@ function createSelection(request: RangeRequest, { fileBytes }: Keyspace) {
       }
     },
     *shown(): Steps<readonly Version[]> {
-      let sorted: readonly Version[] = found;
-      if (isByValue) sorted = yield* sortByValue(found, sortSign(request));
-      else if (order !== null && !isShort) sorted = yield* sortSteps(found, order);
+      let sorted: readonly Version[] = matches;
+      if (isByValue) sorted = yield* sortByValue(matches, sortSign(request));
+      else if (order !== null && !hasSmallLimit) sorted = yield* sortSteps(matches, order);
       return sorted.slice(0, selectedMax);
     },
   };
@@ -154,27 +159,27 @@ function createSelection(request: RangeRequest, { fileBytes }: Keyspace) {
 
 type Order = (a: Version, b: Version) => number;
 
-/** Inserts after equal versions. If there are too many, the last one is dropped. */
+/** Inserts the version after any equal versions. If the list is full, its last version is dropped. */
 function insertInOrder(
-  into: Version[],
+  sorted: Version[],
   version: Version,
   { order, countMax }: { readonly order: Order; readonly countMax: number },
 ): void {
-  const last = into.at(-1);
-  const isFull = into.length === countMax;
+  const last = sorted.at(-1);
+  const isFull = sorted.length === countMax;
   if (isFull && last !== undefined && order(version, last) >= 0) return;
-  if (isFull) into.pop();
-  let [low, high] = [0, into.length];
+  if (isFull) sorted.pop();
+  let [low, high] = [0, sorted.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    const other = into[middle];
+    const other = sorted[middle];
     if (other !== undefined && order(version, other) >= 0) low = middle + 1;
     else high = middle;
   }
-  into.splice(low, 0, version);
+  sorted.splice(low, 0, version);
 }
 
-/** @param requested 0 for the newest */
+/** @param requested 0 for the newest revision */
 export function resolveRevision({ revision, compacted }: ReadView, requested: number): number {
   if (requested > revision) throw new EtcdError("futureRevision");
   if (requested <= 0) return revision;
@@ -202,18 +207,18 @@ const sortedBy = {
   VERSION: (version: Version) => version.version,
   CREATE: (version: Version) => version.createRevision,
   MOD: (version: Version) => version.modRevision,
-  /** Only while all values are in memory. */
+  /** Used only while all values are in memory. */
   VALUE: (version: Version) => version.value ?? "",
 } as const;
 
-/** @returns null when the keys' own order is right */
+/** @returns null when ascending key order is requested, which needs no sorting */
 function createComparator(request: RangeRequest): Order | null {
   const { sort_order, sort_target } = request;
   if (sort_target === "KEY" && sort_order !== "DESCEND") return null;
-  const by = sortedBy[sort_target];
+  const getSortField = sortedBy[sort_target];
   const sign = sortSign(request);
   return (a: Version, b: Version): number => {
-    const [first, second] = [by(a), by(b)];
+    const [first, second] = [getSortField(a), getSortField(b)];
     if (first === second) return 0;
     return first < second ? -sign : sign;
   };

@@ -1,7 +1,7 @@
 /**
  * etcd's users, roles and permissions on ranges of keys, stored next to the clients' keys.
  *
- * Until permissions are enabled, everybody may do everything. A user with the role `root` always may.
+ * Until permissions are enabled, everybody may do everything. A user with the role `root` may always do everything.
  */
 import { type Bytes, type Interval, toBytes } from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
@@ -18,7 +18,7 @@ export type User = {
   /** Empty if the user has no password and signs in another way. */
   readonly password: string;
   readonly roles: readonly string[];
-  /** The log index at which the user was added. It distinguishes the user from an earlier one of the same name. */
+  /** The log index at which the user was added. It distinguishes the user from an earlier user of the same name. */
   readonly since?: number;
 };
 export type Role = { readonly permissions: readonly Permission[] };
@@ -39,8 +39,9 @@ export type Rights = {
 
 export const rootRole = "root";
 /**
- * The user of programs beside the nodes, in the members' own CVMs. Its name holds no compose hash, so it outlasts
- * releases. It exists in every store, and may read and write the keys that begin with `ownAppPrefix`.
+ * The user for programs that run next to the nodes, in the members' own CVMs. Its name contains no compose hash, so it
+ * stays the same across releases. It exists in every store, and may read and write the keys that begin with
+ * `ownAppPrefix`.
  */
 export const ownApp = "members/app";
 export const ownAppPrefix = `/${ownApp}/`;
@@ -51,11 +52,11 @@ const ownAppPermission: Permission = {
   range_end: toBytes(`/${ownApp}0`),
 };
 export const enabledKey = toBytes("auth/enabled");
-/** Signs tokens: 32 random bytes, created with the first token. */
+/** The key of the secret that signs tokens: 32 random bytes, created with the first token. */
 export const secretKey = toBytes("auth/secret");
 export const userPrefix = toBytes("auth/user/");
 export const rolePrefix = toBytes("auth/role/");
-/** Not a prefix in any store: roles given by the contract are never stored, because the contract may revoke them. */
+/** A virtual prefix. Roles granted by the contract are never stored, because the contract may revoke them. */
 const contractRolesPrefix = toBytes("auth/given/");
 const rootKey = toBytes(userPrefix + JSON.stringify(rootRole));
 
@@ -65,11 +66,14 @@ export const isEnabled = (lookup: Lookup): boolean => lookup(enabledKey) !== nul
 export type ExternalAuth = {
   /**
    * The hash of the root password in the members' measured configuration. It enables permissions from the first call
-   * on, until the store has a user `root` itself. If it is empty, no password matches. If it is null, everybody may do
-   * everything until permissions are enabled.
+   * on, and applies until the store has its own `root` user. If it is empty, no password matches. If it is null,
+   * everybody may do everything until permissions are enabled.
    */
   readonly rootPassword?: string | null;
-  /** Roles that the contract gives, as this node reads it now. Names are in the form that `normalizeName` returns. */
+  /**
+   * The roles that the contract grants, in this node's current view. Names are in the form that `normalizeName`
+   * returns.
+   */
   readonly contractRoles?: (name: string) => readonly string[];
 };
 
@@ -90,7 +94,7 @@ export function withExternalAuth(
   };
 }
 
-/** Reads the store as it was at `revision` of the system's keys. */
+/** Reads the system keyspace as it was at `revision`. */
 export function createLookup({ system }: Store, revision: number): Lookup {
   return (key) => versionAt(system, key, revision)?.value ?? null;
 }
@@ -115,8 +119,8 @@ function readRecord<Record>(lookup: Lookup, prefix: Bytes, name: string): Record
 function memoize<Result>(compute: (text: string) => Result): (text: string) => Result {
   const results = new Map<string, Result>();
   return (text) => {
-    const known = results.get(text);
-    if (known !== undefined) return known;
+    const cached = results.get(text);
+    if (cached !== undefined) return cached;
     const result = compute(text);
     if (results.size >= 1_000) results.clear();
     if (text.length <= 2_048) results.set(text, result);
@@ -136,7 +140,7 @@ export function readRoles(lookup: Lookup, name: string): readonly string[] | nul
   return exists ? [...(user?.roles ?? []), ...granted] : null;
 }
 
-/** The roles that the contract gives, as text that can be compared for changes. */
+/** The roles that the contract grants, as text that can be compared to detect changes. */
 export function readContractRoles(lookup: Lookup, name: string): string {
   return lookup(authRecordKey(contractRolesPrefix, name)) ?? "[]";
 }
@@ -146,7 +150,7 @@ export function authRecordKey(prefix: Bytes, name: string): Bytes {
   return toBytes(prefix + encodedName(name));
 }
 
-/** Normalises a name: upper and lower case are the same in a wallet's address. */
+/** Normalises a name. Wallet addresses are case-insensitive. */
 export function normalizeName(name: string): string {
   return isWallet(name) ? name.toLowerCase() : name;
 }
@@ -155,7 +159,10 @@ function isWallet(name: string): boolean {
   return /^0x[0-9a-f]{40}$/i.test(name);
 }
 
-/** Wallets sign for themselves, and workloads (`appId/composeHash`) have quotes. Nobody else can vouch for them. */
+/**
+ * Wallets authenticate with signatures, and workloads (`appId/composeHash`) with quotes. Nobody else can vouch for
+ * them.
+ */
 export function isSelfAuthenticating(name: string): boolean {
   return isWallet(name) || isWorkload(name);
 }
@@ -171,16 +178,16 @@ export function encodeRecord(value: User | Role): Bytes {
 function asciiJson(value: unknown): string {
   return JSON.stringify(value).replace(
     /[^\0-\x7f]/g,
-    (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, "0")}`,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }
 
-const allowed = (): void => undefined;
+const allow = (): void => undefined;
 export const allRights: Rights = {
-  requireRead: allowed,
-  requireWrite: allowed,
-  requireRoot: allowed,
-  requireUser: allowed,
+  requireRead: allow,
+  requireWrite: allow,
+  requireRoot: allow,
+  requireUser: allow,
 };
 
 /** @param caller the user's name from the token or certificate; null if there is none */
@@ -203,7 +210,7 @@ export function resolveRights(lookup: Lookup, caller: string | null): Rights {
   return {
     requireRead: require("READ"),
     requireWrite: require("WRITE"),
-    requireUser: allowed,
+    requireUser: allow,
     requireRoot() {
       throw new EtcdError("permissionDenied");
     },
@@ -215,16 +222,16 @@ export function permissionRange({ key, range_end }: Omit<Permission, "type">): I
   return { from: key, to: range_end === "\0" ? null : range_end };
 }
 
-/** Whether the intervals together cover all of the wanted one. */
+/** Whether the intervals together cover the whole requested interval. */
 function covers(intervals: readonly Interval[], { from, to }: Interval): boolean {
-  // The wanted interval is empty.
-  if (to !== null && to <= from) return intervals.some((each) => from >= each.from);
-  let reached = from;
-  for (const each of intervals.toSorted((a, b) => (a.from < b.from ? -1 : 1))) {
-    if (each.from > reached) return false;
-    if (each.to === null) return true;
-    if (each.to > reached) reached = each.to;
-    if (to !== null && reached >= to) return true;
+  // The requested interval is empty.
+  if (to !== null && to <= from) return intervals.some((interval) => from >= interval.from);
+  let coveredUpTo = from;
+  for (const interval of intervals.toSorted((a, b) => (a.from < b.from ? -1 : 1))) {
+    if (interval.from > coveredUpTo) return false;
+    if (interval.to === null) return true;
+    if (interval.to > coveredUpTo) coveredUpTo = interval.to;
+    if (to !== null && coveredUpTo >= to) return true;
   }
   return false;
 }

@@ -186,7 +186,7 @@ export const leaseGrantResponse = message({
 });
 export const leaseRevokeRequest = message({ ID: int64(1) });
 export const leaseRevokeResponse = headerOnly;
-/** Between members: the same, and whether keys of the lease are left. */
+/** The revoke response used between members. It also reports whether the lease has keys left to delete. */
 export const revocation = message({ ...headerField, more: bool(2) });
 export const leaseKeepAliveRequest = message({ ID: int64(1) });
 export const leaseKeepAliveResponse = message({ ...headerField, ID: int64(2), TTL: int(3) });

@@ -1,9 +1,9 @@
 /**
- * Converts a single put for the way to the leader, and its response on the way back.
+ * Wraps a single put in a transaction before it is forwarded to the leader, and unwraps the response.
  *
  * Members send each other a put as a transaction with this one operation. Releases without this file do the same, so
- * old and new ones can run side by side. In protobuf, a message in a field is its own bytes after a tag and a length.
- * So the transaction is wrapped around the put, and removed again, without decoding the content.
+ * old and new releases can run side by side. In protobuf, a nested message is simply its bytes after a tag and a
+ * length. So the put can be wrapped and unwrapped without decoding it.
  */
 import { type Bytes, toBytes } from "../../store/bytes.ts";
 
@@ -19,8 +19,8 @@ export function wrapPut(put: string): Bytes {
 
 /** @returns null when the transaction has more than one put, or another operation */
 export function unwrapPut(transaction: string): string | null {
-  const operation = readOnlyField(tags.success, transaction, 0);
-  return operation === null ? null : readOnlyField(tags.requestPut, operation, 0);
+  const operation = readSoleField(tags.success, transaction, 0);
+  return operation === null ? null : readSoleField(tags.requestPut, operation, 0);
 }
 
 /** @param putResponse an encoded `PutResponse`, which begins with its header */
@@ -32,8 +32,8 @@ export function wrapPutResponse(putResponse: string): Bytes {
 /** @throws Error when it is not the response to a transaction with one put */
 export function unwrapPutResponse(txnResponse: string): string {
   const start = headerEnd(txnResponse) + succeeded.length;
-  const response = readOnlyField(tags.responses, txnResponse, start);
-  const putResponse = response === null ? null : readOnlyField(tags.responsePut, response, 0);
+  const response = readSoleField(tags.responses, txnResponse, start);
+  const putResponse = response === null ? null : readSoleField(tags.responsePut, response, 0);
   if (putResponse === null) throw new Error("expected the response to one put");
   return putResponse;
 }
@@ -52,16 +52,16 @@ function encodeField(tag: string, content: string): string {
   return tag + length + String.fromCharCode(rest) + content;
 }
 
-/** @returns the field at `start`, or null if it is another one or something follows it */
-function readOnlyField(tag: string, message: string, start: number): string | null {
+/** @returns the field at `start`, or null if it has a different tag or more data follows it */
+function readSoleField(tag: string, message: string, start: number): string | null {
   if (message[start] !== tag) return null;
   let length = 0;
   let scale = 1;
-  let at = start + 1;
-  for (; message.charCodeAt(at) >= 128; at += 1) {
-    length += (message.charCodeAt(at) - 128) * scale;
+  let offset = start + 1;
+  for (; message.charCodeAt(offset) >= 128; offset += 1) {
+    length += (message.charCodeAt(offset) - 128) * scale;
     scale *= 128;
   }
-  length += message.charCodeAt(at) * scale;
-  return at + 1 + length === message.length ? message.slice(at + 1) : null;
+  length += message.charCodeAt(offset) * scale;
+  return offset + 1 + length === message.length ? message.slice(offset + 1) : null;
 }

@@ -55,12 +55,12 @@ import {
 } from "./txn.ts";
 import { decode, encodeSteps, encodeText } from "./wire.ts";
 
-/** In seconds, as in etcd: a shorter lease could end while a leader is replaced. */
+/** In seconds, as in etcd: a shorter lease could expire during a leader election. */
 const ttlMin = 2;
 /** In seconds, as in etcd: about 285 years. */
 const ttlMax = 9_000_000_000;
 
-const anyTransaction = longHandler(txnRequest, txnResponse, (transaction, request) =>
+const handleTxn = longHandler(txnRequest, txnResponse, (transaction, request) =>
   txn(createWriteExecutor(transaction), request),
 );
 
@@ -69,7 +69,7 @@ export const storeHandlers = {
     const encoded = unwrapPut(command);
     const put = encoded === null ? null : decode(putRequest, encodeLatin1(encoded));
     if (put === null || readsPreviousValue(put) || checksLeasedKeys(transaction, put)) {
-      return anyTransaction(transaction, command, isRepeated);
+      return handleTxn(transaction, command, isRepeated);
     }
     const result = withHeader(transaction, putResponse, executeSinglePut(transaction, put));
     return applied(wrapPutResponse(encodeText(putResponse, result)));
@@ -107,7 +107,7 @@ export const storeHandlers = {
     leaseRevokeResponse,
     function* (transaction, { ID }) {
       const lease = encodeLeaseId(ID);
-      // The lease may have been renewed since. Its client was told so, and relies on it.
+      // The lease may have been renewed in the meantime. Its client got a confirmation, and relies on it.
       if (transaction.leaseTimes.remaining(lease) === 0) yield* revoke(transaction, lease);
       return {};
     },
@@ -123,8 +123,8 @@ export const storeHandlers = {
     return applied("");
   },
   /**
-   * The leader responds to this call and the next without an entry, unless they must wait for their turn in the log
-   * (runtime/state/leaseCalls.ts). As in etcd, anyone who knows a lease may renew it.
+   * The leader answers keep-alive and time-to-live calls without a log entry, unless they must be ordered through the
+   * log (runtime/state/leaseCalls.ts). As in etcd, anyone who knows a lease's id may renew it.
    */
   "etcd/lease-keep-alive": handler(
     leaseKeepAliveRequest,
@@ -140,7 +140,7 @@ export const storeHandlers = {
     leaseTimeToLiveRequest,
     leaseTimeToLiveResponse,
     function* (transaction, { ID, keys: isWithKeys }) {
-      // Anyone who knows a lease may renew it, so its time is not a secret.
+      // Anyone who knows a lease's id may renew it, so its remaining time is not a secret.
       if (isWithKeys) transaction.rights.requireUser();
       const lease = encodeLeaseId(ID);
       const granted = transaction.get("system", leaseRecordKey(lease))?.value ?? endedLease;
@@ -174,7 +174,7 @@ export function handler<Request, Response extends WithHeader>(
   };
 }
 
-/** Like `handler`, where the work or the response grows with the store. */
+/** Like `handler`, for requests whose work or response grows with the size of the store. */
 function longHandler<Request, Response extends WithHeader>(
   request: Message<Request>,
   response: Message<Response>,
@@ -189,7 +189,7 @@ function longHandler<Request, Response extends WithHeader>(
       yield next.value;
     }
     const result = withHeader(transaction, response, next.value);
-    // A response that was computed in one step is encoded in one, which is cheaper.
+    // A response that was computed in one step is also encoded in one step, which is cheaper.
     if (!isLong) return applied(encodeText(response, result));
     const bytes = yield* encodeSteps(response, result);
     return applied(decodeLatin1(bytes, 0, bytes.length));

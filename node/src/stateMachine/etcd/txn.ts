@@ -1,6 +1,6 @@
 /**
- * Transactions like etcd's. All guards, including those of nested transactions, are evaluated before anything is
- * written. Later reads see earlier writes, and no key is written twice.
+ * Transactions like etcd's. All guards (etcd's compares), including those of nested transactions, are evaluated before
+ * anything is written. Later reads see earlier writes, and no key is written twice.
  */
 import { type Bytes, type Interval, isWithin, noBytes, singleKey } from "../../store/bytes.ts";
 import { type KeyPage, readKeyPage } from "../../store/keyspace.ts";
@@ -45,7 +45,7 @@ import { visibleIntervals } from "./visibleKeys.ts";
 
 const opsMax = 128;
 
-/** Executes the chosen operations: in the leader's transaction, or only reading. */
+/** Executes the chosen operations, either in the leader's transaction or read-only. */
 export type TxnExecutor = {
   readonly rights: Rights;
   /** Reads keys for the guards. */
@@ -70,7 +70,7 @@ export function* txn(executor: TxnExecutor, request: TxnRequest): Steps<TxnRespo
   requireRights(executor.rights, request);
   executor.checkScanLimit(guardIntervals(request));
   const chosen = yield* chooseBranch(executor, request);
-  // Check all operations before the first one writes, puts first as in etcd.
+  // Check all operations before anything is written. As in etcd, puts are checked first.
   const ops = [...flattenOps(chosen)];
   for (const { request_put } of ops)
     if (request_put !== null) yield* executor.checkPut(request_put);
@@ -78,17 +78,17 @@ export function* txn(executor: TxnExecutor, request: TxnRequest): Steps<TxnRespo
     if (request_range !== null) executor.checkRevision(request_range.revision);
   }
   const ranges = ops.flatMap(({ request_range }) => request_range ?? []);
-  const [sorted, others] = [ranges.filter(sortsAll), ranges.filter((each) => !sortsAll(each))];
+  const [sorted, unsorted] = [ranges.filter(sortsAll), ranges.filter((each) => !sortsAll(each))];
   executor.checkScanLimit(sorted.map(requestInterval), sortedKeyWeight);
-  executor.checkScanLimit(others.map(requestInterval));
+  executor.checkScanLimit(unsorted.map(requestInterval));
   return yield* executeBranch(executor, chosen);
 }
 
-/** The intervals read by its guards, including those of nested transactions. */
+/** The intervals that a transaction's guards read, including the guards of nested transactions. */
 function guardIntervals({ compare, success, failure }: TxnRequest): readonly Interval[] {
   const nested = [...success, ...failure].flatMap(({ request_txn }) => request_txn ?? []);
-  const own = compare.map(({ key, range_end }) => toInterval(key, range_end));
-  return [...own, ...nested.flatMap(guardIntervals)];
+  const intervals = compare.map(({ key, range_end }) => toInterval(key, range_end));
+  return [...intervals, ...nested.flatMap(guardIntervals)];
 }
 
 /**
@@ -122,7 +122,7 @@ function* flattenOps({ ops }: ChosenBranch): Generator<RequestOp, void> {
   }
 }
 
-/** Whether it contains no writes, so that any member can serve it. */
+/** Whether the transaction contains no writes, so that any member can serve it. */
 export function isReadOnly({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every(
     (op) => op.request_range !== null || (op.request_txn !== null && isReadOnly(op.request_txn)),
@@ -175,11 +175,11 @@ function* executeOp(executor: TxnExecutor, op: RequestOp): Steps<ResponseOp> {
   });
 }
 
-/** Every key of the interval must pass. If there is none, the guard is checked against zeros. */
+/** Every key in the interval must pass. If the interval has no keys, the guard is checked against zeros. */
 function* evaluateGuard({ readPage }: TxnExecutor, guard: Compare): Steps<boolean> {
-  let found = 0;
-  for (const part of visibleIntervals(toInterval(guard.key, guard.range_end))) {
-    let rest: Interval | null = part;
+  let keyCount = 0;
+  for (const interval of visibleIntervals(toInterval(guard.key, guard.range_end))) {
+    let rest: Interval | null = interval;
     while (rest !== null) {
       const page = readPage(rest);
       const passes = (version: Version) => guardPasses(guard, version);
@@ -187,13 +187,13 @@ function* evaluateGuard({ readPage }: TxnExecutor, guard: Compare): Steps<boolea
       if (!(isByValue ? yield* visitLoaded(page.versions, passes) : page.versions.every(passes))) {
         return false;
       }
-      found += page.versions.length;
+      keyCount += page.versions.length;
       rest = page.rest;
       if (rest !== null) yield;
     }
   }
-  // A missing value cannot be distinguished from an empty one, so no guard on it passes.
-  return found > 0 || (guard.target !== "VALUE" && guardPasses(guard, null));
+  // A missing value cannot be distinguished from an empty value, so a guard on a missing key's value always fails.
+  return keyCount > 0 || (guard.target !== "VALUE" && guardPasses(guard, null));
 }
 
 function guardPasses(guard: Compare, version: Version | null): boolean {
@@ -236,8 +236,8 @@ function compareValues<Value extends number | bigint | string>(a: Value, b: Valu
 
 /** Checks that do not depend on the store's content. @throws EtcdError emptyKey, tooManyOps, … */
 function validateTxn({ compare, success, failure }: TxnRequest, opsLeft = opsMax): void {
-  const left = opsLeft - Math.max(compare.length, success.length, failure.length);
-  if (left < 0) throw new EtcdError("tooManyOps");
+  const nestedOpsLeft = opsLeft - Math.max(compare.length, success.length, failure.length);
+  if (nestedOpsLeft < 0) throw new EtcdError("tooManyOps");
   if (compare.some(({ key }) => key === "")) throw new EtcdError("emptyKey");
   for (const op of [...success, ...failure]) {
     const requests = Object.values(op).filter((request) => request !== null);
@@ -246,7 +246,7 @@ function validateTxn({ compare, success, failure }: TxnRequest, opsLeft = opsMax
     const keyed = op.request_delete_range ?? op.request_range;
     if (keyed?.key === "") throw new EtcdError("emptyKey");
     if (op.request_put !== null) checkPut(op.request_put);
-    if (op.request_txn !== null) validateTxn(op.request_txn, left);
+    if (op.request_txn !== null) validateTxn(op.request_txn, nestedOpsLeft);
   }
 }
 
@@ -254,11 +254,11 @@ function validateTxn({ compare, success, failure }: TxnRequest, opsLeft = opsMax
 type WrittenKeys = { readonly puts: ReadonlySet<Bytes>; readonly deletions: readonly Interval[] };
 
 /**
- * No key may be put twice, or both put and deleted. The two branches of a nested transaction may write the same key,
- * as only one of them is executed.
+ * No key may be put twice, or both put and deleted. The two branches of a nested transaction may write the same key, as
+ * only one of them is executed.
  *
- * The rules and their order are etcd's: a deletion up to the last key, and one in a later nested
- * transaction, may cover keys that were put.
+ * The rules and their order are etcd's. As in etcd, two kinds of deletion may cover keys that were put: an open-ended
+ * deletion, and a deletion in a later nested transaction.
  *
  * @throws EtcdError duplicateKey
  */
@@ -268,8 +268,8 @@ function collectWrites(ops: readonly RequestOp[]): WrittenKeys {
     deleted === null ? [] : [deletionInterval(deleted)],
   );
   const add = (key: Bytes, allowedDuplicates: ReadonlySet<Bytes>): void => {
-    const isTwice = puts.has(key) && !allowedDuplicates.has(key);
-    if (isTwice || deletions.some((interval) => isWithin(key, interval))) {
+    const isDuplicate = puts.has(key) && !allowedDuplicates.has(key);
+    if (isDuplicate || deletions.some((interval) => isWithin(key, interval))) {
       throw new EtcdError("duplicateKey");
     }
     puts.add(key);
@@ -277,15 +277,15 @@ function collectWrites(ops: readonly RequestOp[]): WrittenKeys {
   for (const { request_txn: nested } of ops) {
     if (nested === null) continue;
     const [success, failure] = [collectWrites(nested.success), collectWrites(nested.failure)];
-    for (const key of success.puts) add(key, none);
+    for (const key of success.puts) add(key, noKeys);
     for (const key of failure.puts) add(key, success.puts);
     deletions.push(...success.deletions, ...failure.deletions);
   }
-  for (const { request_put: put } of ops) if (put !== null) add(put.key, none);
+  for (const { request_put: put } of ops) if (put !== null) add(put.key, noKeys);
   return { puts, deletions };
 }
 
-const none: ReadonlySet<Bytes> = new Set();
+const noKeys: ReadonlySet<Bytes> = new Set();
 
 const requestInterval = ({ key, range_end }: RangeRequest) => toInterval(key, range_end);
 
@@ -303,8 +303,8 @@ function checkPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest)
 export function createWriteExecutor(transaction: Transaction): TxnExecutor {
   const { store, compacted } = transaction;
   const { data } = store;
-  const reading = () => ({ data, revision: data.revision, compacted });
-  const requireRoom = createResponseLimit();
+  const currentView = () => ({ data, revision: data.revision, compacted });
+  const checkResponseSize = createResponseLimit();
   let keysLeft = scannedKeysMax;
   const checkedLeases = new Set<bigint>();
   return {
@@ -320,30 +320,31 @@ export function createWriteExecutor(transaction: Transaction): TxnExecutor {
     *checkPut(request) {
       requireNoAlarm(transaction);
       requireLease(transaction, request);
-      // Otherwise each of many puts would check all keys of its lease.
+      // Check each lease only once. Otherwise every put would check all keys of its lease again.
       if (checksLeasedKeys(transaction, request) && !checkedLeases.has(request.lease)) {
         yield* requireWriteOnLeaseKeys(transaction, encodeLeaseId(request.lease));
         checkedLeases.add(request.lease);
       }
       requireExistingKey(transaction, request);
     },
-    checkRevision: (revision) => requireReadableRevision(reading(), revision),
-    range: (request) => rangeWithinLimit(requireRoom, reading(), request),
+    checkRevision: (revision) => requireReadableRevision(currentView(), revision),
+    range: (request) => rangeWithinLimit(checkResponseSize, currentView(), request),
     *put(request) {
       if (readsPreviousValue(request)) yield* loadValues([transaction.get("data", request.key)]);
-      const done = put(transaction, request);
-      if (done.prev_kv !== null) {
-        requireRoom(done.prev_kv);
-        yield* readValues([done.prev_kv]);
+      const response = put(transaction, request);
+      if (response.prev_kv !== null) {
+        checkResponseSize(response.prev_kv);
+        yield* readValues([response.prev_kv]);
       }
-      return { ...done, header: createHeader(data.revision) };
+      return { ...response, header: createHeader(data.revision) };
     },
-    deleteRange: (request) => deleteRange(transaction, request, requireRoom),
+    deleteRange: (request) => deleteRange(transaction, request, checkResponseSize),
   };
 }
 
 /**
- * The same as `txn` for one put without guards, but cheaper. Not for a put that `checksLeasedKeys` or `readsPreviousValue`.
+ * The same as `txn` for one put without guards, but cheaper. Do not use it if `checksLeasedKeys` or
+ * `readsPreviousValue` is true for the put.
  *
  * @throws EtcdError before anything is written
  */
@@ -360,7 +361,7 @@ export function executeSinglePut(transaction: Transaction, request: PutRequest):
   return put(transaction, request);
 }
 
-/** Within a transaction, a negative revision counts as compacted, if any revision is. */
+/** Within a transaction, a negative revision counts as compacted once the store has been compacted. */
 function requireReadableRevision(reading: ReadView, revision: number): void {
   if (revision < 0 && reading.compacted > 0) throw new EtcdError("compacted");
   resolveRevision(reading, revision);
@@ -394,11 +395,11 @@ function put(transaction: Transaction, request: PutRequest): PutResponse {
   const { key, prev_kv, ignore_value, ignore_lease } = request;
   const previous = transaction.get("data", key);
   const value = ignore_value ? (previous?.value ?? noBytes) : request.value;
-  const before = previous?.lease ?? noBytes;
-  const lease = ignore_lease ? before : encodeLeaseId(request.lease);
+  const previousLease = previous?.lease ?? noBytes;
+  const lease = ignore_lease ? previousLease : encodeLeaseId(request.lease);
   transaction.put("data", key, value, lease);
-  if (before !== lease) {
-    detach(transaction, before, key);
+  if (previousLease !== lease) {
+    detach(transaction, previousLease, key);
     if (lease !== "") attach(transaction, lease, key);
   }
   return create(putResponse, {
@@ -409,7 +410,7 @@ function put(transaction: Transaction, request: PutRequest): PutResponse {
 function* deleteRange(
   transaction: Transaction,
   { key, range_end, prev_kv }: DeleteRangeRequest,
-  requireRoom: ReturnType<typeof createResponseLimit>,
+  checkResponseSize: ReturnType<typeof createResponseLimit>,
 ): Steps<DeleteRangeResponse> {
   const previous: KeyValue[] = [];
   let deleted = 0;
@@ -418,12 +419,12 @@ function* deleteRange(
     detach(transaction, version.lease, version.key);
     if (!prev_kv) return;
     const kv = toKeyValue(version);
-    requireRoom(kv, "deletedTooLarge");
+    checkResponseSize(kv, "deletedTooLarge");
     previous.push(kv);
   };
-  // The entry names each part, so members of earlier releases delete the same keys.
-  for (const part of visibleIntervals(toInterval(key, range_end))) {
-    yield* transaction.deleteInSteps("data", part, onDeleted);
+  // The entry lists each visible interval, so that members of earlier releases delete the same keys.
+  for (const interval of visibleIntervals(toInterval(key, range_end))) {
+    yield* transaction.deleteInSteps("data", interval, onDeleted);
   }
   yield* readValues(previous);
   const { revision } = transaction.store.data;
@@ -437,28 +438,29 @@ function* deleteRange(
 const createHeader = (revision: number) => create(header, { revision });
 
 /**
- * Limits the total response size of a transaction's operations: if each of them read one large key, this
- * would block the node for seconds.
+ * Limits the total response size of a transaction's operations. Without a limit, operations that each read one large
+ * key would block the node for seconds.
  *
- * @returns a function to call with each key of the response. @throws EtcdError
+ * @returns a function to call with each key of the response.
+ * @throws EtcdError
  */
 function createResponseLimit(): (kv: KeyValue, error?: EtcdErrorName) => void {
-  let left = entryBytesMax;
+  let bytesLeft = entryBytesMax;
   return (kv, error = "responseTooLarge") => {
-    left -= measureKeyValue(kv);
-    if (left < 0) throw new EtcdError(error);
+    bytesLeft -= measureKeyValue(kv);
+    if (bytesLeft < 0) throw new EtcdError(error);
   };
 }
 
 function* rangeWithinLimit(
-  requireRoom: (kv: KeyValue) => void,
+  checkResponseSize: (kv: KeyValue) => void,
   reading: ReadView,
   request: RangeRequest,
 ): Steps<RangeResponse> {
-  const found = yield* range(reading, request);
-  for (const keyValue of found.kvs) requireRoom(keyValue);
-  yield* readValues(found.kvs);
-  return found;
+  const response = yield* range(reading, request);
+  for (const keyValue of response.kvs) checkResponseSize(keyValue);
+  yield* readValues(response.kvs);
+  return response;
 }
 
 /** Executes transactions that only read. */
@@ -466,15 +468,15 @@ export function createReadExecutor(reading: ReadView, rights: Rights): TxnExecut
   const refuse = (): never => {
     throw new Error("a transaction that only reads has tried to write");
   };
-  const requireRoom = createResponseLimit();
+  const checkResponseSize = createResponseLimit();
   return {
     rights,
     readPage: (interval) => readKeyPage(reading.data, interval, reading.revision),
-    // No limit is needed: this runs in steps, and others are served meanwhile.
+    // No limit is needed: this runs in steps, and other requests are served meanwhile.
     checkScanLimit: () => undefined,
     checkPut: refuse,
     checkRevision: (revision) => requireReadableRevision(reading, revision),
-    range: (request) => rangeWithinLimit(requireRoom, reading, request),
+    range: (request) => rangeWithinLimit(checkResponseSize, reading, request),
     put: refuse,
     deleteRange: refuse,
   };

@@ -1,29 +1,35 @@
 /**
- * Keeps the cluster's own keys out of the clients' way. A range, guard, deletion or watch covers them only if it names
- * them: otherwise "all keys" would list the services' tables, and could never be deleted.
+ * Hides the cluster's internal keys from clients. A range, guard, deletion or watch covers them only if it names them
+ * explicitly. Otherwise a request for "all keys" would list the services' tables, and deleting all keys would always
+ * fail.
  *
- * They stay in the clients' keyspace and share its revisions. So a revision from any response is valid for any key, and
- * one transaction, proof or receipt covers keys of both kinds.
+ * The internal keys stay in the clients' keyspace and share its revisions. So a revision from any response is valid for
+ * any key, and one transaction, proof or receipt covers keys of both kinds.
  */
 import { type Interval, intersect, prefixInterval, toBytes } from "../../store/bytes.ts";
 
-const ownName = "dstack-cluster";
-const ownPrefix = toBytes(`${ownName}/`);
-const own = { from: ownPrefix, to: toBytes(`${ownName}0`) };
-const around: readonly Interval[] = [
-  { from: toBytes(""), to: own.from },
-  { from: own.to, to: null },
+const internalName = "dstack-cluster";
+const internalPrefix = toBytes(`${internalName}/`);
+const internalKeys = { from: internalPrefix, to: toBytes(`${internalName}0`) };
+const clientIntervals: readonly Interval[] = [
+  { from: toBytes(""), to: internalKeys.from },
+  { from: internalKeys.to, to: null },
 ];
 
 /** The parts of a client's interval that its call covers, in order. */
 export function visibleIntervals(interval: Interval): readonly Interval[] {
-  if (intersect(interval, own) === null || namesOwnKeys(interval)) return [interval];
-  return around.flatMap((side) => intersect(interval, side) ?? []);
+  if (intersect(interval, internalKeys) === null || namesInternalKeys(interval)) return [interval];
+  return clientIntervals.flatMap((side) => intersect(interval, side) ?? []);
 }
 
-/** The next page of a range begins after a key that was returned, so it names them only if the first page did. */
-function namesOwnKeys({ from, to }: Interval): boolean {
+/**
+ * The next page of a range begins after a key that was returned, so it names the internal keys only if the first page
+ * did.
+ */
+function namesInternalKeys({ from, to }: Interval): boolean {
   const isByName =
-    from.startsWith(ownName) && from < own.from && to === prefixInterval(toBytes(ownName)).to;
-  return isByName || from.startsWith(ownPrefix) || to?.startsWith(ownPrefix) === true;
+    from.startsWith(internalName) &&
+    from < internalKeys.from &&
+    to === prefixInterval(toBytes(internalName)).to;
+  return isByName || from.startsWith(internalPrefix) || to?.startsWith(internalPrefix) === true;
 }

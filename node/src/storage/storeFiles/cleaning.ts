@@ -1,9 +1,10 @@
 /**
- * Frees the disk space of values that were compacted. A round moves what is left in the emptiest files to the current one.
- * The next snapshot then writes the whole index, and once that is durable the old files are deleted.
+ * Garbage collection ("cleaning") of the value files: frees the disk space of values that were compacted. Each round
+ * moves the live values from the emptiest files to the current file. The next snapshot then writes the whole index, and
+ * once that is durable the old files are deleted.
  *
- * A round begins when the files are 1.5 times as large as the values that are kept, and moves at most a fifth of these.
- * So the files stay below twice their size.
+ * A round begins when the files are 1.5 times as large as the live values, and moves at most a fifth of the live
+ * values. So the files stay below twice the size of the live values.
  */
 import { type Keyspace, visitVersions } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
@@ -11,7 +12,7 @@ import { StoredVersion, sizeInFile, splitIntoBatches } from "../../store/storedV
 import type { ValueFiles } from "./valueFiles.ts";
 import { getOpenFile, type OpenValueFile, sizeOnDisk } from "./valueReader.ts";
 
-/** Less is not worth a snapshot. */
+/** Minimum garbage for a round. Freeing less is not worth the snapshot that it requires. */
 const wasteBytesMin = 16_777_216;
 const batchBytes = 1_048_576;
 const keptShareMax = 2 / 3;
@@ -26,7 +27,7 @@ export type CleaningOptions = {
   readonly values: ValueFiles;
   /** The files that the store uses. */
   readonly files: readonly OpenValueFile[];
-  /** The free space on the disk that moved values may take. */
+  /** The free disk space that moved values may use. */
   readonly roomBytes: number;
 };
 
@@ -43,8 +44,8 @@ export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValu
   const emptied: OpenValueFile[] = [];
   let movedBytes = 0;
   for (const { file, versions, bytes } of candidates) {
-    const isEnough = movedBytes > 0 && movedBytes + bytes > data.fileBytes * movedShareMax;
-    if (isEnough || (bytes > 0 && movedBytes + bytes > roomBytes)) break;
+    const exceedsRoundLimit = movedBytes > 0 && movedBytes + bytes > data.fileBytes * movedShareMax;
+    if (exceedsRoundLimit || (bytes > 0 && movedBytes + bytes > roomBytes)) break;
     if (!(yield* moveAll(versions, values))) continue;
     emptied.push(file);
     movedBytes += bytes;
@@ -56,14 +57,14 @@ export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValu
 function* moveAll(versions: StoredVersion[], values: ValueFiles): Steps<boolean> {
   let isEmptied = true;
   for (const batch of batchesInFileOrder(versions)) {
-    const lost = yield* waitFor(values.reader.readAll(batch, values.move));
-    isEmptied &&= lost.length === 0;
+    const unavailable = yield* waitFor(values.reader.readAll(batch, values.move));
+    isEmptied &&= unavailable.length === 0;
     yield values.appender.drained() ?? undefined;
   }
   return isEmptied;
 }
 
-/** @param versions those of one file */
+/** @param versions versions that are all in the same file */
 export function batchesInFileOrder(versions: StoredVersion[]): StoredVersion[][] {
   return splitIntoBatches(
     versions.sort((a, b) => a.offset - b.offset),
@@ -71,16 +72,16 @@ export function batchesInFileOrder(versions: StoredVersion[]): StoredVersion[][]
   );
 }
 
-type InFile = { readonly versions: StoredVersion[]; bytes: number };
+type FileContents = { readonly versions: StoredVersion[]; bytes: number };
 
-/** Finds all versions that were in files at the start, and are still kept. */
-export function* groupByFile(data: Keyspace): Steps<Map<OpenValueFile, InFile>> {
-  const byFile = new Map<OpenValueFile, InFile>();
+/** Groups by file all versions that were in files when the steps began, and are still retained. */
+export function* groupByFile(data: Keyspace): Steps<Map<OpenValueFile, FileContents>> {
+  const byFile = new Map<OpenValueFile, FileContents>();
   yield* visitVersions(data, (version) => {
     if (!(version instanceof StoredVersion)) return;
-    const inFile = byFile.get(getOpenFile(version)) ?? { versions: [], bytes: 0 };
-    if (inFile.versions.push(version) === 1) byFile.set(getOpenFile(version), inFile);
-    inFile.bytes += sizeInFile(version);
+    const contents = byFile.get(getOpenFile(version)) ?? { versions: [], bytes: 0 };
+    if (contents.versions.push(version) === 1) byFile.set(getOpenFile(version), contents);
+    contents.bytes += sizeInFile(version);
   });
   return byFile;
 }

@@ -1,6 +1,6 @@
 /**
- * A file of values or of the index. It is written once, from start to end, by one boot of one member. Its name is
- * random, so a copy at another member has the same name and the same bytes, though perhaps not all of them yet.
+ * A value file or an index file. It is written once, from start to end, by one boot of one member. Its name is random,
+ * so a file of the same name on another member has the same bytes, though it may still be incomplete.
  */
 import { randomBytes } from "node:crypto";
 import { closeSync, open, openSync, read, readdirSync, readSync, statSync } from "node:fs";
@@ -21,7 +21,10 @@ export function listDataFiles(directory: string): string[] {
 
 const openFile = promisify(open);
 
-/** Reads one file, and keeps it open. Bytes that cannot be read are left out, and readers notice by their hashes. */
+/**
+ * Reads one file, and keeps it open. Bytes that cannot be read are omitted, which callers detect when they check the
+ * hashes.
+ */
 export class FileReader {
   readonly path: string;
   #descriptor: number | null = null;
@@ -34,11 +37,11 @@ export class FileReader {
   }
 
   /**
-   * @param into a buffer to reuse, of `length` or more
+   * @param buffer a buffer to reuse, of at least `length` bytes
    * @returns fewer bytes if the file is shorter, is missing or cannot be read
    */
-  async read(offset: number, length: number, into?: Buffer): Promise<Buffer> {
-    const bytes = into?.subarray(0, length) ?? Buffer.allocUnsafe(length);
+  async read(offset: number, length: number, buffer?: Buffer): Promise<Buffer> {
+    const bytes = buffer?.subarray(0, length) ?? Buffer.allocUnsafe(length);
     this.#readsUnderWay += 1;
     try {
       const descriptor = this.#descriptor ?? this.#adopt(await openFile(this.path, "r", 0o600));
@@ -52,19 +55,23 @@ export class FileReader {
     }
   }
 
-  /** The same, blocking the event loop. */
-  readNow(offset: number, length: number, into?: Buffer): Buffer {
+  /** Like `read`, but blocks the event loop. */
+  readNow(offset: number, length: number, buffer?: Buffer): Buffer {
     try {
-      return this.readOrThrow(offset, length, into);
+      return this.readOrThrow(offset, length, buffer);
     } catch (error) {
       if (!isSystemError(error)) throw error;
       return Buffer.alloc(0);
     }
   }
 
-  /** Blocks too. @returns fewer bytes only if the file is shorter or missing @throws any other error of the system */
-  readOrThrow(offset: number, length: number, into?: Buffer): Buffer {
-    const bytes = into?.subarray(0, length) ?? Buffer.allocUnsafe(length);
+  /**
+   * Like `readNow`, but throws on errors.
+   * @returns fewer bytes only if the file is shorter or missing
+   * @throws any other operating system error
+   */
+  readOrThrow(offset: number, length: number, buffer?: Buffer): Buffer {
+    const bytes = buffer?.subarray(0, length) ?? Buffer.allocUnsafe(length);
     try {
       const descriptor = this.#descriptor ?? this.#adopt(openSync(this.path, "r"));
       return bytes.subarray(0, readSync(descriptor, bytes, 0, length, offset));
@@ -113,11 +120,11 @@ function readInto(descriptor: number, bytes: Buffer, offset: number): Promise<nu
   });
 }
 
-/** Opens a file for as long as `write` takes. */
+/** Opens a file, calls `write`, and closes the file again. */
 export async function writeInto(
   disk: Disk,
   path: string,
-  write: (at: (bytes: Uint8Array, offset: number) => Promise<void>) => Promise<void>,
+  write: (writeAt: (bytes: Uint8Array, offset: number) => Promise<void>) => Promise<void>,
 ): Promise<void> {
   const file = await disk.open(path, "keep");
   try {

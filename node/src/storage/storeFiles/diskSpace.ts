@@ -4,11 +4,14 @@ import { isSystemError } from "../faults.ts";
 
 export type DiskSpace = { readonly freeBytes: number; readonly capacityBytes: number };
 
-/** Some seconds of writes, two segments of the journal, and a file of values that cleaning fills. */
+/**
+ * The reserve has room for a few seconds of writes, two journal segments, and one value file written by garbage
+ * collection.
+ */
 const reserveBytesMax = 268_435_456;
 const reserveShareMax = 1 / 8;
 
-/** A disk whose size cannot be read counts as large: its writes will show whether it has room. */
+/** A disk whose size cannot be read counts as unlimited. Failing writes will show if it is full. */
 export async function readDiskSpace(directory: string): Promise<DiskSpace> {
   try {
     const { bavail, blocks, bsize } = await statfs(directory);
@@ -19,7 +22,9 @@ export async function readDiskSpace(directory: string): Promise<DiskSpace> {
   return { freeBytes: Number.POSITIVE_INFINITY, capacityBytes: Number.POSITIVE_INFINITY };
 }
 
-/** Deleting keys and freeing their files needs the reserve, and room for a second index. */
+/**
+ * Whether the disk has the reserve and room for a second index. Both are needed to delete keys and free their files.
+ */
 export function hasRoom({ freeBytes, capacityBytes }: DiskSpace, indexBytes: number): boolean {
   return freeBytes >= Math.min(reserveBytesMax, capacityBytes * reserveShareMax) + indexBytes;
 }

@@ -1,7 +1,7 @@
 /**
- * Fetches the files that another member's manifest names, piece by piece. Each piece is durable before the next one is
- * written, so after an interruption or a restart a file resumes from its last piece, which may be torn. A later manifest
- * shares most files with an earlier one, and only the rest is fetched.
+ * Fetches the files that another member's manifest lists, piece by piece. Each piece is durable before the next piece
+ * is written, so after an interruption or a restart a file resumes from its last piece, which may be torn. A later
+ * manifest shares most files with an earlier manifest, and only the missing data is fetched.
  *
  * The index is checked here. Values are checked against it after it has been read (maintenance.ts).
  */
@@ -17,16 +17,19 @@ export type FetchFilesOptions = {
   readonly directory: string;
   readonly disk: Disk;
   readonly from: FetchPiece;
-  /** By file of values: the length up to which no write can be torn. Fetching updates it. */
+  /** For each value file, the length up to which no write can be torn. Fetching updates it. */
   readonly wholeBytes: Map<string, number>;
   readonly onFetched: (bytes: number) => void;
 };
 
 const pieceBytes = 1_048_576;
-/** The channel also carries heartbeats, which wait behind these pieces. */
+/** Kept low, because the connection also carries heartbeats, which queue behind these pieces. */
 const filesAtOnce = 3;
 
-/** @returns whether all files are whole @throws the error of a write */
+/**
+ * @returns whether all files are complete
+ * @throws the error of a write
+ */
 export async function fetchFiles(manifest: Manifest, options: FetchFilesOptions): Promise<boolean> {
   // The index comes last, as it is the part that a later snapshot replaces.
   const jobs = [
@@ -35,22 +38,22 @@ export async function fetchFiles(manifest: Manifest, options: FetchFilesOptions)
       (file) => async () => fetchPieces(await findMissingIndex(file, options), options),
     ),
   ];
-  let isWhole = true;
-  async function work(): Promise<void> {
-    for (let job = jobs.shift(); job !== undefined && isWhole; job = jobs.shift()) {
+  let isComplete = true;
+  async function runJobs(): Promise<void> {
+    for (let job = jobs.shift(); job !== undefined && isComplete; job = jobs.shift()) {
       let isFetched = false;
       try {
         isFetched = await job();
       } finally {
-        isWhole &&= isFetched;
+        isComplete &&= isFetched;
       }
     }
   }
-  // Wait for all, so that no write is in flight when the next attempt begins.
-  for (const result of await Promise.allSettled(Array.from({ length: filesAtOnce }, work))) {
+  // Wait for all workers, so that no write is in flight when the next attempt begins.
+  for (const result of await Promise.allSettled(Array.from({ length: filesAtOnce }, runJobs))) {
     if (result.status === "rejected") throw result.reason;
   }
-  return isWhole;
+  return isComplete;
 }
 
 type MissingPiece = PieceRequest & { readonly accepts: (bytes: Uint8Array) => boolean };
@@ -97,19 +100,19 @@ async function fetchPieces(
   const { directory, disk, from, wholeBytes, onFetched } = options;
   const [first] = missing;
   if (first === undefined) return true;
-  let written = 0;
+  let writtenCount = 0;
   await writeInto(disk, join(directory, first.name), async (write) => {
     let pending = from(first);
     for (const piece of missing) {
       const bytes = await pending;
       if (bytes === null || !piece.accepts(bytes)) return;
-      const next = missing[written + 1];
+      const next = missing[writtenCount + 1];
       if (next !== undefined) pending = from(next);
       await write(bytes, piece.offset);
       wholeBytes.set(piece.name, piece.offset + bytes.length);
       onFetched(bytes.length);
-      written += 1;
+      writtenCount += 1;
     }
   });
-  return written === missing.length;
+  return writtenCount === missing.length;
 }

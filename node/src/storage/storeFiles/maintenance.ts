@@ -1,6 +1,7 @@
 /**
- * The background work on the files of values: cleaning; a check of all values after each start, each snapshot from
- * another member and each time damage is found; and further attempts to fetch values that no member has supplied.
+ * Background work on the value files: garbage collection (cleaning.ts), checking all values, and retrying values that
+ * no member has supplied yet. The check runs after each start, after each snapshot from another member, and whenever
+ * damage is found.
  *
  * The check finds damage before a client does, and before the other members lose their copies.
  */
@@ -15,7 +16,7 @@ import type { Retention } from "./retention.ts";
 import type { ValueFiles } from "./valueFiles.ts";
 
 export type Maintenance = {
-  /** @param mayClean false while the files of the last round still wait for a snapshot */
+  /** @param mayClean false while the files emptied by the last round of cleaning still wait for a snapshot */
   run(data: Keyspace, mayClean: boolean): void;
   /** Schedules a check of all values, unless one is already running. */
   requestCheck(): void;
@@ -33,7 +34,7 @@ export type MaintenanceOptions = {
   readonly log: Pick<Log, "debug">;
 };
 
-/** After each batch of 1 MiB, so that the check reads at most 100 MB a second. */
+/** The pause after each batch of 1 MiB, so that the check reads at most 100 MB a second. */
 const checkPauseMs = 10;
 const retryMs = 5_000;
 const retriedBytesMax = 1_048_576;
@@ -80,7 +81,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     for (const batch of splitIntoBatches([...unavailable], retriedBytesMax)) {
       for (const version of batch) if (!isRetained(data, version)) unavailable.delete(version);
       const stillUnavailable = batch.filter((version) => unavailable.has(version));
-      // A repair that cannot write the value back adds it again.
+      // If the repair cannot write a value back, it adds the value to `unavailable` again.
       yield* waitFor(
         values.reader.readAll(stillUnavailable, (version) => unavailable.delete(version)),
       );

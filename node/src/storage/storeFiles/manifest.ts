@@ -1,9 +1,9 @@
 /**
- * State 3: a snapshot's state as a small manifest of files.
+ * State format 3: a snapshot's state as a small manifest of files.
  *
- * Layout: version 3 (1 byte); the seal (32); JSON. The seal is the HMAC-SHA-256, under a key that only the members'
- * enclaves have, of the snapshot's position in the log and the JSON. The manifest has the hash of each piece of the
- * index, and the index has the hash of each value. So the seal covers the whole state, with its history.
+ * Layout: version 3 (1 byte); the seal (32); JSON. The seal is the HMAC-SHA-256 of the snapshot's position in the log
+ * and the JSON, under a key that only the members' enclaves have. The manifest has the hash of each piece of the index,
+ * and the index has the hash of each value. So the seal covers the whole state, with its history.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
@@ -13,17 +13,19 @@ import { dataFileName } from "./dataFile.ts";
 
 const nonNegativeInt = z.int().nonnegative();
 const name = z.string().regex(dataFileName);
-/** More than a piece with the largest record. */
+/** Larger than any piece, even a piece that holds the largest record. */
 export const pieceBytesMax = 16_777_216;
 
 /**
- * `system`: the cluster's own keys. `keys`: the clients' keys where their history begins. `changes`: their later
- * versions, in order.
+ * `system`: the cluster's internal keys. `keys`: the clients' keys at the start of the retained history. `changes`:
+ * their later versions, in order.
  */
 const pieceKind = z.enum(["system", "keys", "changes"]);
 const manifestShape = z.object({
   at: z.object({ data: nonNegativeInt, system: nonNegativeInt, compacted: nonNegativeInt }),
-  /** Each file after the first has the changes since the one before it. Only the last one's `system` counts. */
+  /**
+   * Each file after the first has the changes since the previous file. Only the last file's `system` pieces are used.
+   */
   index: z.array(
     z.object({
       name,
@@ -31,7 +33,7 @@ const manifestShape = z.object({
       pieces: z.array(z.tuple([pieceKind, nonNegativeInt.max(pieceBytesMax), z.string()])),
     }),
   ),
-  /** The index refers to these by their number. */
+  /** The value files. The index refers to them by their position in this list. */
   values: z.array(z.object({ name, bytes: nonNegativeInt })),
 });
 
@@ -49,20 +51,20 @@ export type Piece = {
 const sealBytes = 32;
 const headBytes = 1 + sealBytes;
 
-export function sealManifest(manifest: Manifest, at: Position, key: Uint8Array): Uint8Array {
+export function sealManifest(manifest: Manifest, position: Position, key: Uint8Array): Uint8Array {
   const json = Buffer.from(JSON.stringify(manifest));
-  return Buffer.concat([Buffer.of(manifestVersion), computeSeal(json, at, key), json]);
+  return Buffer.concat([Buffer.of(manifestVersion), computeSeal(json, position, key), json]);
 }
 
-/** @param state one for which `parseManifest` succeeds */
-export function isSealed(state: Uint8Array, at: Position, key: Uint8Array): boolean {
-  const expected = computeSeal(state.subarray(headBytes), at, key);
+/** @param state a state for which `parseManifest` succeeds */
+export function isSealed(state: Uint8Array, position: Position, key: Uint8Array): boolean {
+  const expected = computeSeal(state.subarray(headBytes), position, key);
   return timingSafeEqual(expected, state.subarray(1, headBytes));
 }
 
 function computeSeal(json: Uint8Array, { index, term, hash }: Position, key: Uint8Array): Buffer {
-  const position = `${manifestVersion} ${index} ${term} ${hash}\n`;
-  return createHmac("sha256", key).update(position).update(json).digest();
+  const positionLine = `${manifestVersion} ${index} ${term} ${hash}\n`;
+  return createHmac("sha256", key).update(positionLine).update(json).digest();
 }
 
 /** Does not check the seal. @returns null if the state is not a manifest */

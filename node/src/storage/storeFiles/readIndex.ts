@@ -10,16 +10,16 @@ import { FileReader } from "./dataFile.ts";
 import { readRecord } from "./indexRecords.ts";
 import { countIndexBytes, listPieces, type Manifest, type Piece } from "./manifest.ts";
 
-/** Takes about 0.3 ms. */
+/** Records read per step, which takes about 0.3 ms. */
 const recordsAtOnce = 128;
-/** More at once are faster, but the compacted ones among them stay in memory meanwhile. */
+/** Changes replayed per batch. Larger batches are faster, but keep compacted changes in memory for longer. */
 const changesAtOnce = 524_288;
 
 export type ReadIndexOptions = {
   readonly directory: string;
-  /** The manifest's files of values, in its order. */
+  /** The manifest's value files, in the manifest's order. */
   readonly files: readonly ValueFile[];
-  /** Whether the caller takes all steps at once, and so cannot wait for the disk. */
+  /** Whether the caller runs all steps synchronously, so that the steps cannot wait for asynchronous reads. */
   readonly isBlocking?: boolean;
 };
 
@@ -29,7 +29,7 @@ export function* readIndex(
   { directory, files, isBlocking = false }: ReadIndexOptions,
 ): Steps<Store | null> {
   const store = emptyStore();
-  const begin = historyBegin(manifest.at);
+  const historyStart = historyBegin(manifest.at);
   const totalBytes = countIndexBytes(manifest.index);
   let doneBytes = 0;
   const changes: Version[] = [];
@@ -43,7 +43,7 @@ export function* readIndex(
   function* replayChanges(): Steps<void> {
     yield* replayAll(store.data, changes.splice(0));
     // Earlier files have history that was compacted later.
-    while (!compactTo(store.data, begin, recordsAtOnce)) yield;
+    while (!compactTo(store.data, historyStart, recordsAtOnce)) yield;
   }
 
   function* readPiece(content: FileReader, piece: Piece): Steps<boolean> {
@@ -53,13 +53,13 @@ export function* readIndex(
       : yield* waitFor(content.read(offset, length, buffer));
     content.close();
     if (!matchesPiece(piece, bytes)) return false;
-    const from = reader(bytes);
-    for (let recordCount = 1; from.at < length; recordCount += 1) {
-      const record = readRecord(from, files);
+    const input = reader(bytes);
+    for (let recordCount = 1; input.at < length; recordCount += 1) {
+      const record = readRecord(input, files);
       if (record === null) return false;
       handlers[kind](record);
       if (changes.length === changesAtOnce) yield* replayChanges();
-      if (recordCount % recordsAtOnce === 0) yield (doneBytes + from.at) / totalBytes;
+      if (recordCount % recordsAtOnce === 0) yield (doneBytes + input.at) / totalBytes;
     }
     return true;
   }
@@ -83,7 +83,7 @@ export function matchesPiece(piece: Piece, bytes: Uint8Array): boolean {
   return hash("sha256", bytes, "base64") === piece.hash;
 }
 
-/** @throws the error of a read: it may be transient, and must not cost the member its log */
+/** @throws the error of a read, because it may be transient and must not make the member discard its log */
 export function isIndexIntact(directory: string, manifest: Manifest): boolean {
   const buffer = Buffer.allocUnsafeSlow(measureLongestPiece(manifest));
   return manifest.index.every((file) => {
@@ -98,7 +98,10 @@ export function isIndexIntact(directory: string, manifest: Manifest): boolean {
   });
 }
 
-/** One buffer serves for all pieces. A new one for each would stay in the process's memory long after its use. */
+/**
+ * One buffer is reused for all pieces. A new buffer for each piece would stay in the process's memory long after its
+ * use.
+ */
 function measureLongestPiece({ index }: Manifest): number {
   return index.flatMap(listPieces).reduce((longest, { length }) => Math.max(longest, length), 0);
 }

@@ -8,15 +8,21 @@
  */
 
 export type Retention = {
-  /** The files of values that the store may refer to. */
+  /** The value files that the store may refer to. */
   inUse(): ReadonlySet<string>;
   use(name: string): void;
   retire(name: string): void;
-  /** Keeps all files that are in use now or later. @returns a function that ends this */
+  /**
+   * Keeps all files that are in use now or later.
+   * @returns a function that releases them
+   */
   hold(): () => void;
-  /** Keeps these files. @returns a function that ends this */
+  /**
+   * Keeps these files.
+   * @returns a function that releases them
+   */
   keep(names: readonly string[]): () => void;
-  /** Keeps the files of a snapshot until a later one is durable. */
+  /** Keeps the files of a snapshot until a later snapshot is durable. */
   expect(state: Uint8Array, names: readonly string[]): void;
   markDurable(state: Uint8Array, names: readonly string[]): void;
   /** @returns the names that are not needed */
@@ -35,7 +41,7 @@ export function createRetention(
   /** For each hold, the files that were retired during it. */
   const holds = new Set<string[]>();
   let durable = durableAtStart;
-  /** The oldest comes first. */
+  /** Snapshots that are not durable yet, oldest first. */
   const expected: SnapshotFiles[] = [];
 
   function addTo(lists: Set<string[]>, names: string[]): () => void {
@@ -61,11 +67,11 @@ export function createRetention(
     },
     markDurable(state, names) {
       durable = names;
-      expected.splice(0, expected.findIndex((each) => each.state === state) + 1);
+      expected.splice(0, expected.findIndex((snapshot) => snapshot.state === state) + 1);
       onRelease();
     },
     selectUnneeded(names) {
-      const lists = [durable, ...kept, ...holds, ...expected.map((each) => each.names)];
+      const lists = [durable, ...kept, ...holds, ...expected.map((snapshot) => snapshot.names)];
       const needed = new Set([...inUse, ...lists.flat()]);
       return names.filter((name) => !needed.has(name));
     },

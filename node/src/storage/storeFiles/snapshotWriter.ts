@@ -1,4 +1,4 @@
-/** Writes the index for each snapshot, and remembers the last one, which the next may extend. */
+/** Writes the index for each snapshot. It remembers the last index, which the next snapshot may extend. */
 import { join } from "node:path";
 import type { Position } from "../../consensus/state/log.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
@@ -12,8 +12,8 @@ import type { ValueFiles } from "./valueFiles.ts";
 import { canExtend, type WriteIndexOptions, writeIndex } from "./writeIndex.ts";
 
 export type SnapshotWriter = {
-  write(store: Store, at: Moment, position: Position): Steps<Uint8Array | null>;
-  estimateBytes(store: Store, at: Moment): number;
+  write(store: Store, moment: Moment, position: Position): Steps<Uint8Array | null>;
+  estimateBytes(store: Store, moment: Moment): number;
   last(): Manifest | null;
   /** Call this when the store is replaced. A snapshot that is being written is dropped. */
   reset(last: Manifest | null): void;
@@ -36,7 +36,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
   const { directory, disk, values, retention } = options;
   let last: Manifest | null = null;
   let resets = 0;
-  /** A request that arrives during a snapshot is for the next one. */
+  /** A rewrite that is requested during a snapshot applies to the next snapshot. */
   let [rewritesRequested, rewritesDone] = [0, 0];
   const isRewriteDue = () => rewritesDone < rewritesRequested;
 
@@ -44,9 +44,9 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
     const file = yield* waitFor(disk.open(join(directory, name), "empty"));
     try {
       const { pieces, valueFiles } = yield* writeIndex(file, index);
-      const lengths = valueFiles.map((each) => ({
-        name: each,
-        bytes: values.find(each)?.bytes ?? 0,
+      const lengths = valueFiles.map((fileName) => ({
+        name: fileName,
+        bytes: values.find(fileName)?.bytes ?? 0,
       }));
       if (!(yield* waitFor(values.appender.flush()))) return null;
       const files = [...(index.base?.index ?? []), { name, pieces }];
@@ -56,13 +56,13 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
     }
   }
 
-  function* write(store: Store, at: Moment, position: Position): Steps<Uint8Array | null> {
+  function* write(store: Store, moment: Moment, position: Position): Steps<Uint8Array | null> {
     const [resetsBefore, requested] = [resets, rewritesRequested];
-    const base = last !== null && !isRewriteDue() && canExtend(last, at) ? last : null;
+    const base = last !== null && !isRewriteDue() && canExtend(last, moment) ? last : null;
     const name = randomFileName("index");
     const releases = [retention.hold(), retention.keep([name])];
     try {
-      const manifest = yield* writeFiles(name, { store, at, base });
+      const manifest = yield* writeFiles(name, { store, at: moment, base });
       options.onWritten(null);
       if (manifest === null || resets !== resetsBefore) return null;
       const state = sealManifest(manifest, position, options.sealKey);
@@ -81,8 +81,8 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
 
   return {
     write,
-    estimateBytes: ({ system }, at) =>
-      last === null || historyBegin(at) <= last.at.data
+    estimateBytes: ({ system }, moment) =>
+      last === null || historyBegin(moment) <= last.at.data
         ? system.bytes / 2
         : countIndexBytes(last.index),
     last: () => last,
@@ -90,7 +90,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       resets += 1;
       last = restored;
       rewritesDone = rewritesRequested;
-      // A snapshot that has failed is not tried again.
+      // Clear any write error, because a failed snapshot is not retried.
       options.onWritten(null);
     },
     requestRewrite() {

@@ -1,9 +1,9 @@
 /**
- * The files that hold the store, beside the journal. Memory has all keys and the hashes of large values. The values are
- * in `*.values`, the keys in `*.index`, and a snapshot's state is a manifest that names them.
+ * The files that hold the store, next to the journal. All keys and the hashes of large values are in memory. The values
+ * are in `*.values`, the keys in `*.index`, and a snapshot's state is a manifest that lists these files.
  *
- * Safety assumes nothing of the disk: the manifest is sealed, and everything else is checked against it.
- * Invariant: a manifest exists only once its files are durable, and they stay until a later manifest is durable.
+ * Safety does not depend on the disk: the manifest is sealed, and everything else is checked against it. Invariant: a
+ * manifest exists only once its files are durable, and they stay until a later manifest is durable.
  */
 import { join } from "node:path";
 import type { Snapshot } from "../../consensus/state/snapshot.ts";
@@ -30,7 +30,7 @@ import { createValueFiles } from "./valueFiles.ts";
 import { sizeOnDisk } from "./valueReader.ts";
 import { createValueRepair } from "./valueRepair.ts";
 
-/** The journal's side of the files. */
+/** The interface through which the journal manages the store's files. */
 export type StoreDirectory = {
   readonly files: StoreFiles;
   /** Call this when a snapshot has replaced the one on the disk. */
@@ -48,7 +48,10 @@ export type StoreDirectoryOptions = StoreFilesOptions & {
   readonly durableFiles: readonly string[];
 };
 
-/** A shorter value takes hardly more memory than its hash and its location. */
+/**
+ * Minimum size of a value that is stored in a file. A shorter value takes hardly more memory than its hash and its
+ * location.
+ */
 const storedBytesMin = 256;
 
 export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirectory {
@@ -60,7 +63,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   });
   const { retention, values, maintenance, writer, transfer, unavailable } = components;
   let { durableFiles } = options;
-  /** Until the store is up to date, unknown files may be the beginning of a transfer. */
+  /** Until the store is up to date, unknown files are kept, because they may belong to an interrupted transfer. */
   let phase: "starting" | "running" | "closed" = "starting";
   let switchStore = (): void => undefined;
 
@@ -75,8 +78,10 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
 
   function remove(name: string): void {
     values.forget(name);
-    const end = () => removals.delete(removal);
-    const removal: Promise<unknown> = options.disk.remove(join(directory, name)).then(end, end);
+    const untrack = () => removals.delete(removal);
+    const removal: Promise<unknown> = options.disk
+      .remove(join(directory, name))
+      .then(untrack, untrack);
     removals.add(removal);
   }
 
@@ -98,7 +103,8 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       if (manifest !== null) maintenance.requestCheck();
     };
     if (!isManifest(snapshot.state)) {
-      // Each start writes all values of such a snapshot again, and the disk need not have room for the last copy too.
+      // Each start writes all values of a legacy snapshot to files again. Delete the previous copy first, because the
+      // disk may not have room for both.
       if (phase === "starting")
         for (const name of retention.selectUnneeded(listFilesOrNone(directory))) remove(name);
       return yield* decodeLegacy;
@@ -109,7 +115,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     return (yield* readIndex(manifest, { directory, files })) ?? failOnIndex(directory);
   }
 
-  const countIndex = () => countIndexBytes(writer.last()?.index ?? []);
+  const measureIndexBytes = () => countIndexBytes(writer.last()?.index ?? []);
   const files: StoreFiles = {
     values: {
       accepts: (key, value) =>
@@ -129,18 +135,18 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
         deleteUnneeded();
       }
       transfer.forgetIfAbandoned();
-      // Until snapshots are manifests, the files of a round are free at once.
+      // Until snapshots are manifests, files emptied by cleaning can be deleted at once.
       const mayClean = !writer.isRewriteDue() || writer.last() === null;
       if (phase === "running") maintenance.run(data, mayClean);
     },
     fetch: transfer.fetch,
     readPiece: transfer.readPiece,
     readValues: values.reader.readOwn,
-    hasRoom: async () => hasRoom(await readDiskSpace(directory), countIndex()),
+    hasRoom: async () => hasRoom(await readDiskSpace(directory), measureIndexBytes()),
     usage: () => ({
       bytes: [...retention.inUse()]
         .flatMap((name) => values.find(name) ?? [])
-        .reduce((sum, file) => sum + sizeOnDisk(file), countIndex()),
+        .reduce((sum, file) => sum + sizeOnDisk(file), measureIndexBytes()),
       unavailableValues: unavailable.size,
     }),
   };
@@ -197,7 +203,7 @@ function createComponents(
   return { retention, values, maintenance, writer, transfer, unavailable };
 }
 
-/** Files that are not found now are deleted after the next snapshot. */
+/** Returns no files if the directory cannot be read. Unneeded files are then deleted after the next snapshot. */
 function listFilesOrNone(directory: string): string[] {
   try {
     return listDataFiles(directory);
@@ -216,7 +222,7 @@ function unsealedError(directory: string): StorageError {
   );
 }
 
-/** The index was checked a moment ago, at the start or after its transfer. */
+/** The index was checked a moment ago, at start-up or after its transfer, so it must have changed since. */
 function failOnIndex(directory: string): never {
   const reason = "a file of the index changed while it was read";
   throw new StorageError(

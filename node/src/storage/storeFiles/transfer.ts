@@ -27,21 +27,27 @@ export type TransferOptions = {
   readonly count: Count;
   /** Called with the outcome of writing: null if all writes succeeded. */
   readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
-  /** Resolves when the files that are being deleted are gone. Until then they could be mistaken for fetched ones. */
+  /**
+   * Resolves when all pending deletions are done. Until then the files being deleted could be mistaken for fetched
+   * files.
+   */
   readonly removed: () => Promise<unknown>;
   readonly onDamaged: (name: string) => void;
 };
 
-/** Longer than a leader keeps offering one snapshot. */
+/**
+ * How long a replaced snapshot's files are kept for members that fetch them. It is longer than a leader keeps offering
+ * one snapshot.
+ */
 const keptMs = 15_000;
 const abandonedMs = 30_000;
 
 export function createTransfer(options: TransferOptions): Transfer {
   const { directory, values, retention, log, count } = options;
   let releaseFetched = (): void => undefined;
-  /** Infinite while files are fetched, and while none are kept. */
+  /** Infinite while files are being fetched, and while no fetched files are kept. */
   let keptUntilMs = Number.POSITIVE_INFINITY;
-  let servedMs = Number.NEGATIVE_INFINITY;
+  let lastServedMs = Number.NEGATIVE_INFINITY;
   let loggedIndex = 0;
   let wholeBytes = new Map<string, number>();
 
@@ -61,7 +67,7 @@ export function createTransfer(options: TransferOptions): Transfer {
     if (isNew) log.info({ index: at.index, bytes }, "fetching the files of the leader's snapshot");
     const onFetched = (length: number) => count("snapshot_fetched_bytes_total", undefined, length);
     try {
-      // Some of these files may be this member's own.
+      // Flush first, because this member may have written some of these files itself.
       if (!(await values.appender.flush())) return false;
       await options.removed();
       const intactBytes = (name: string) =>
@@ -83,19 +89,19 @@ export function createTransfer(options: TransferOptions): Transfer {
 
   const readPiece: Transfer["readPiece"] = async ({ name, offset, length, hash: expected }) => {
     if (!dataFileName.test(name) || length > pieceBytesMax) return null;
-    servedMs = performance.now();
+    lastServedMs = performance.now();
     if (name.endsWith(".values")) {
-      const read = await values.find(name)?.content.read(offset, length);
-      if (read === undefined || read.length === length) return read ?? null;
+      const bytesRead = await values.find(name)?.content.read(offset, length);
+      if (bytesRead === undefined || bytesRead.length === length) return bytesRead ?? null;
       if (values.find(name) === undefined) return null;
       // The receiver will find these values damaged, and fetch them from another member.
       options.onDamaged(name);
-      return Buffer.concat([read], length);
+      return Buffer.concat([bytesRead], length);
     }
     const content = new FileReader(directory, name);
-    const read = await content.read(offset, length);
+    const bytesRead = await content.read(offset, length);
     content.close();
-    if (hash("sha256", read, "base64") === expected) return read;
+    if (hash("sha256", bytesRead, "base64") === expected) return bytesRead;
     options.onDamaged(name);
     return null;
   };
@@ -110,7 +116,7 @@ export function createTransfer(options: TransferOptions): Transfer {
       releaseFetched();
     },
     keepForFetchers(names) {
-      if (performance.now() - servedMs > keptMs) return;
+      if (performance.now() - lastServedMs > keptMs) return;
       setTimeout(retention.keep(names), keptMs).unref();
     },
   };

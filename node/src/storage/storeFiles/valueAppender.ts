@@ -1,6 +1,6 @@
 /**
- * Appends values to the current file, in blocks that are written in the background. Nobody waits for a block: until
- * the next snapshot, the journal has its values too.
+ * Appends values to the current file, in blocks that are written in the background. No request waits for a block,
+ * because the journal also holds its values until the next snapshot.
  */
 import { join } from "node:path";
 import type { Disk, DiskFile } from "../disk.ts";
@@ -11,14 +11,14 @@ import type { OpenValueFile } from "./valueReader.ts";
 export type ValueAppender = {
   /** Reserves room at the end of the current file. The caller fills `bytes` at once. */
   append(length: number): Appended;
-  /** The bytes at an offset that is not written yet; null if it is written. */
+  /** The buffered bytes at an offset that is not written to the disk yet; null if they are written. */
   findUnwritten(file: OpenValueFile, offset: number, length: number): Buffer | null;
   isWritten(file: OpenValueFile): boolean;
   /** Later values go into a new file. */
   endFile(): void;
-  /** Resolves with true once everything appended so far is durable; with false if the node stops before. */
+  /** Resolves to true once everything appended so far is durable, or to false if the node stops first. */
   flush(): Promise<boolean>;
-  /** A promise while too much waits for the disk; otherwise null. */
+  /** Backpressure: returns a promise to wait for if too much data is unwritten, and otherwise null. */
   drained(): Promise<void> | null;
   /** Waits for the blocks that are being written. The open block is dropped. */
   close(): Promise<void>;
@@ -37,32 +37,32 @@ type Block = Appended & { length: number };
 
 const fileBytesMax = 67_108_864;
 const blockBytes = 1_048_576;
-/** Beyond this, the journal waits with further entries. */
+/** While more than this is unwritten, the journal delays further entries. */
 const unwrittenBytesMax = 16_777_216;
 const spareBlocksMax = 2;
 
 export function createValueAppender(options: ValueAppenderOptions): ValueAppender {
   const writer = createBlockWriter(options);
-  /** The oldest comes first. Only the last one may be open. */
+  /** The unwritten blocks, oldest first. Only the last block may be open. */
   const blocks: Block[] = [];
-  const spare: Buffer[] = [];
-  let current: OpenValueFile | null = null;
+  const spareBuffers: Buffer[] = [];
+  let currentFile: OpenValueFile | null = null;
   let open: Block | null = null;
   let unwrittenBytes = 0;
   /** Settles when the last closed block is written. */
-  let written = Promise.resolve(true);
+  let lastWrite = Promise.resolve(true);
 
   function closeBlock(): void {
     const block = open;
     if (block === null) return;
     open = null;
     unwrittenBytes += block.length;
-    written = written.then(async (isWhole) => {
-      if (!isWhole || !(await writer.write(block))) return false;
+    lastWrite = lastWrite.then(async (previousSucceeded) => {
+      if (!previousSucceeded || !(await writer.write(block))) return false;
       blocks.shift();
       unwrittenBytes -= block.length;
-      if (block.bytes.length === blockBytes && spare.length < spareBlocksMax) {
-        spare.push(block.bytes);
+      if (block.bytes.length === blockBytes && spareBuffers.length < spareBlocksMax) {
+        spareBuffers.push(block.bytes);
       }
       return true;
     });
@@ -70,10 +70,11 @@ export function createValueAppender(options: ValueAppenderOptions): ValueAppende
 
   function openBlock(length: number): Block {
     closeBlock();
-    if (current === null || current.bytes >= fileBytesMax) current = options.createFile();
-    const reused = length <= blockBytes ? spare.pop() : undefined;
+    if (currentFile === null || currentFile.bytes >= fileBytesMax)
+      currentFile = options.createFile();
+    const reused = length <= blockBytes ? spareBuffers.pop() : undefined;
     const bytes = reused ?? Buffer.allocUnsafeSlow(Math.max(length, blockBytes));
-    open = { file: current, offset: current.bytes, bytes, length: 0 };
+    open = { file: currentFile, offset: currentFile.bytes, bytes, length: 0 };
     blocks.push(open);
     return open;
   }
@@ -89,23 +90,25 @@ export function createValueAppender(options: ValueAppenderOptions): ValueAppende
       return { file: block.file, offset: block.offset + start, bytes };
     },
     findUnwritten(file, offset, length) {
-      const block = blocks.findLast((each) => each.file === file && each.offset <= offset);
+      const block = blocks.findLast(
+        (candidate) => candidate.file === file && candidate.offset <= offset,
+      );
       if (block === undefined) return null;
       return block.bytes.subarray(offset - block.offset, offset - block.offset + length);
     },
-    isWritten: (file) => blocks.every((each) => each.file !== file),
+    isWritten: (file) => blocks.every((candidate) => candidate.file !== file),
     endFile() {
       closeBlock();
-      current = null;
+      currentFile = null;
     },
     flush() {
       closeBlock();
-      return written;
+      return lastWrite;
     },
-    drained: () => (unwrittenBytes > unwrittenBytesMax ? written.then(() => undefined) : null),
+    drained: () => (unwrittenBytes > unwrittenBytesMax ? lastWrite.then(() => undefined) : null),
     async close() {
-      written = written.then(() => false);
-      await written;
+      lastWrite = lastWrite.then(() => false);
+      await lastWrite;
       await writer.close();
     },
   };
@@ -128,7 +131,10 @@ function createBlockWriter({ directory, disk, persistence }: ValueAppenderOption
   }
 
   return {
-    /** Repeats the write until it succeeds. @returns false if the node stops before */
+    /**
+     * Retries the write until it succeeds.
+     * @returns false if the node stops first
+     */
     write: (block: Block) =>
       persistence
         .retry(() => attempt(block))

@@ -1,8 +1,9 @@
 /**
- * The values that were written or read last, in a ring of bytes outside the heap. New ones overwrite the oldest.
+ * A cache of the most recently written or read values, in a ring buffer outside the heap. New values overwrite the
+ * oldest.
  *
- * Nothing is tracked for an entry. Positions keep growing across wrap-arounds, so the distance to the ring's end shows
- * whether it is still there.
+ * The cache keeps no metadata per value. Positions keep growing across wrap-arounds, so a position's distance from the
+ * write position shows whether its value is still cached.
  */
 import { notCached } from "../../store/storedValues.ts";
 
@@ -10,7 +11,7 @@ export type ValueCache = {
   /** @returns the position of the bytes */
   add(bytes: Uint8Array): number;
   has(position: number): boolean;
-  /** @param position one for which `has` is true */
+  /** @param position a position for which `has` is true */
   read(position: number, start: number, end: number): string;
 };
 
@@ -20,21 +21,21 @@ const unitBytes = 64;
 export function createValueCache(capacityBytes: number): ValueCache {
   const ring = Buffer.allocUnsafeSlow(capacityBytes);
   const units = Math.floor(capacityBytes / unitBytes);
-  let next = 0;
+  let nextPosition = 0;
   return {
     add(bytes) {
-      const needed = Math.ceil(bytes.length / unitBytes);
-      if (needed > units) return notCached;
-      const left = units - (next % units);
-      const position = needed > left ? next + left : next;
-      next = position + needed;
+      const neededUnits = Math.ceil(bytes.length / unitBytes);
+      if (neededUnits > units) return notCached;
+      const unitsUntilWrap = units - (nextPosition % units);
+      const position = neededUnits > unitsUntilWrap ? nextPosition + unitsUntilWrap : nextPosition;
+      nextPosition = position + neededUnits;
       ring.set(bytes, (position % units) * unitBytes);
       return position;
     },
-    has: (position) => position >= 0 && position >= next - units,
+    has: (position) => position >= 0 && position >= nextPosition - units,
     read(position, start, end) {
-      const at = (position % units) * unitBytes;
-      return ring.toString("latin1", at + start, at + end);
+      const offset = (position % units) * unitBytes;
+      return ring.toString("latin1", offset + start, offset + end);
     },
   };
 }

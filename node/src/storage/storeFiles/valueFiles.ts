@@ -1,4 +1,4 @@
-/** The files of values in a data directory: joins the appender, the cache and the reader. */
+/** The value files in a data directory. Combines the appender, the cache and the reader. */
 import { hash } from "node:crypto";
 import { toBytes } from "../../store/bytes.ts";
 import { StoredVersion, type ValueReader, type ValueWriter } from "../../store/storedValues.ts";
@@ -24,7 +24,10 @@ export type ValueFiles = {
   readonly store: ValueWriter["store"];
   /** Copies a value to the current file, and updates its location. @param bytes salt ‖ value */
   move(version: StoredVersion, bytes: Uint8Array): void;
-  /** The file of this name. @param bytes its length is at least this */
+  /**
+   * Opens the file with this name.
+   * @param bytes the file's minimum length
+   */
   open(name: string, bytes: number): OpenValueFile;
   find(name: string): OpenValueFile | undefined;
   forget(name: string): void;
@@ -43,13 +46,13 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
   const cache = createValueCache(cacheBytes);
   const appender = createValueAppender({ ...options, createFile });
   const reader = createValueReader({ cache, repair, findUnwritten: appender.findUnwritten });
-  const forVersions: ValueReader = { ...reader, hold: retention.hold };
+  const versionReader: ValueReader = { ...reader, hold: retention.hold };
 
   function open(name: string, bytes: number): OpenValueFile {
     const content = new FileReader(directory, name);
     const file = files.get(name) ?? {
       name,
-      reader: forVersions,
+      reader: versionReader,
       content,
       bytes,
       foundBytes: 0,

@@ -12,21 +12,30 @@ import type { ValueCache } from "./valueCache.ts";
 
 export type OpenValueFile = ValueFile & {
   readonly content: FileReader;
-  /** The file's length, with what is not written yet. */
+  /** The file's length, including the bytes that are not written yet. */
   bytes: number;
-  /** Its size when it was opened. After a crash that is more than any snapshot names. */
+  /** The file's size when it was opened. After a crash, this is more than any snapshot records. */
   foundBytes: number;
-  /** Set when nothing needs the file any more. A late reader may still have a version that is compacted, or of a replaced store. */
+  /**
+   * Set when nothing needs the file any more. A slow reader may still hold a version that was compacted, or that
+   * belongs to a replaced store.
+   */
   isDeleted: boolean;
 };
 
-/** Gets salt ‖ value, as a view that is valid during the call. */
+/** Receives salt ‖ value, as a view that is valid only during the call. */
 export type OnValue = (version: StoredVersion, bytes: Uint8Array) => void;
 
 export type CheckedReader = Omit<ValueReader, "hold"> & {
-  /** Reads from this member's files alone. @returns the versions that are damaged or missing there */
+  /**
+   * Reads only from this member's files.
+   * @returns the versions that are damaged or missing there
+   */
   readOwn(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
-  /** The same, but damaged values are repaired. @returns the versions that no member has supplied */
+  /**
+   * Like `readOwn`, but repairs damaged values.
+   * @returns the versions that no member has supplied
+   */
   readAll(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
 };
 
@@ -40,18 +49,21 @@ export type ValueReaderOptions = {
   ) => Promise<StoredVersion[]>;
 };
 
-/** In place of a position in the cache: the last attempt to load the value has failed. */
+/** A special value of `cachedAt`: the last attempt to load the value failed. */
 const unavailable = -2;
 /** The thread pool also writes the journal, which must not wait behind many reads. */
 const readsAtOnceMax = 8;
-/** Values with less between them are read in one call. */
+/** Values separated by no more than this gap are read in one call. */
 const gapBytesMax = 16_384;
 const runBytesMax = 262_144;
 
 export function createValueReader(options: ValueReaderOptions): CheckedReader {
   const { cache, findUnwritten, repair } = options;
   const limit = createLimiter(readsAtOnceMax);
-  /** At most one for each read at once. New ones would pile up until the garbage collector frees them. */
+  /**
+   * Reusable buffers, at most one per concurrent read. New buffers would pile up until the garbage collector frees
+   * them.
+   */
   const spareBuffers: Buffer[] = [];
   const loading = new Map<StoredVersion, Promise<void>>();
 
@@ -76,17 +88,17 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
     const moved: StoredVersion[] = [];
     async function readRun({ file, start, end, parts }: Run): Promise<void> {
       const buffer = spareBuffers.pop() ?? Buffer.allocUnsafeSlow(2 * runBytesMax);
-      const into = end - start <= buffer.length ? buffer : undefined;
-      const read = await file.content.read(start, end - start, into);
+      const reusedBuffer = end - start <= buffer.length ? buffer : undefined;
+      const runBytes = await file.content.read(start, end - start, reusedBuffer);
       for (const { version, offset } of parts) {
-        const bytes = read.subarray(offset - start, offset - start + sizeInFile(version));
+        const bytes = runBytes.subarray(offset - start, offset - start + sizeInFile(version));
         if (matchesValueHash(version, bytes)) onValue(version, bytes);
         else (version.file === file ? damaged : moved).push(version);
       }
       spareBuffers.push(buffer);
     }
     await Promise.all(findRuns(onDisk).map((run) => limit(() => readRun(run))));
-    // Cleaning may have deleted their previous file while the read waited.
+    // Read moved values again: cleaning may have deleted their previous file while the read was queued.
     return moved.length === 0 ? damaged : [...damaged, ...(await readOwn(moved, onValue))];
   }
 
@@ -95,16 +107,16 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
     return damaged.length === 0 ? damaged : repair(damaged, onValue);
   }
 
-  /** Many clients may want the same value at once. */
+  /** Loads values into the cache. Concurrent requests for the same value share one read. */
   async function load(versions: readonly StoredVersion[]): Promise<void> {
-    const others = new Set(versions.flatMap((version) => loading.get(version) ?? []));
-    const own = versions.filter((version) => !loading.has(version));
-    const done = readAll(own, addToCache).then((lost) => {
-      for (const version of own) loading.delete(version);
-      for (const version of lost) version.cachedAt = unavailable;
+    const loadsInFlight = new Set(versions.flatMap((version) => loading.get(version) ?? []));
+    const notLoading = versions.filter((version) => !loading.has(version));
+    const newLoad = readAll(notLoading, addToCache).then((failed) => {
+      for (const version of notLoading) loading.delete(version);
+      for (const version of failed) version.cachedAt = unavailable;
     });
-    for (const version of own) loading.set(version, done);
-    await (others.size === 0 ? done : Promise.all([done, ...others]));
+    for (const version of notLoading) loading.set(version, newLoad);
+    await (loadsInFlight.size === 0 ? newLoad : Promise.all([newLoad, ...loadsInFlight]));
   }
 
   /** @returns null if the value is damaged or missing */
@@ -143,12 +155,15 @@ export function sizeOnDisk({ bytes, foundBytes }: OpenValueFile): number {
   return Math.max(bytes, foundBytes);
 }
 
-/** Only this folder creates files of values. */
+/** The cast is safe, because only the code in this folder creates value files. */
 export function getOpenFile({ file }: StoredVersion): OpenValueFile {
   return file as OpenValueFile;
 }
 
-/** Values that lie close together. Their offsets are noted, because cleaning may move them during the read. */
+/**
+ * Values that lie close together in one file. Their offsets are recorded, because cleaning may move the values during
+ * the read.
+ */
 type Run = {
   readonly file: OpenValueFile;
   readonly start: number;

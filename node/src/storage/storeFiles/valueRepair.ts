@@ -18,15 +18,15 @@ export type ValueRepairOptions = {
   readonly log: Pick<Log, "warn" | "error">;
   readonly count: Count;
   readonly fetchValues: FetchValues;
-  /** Called when damage is found. There is often more of it nearby. */
+  /** Called when damage is found. There is often more damage nearby. */
   readonly onFound: () => void;
-  /** The values that could not be fetched or written back are kept here, until they are. */
+  /** Values that could not be fetched or written back stay in this set until they are repaired. */
   readonly unavailable: Set<StoredVersion>;
 };
 
-/** With the largest value, this still fits into one message between members. */
+/** Even with the largest value added, a batch of this size fits into one message between members. */
 const requestBytesMax = 524_288;
-/** A lost file has thousands of values, which are found in many batches. */
+/** Limits repeated log messages: a lost file has thousands of values, which are found in many batches. */
 const logEveryMs = 10_000;
 
 type Fetched = {
@@ -40,7 +40,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
   const { disk, log, count, fetchValues, unavailable } = options;
   const loggedMs = new Map<string, number>();
 
-  function isDue(event: string): boolean {
+  function shouldLog(event: string): boolean {
     const nowMs = performance.now();
     if (nowMs - (loggedMs.get(event) ?? Number.NEGATIVE_INFINITY) < logEveryMs) return false;
     loggedMs.set(event, nowMs);
@@ -57,7 +57,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
       onValue(version, bytes);
       return true;
     });
-    for (const [file, values] of Map.groupBy(fetched, (each) => each.file)) {
+    for (const [file, values] of Map.groupBy(fetched, (fetchedValue) => fetchedValue.file)) {
       if (!file.isDeleted) await writeBack(file, values);
     }
     return missing;
@@ -76,19 +76,23 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     } catch (error) {
       if (!isSystemError(error)) throw error;
       for (const { version } of values) unavailable.add(version);
-      if (isDue("unwritten")) log.error({ file: path, error }, "a fetched value cannot be stored");
+      if (shouldLog("unwritten"))
+        log.error({ file: path, error }, "a fetched value cannot be stored");
     }
   }
 
   return async (damaged, onValue) => {
-    // A late reader's value is fetched too, but its file was deleted on purpose.
+    // A slow reader may request a value whose file was deleted on purpose. The value is fetched, but does not count as
+    // damage.
     const isNeeded = (version: StoredVersion) => !getOpenFile(version).isDeleted;
-    const found = damaged.filter((version) => isNeeded(version) && !unavailable.has(version));
-    count("values_damaged_total", undefined, found.length);
-    if (found.length > 0) options.onFound();
-    if (found.length > 0 && isDue("damaged")) {
+    const newlyDamaged = damaged.filter(
+      (version) => isNeeded(version) && !unavailable.has(version),
+    );
+    count("values_damaged_total", undefined, newlyDamaged.length);
+    if (newlyDamaged.length > 0) options.onFound();
+    if (newlyDamaged.length > 0 && shouldLog("damaged")) {
       log.warn(
-        describe(found),
+        buildLogFields(newlyDamaged),
         "values on this disk are damaged or missing: fetching them from other members",
       );
     }
@@ -98,9 +102,9 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     }
     const needed = lost.filter(isNeeded);
     for (const version of needed) unavailable.add(version);
-    if (needed.length > 0 && isDue("lost")) {
+    if (needed.length > 0 && shouldLog("lost")) {
       log.error(
-        describe(needed),
+        buildLogFields(needed),
         "no other member has supplied these values: reads of them fail until one does",
       );
     }
@@ -108,8 +112,8 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
   };
 }
 
-/** The host may read the log, so it names no key. */
-function describe(versions: readonly StoredVersion[]): object {
+/** The host may read the log, so the message contains no keys. */
+function buildLogFields(versions: readonly StoredVersion[]): object {
   const [first] = versions;
   return {
     values: versions.length,

@@ -1,6 +1,6 @@
 /**
- * Writes one file of the index: all keys, or only the changes since the last snapshot. So a snapshot usually costs what
- * has changed. All keys are written again when the changes have outgrown them.
+ * Writes one index file, with either all keys or only the changes since the last snapshot. So the cost of a snapshot is
+ * usually proportional to what has changed. All keys are written again once the changes take more space than the keys.
  */
 import { hash } from "node:crypto";
 import { writer, writtenSoFar } from "../../store/codec.ts";
@@ -14,15 +14,15 @@ import { writeRecord } from "./indexRecords.ts";
 import { countIndexBytes, type IndexFile, type Manifest, type PieceKind } from "./manifest.ts";
 
 const pieceBytes = 1_048_576;
-/** Takes about 0.1 ms. */
+/** Records written per step, which takes about 0.1 ms. */
 const recordsAtOnce = 128;
 const indexFilesMax = 64;
 
-/** Whether the changes since `last` are still there, and it is worth writing only them. */
-export function canExtend(last: Manifest, at: Moment): boolean {
+/** Whether the changes since `last` are still retained, and it is worth writing only the changes. */
+export function canExtend(last: Manifest, moment: Moment): boolean {
   const { index } = last;
   return (
-    historyBegin(at) <= last.at.data &&
+    historyBegin(moment) <= last.at.data &&
     index.length < indexFilesMax &&
     countIndexBytes(index.slice(1)) < countIndexBytes(index.slice(0, 1))
   );
@@ -37,49 +37,49 @@ export type WriteIndexOptions = {
 
 export type WrittenIndex = {
   readonly pieces: IndexFile["pieces"];
-  /** The files of values that the whole index refers to, in the order of their numbers. */
+  /** The value files that the whole index refers to, in the order of their numbers. */
   readonly valueFiles: readonly string[];
 };
 
 /** The store may change meanwhile, but must not be compacted. @throws the error of a write */
 export function* writeIndex(
   file: DiskFile,
-  { store: { data, system }, at, base }: WriteIndexOptions,
+  { store: { data, system }, at: moment, base }: WriteIndexOptions,
 ): Steps<WrittenIndex> {
-  const numbers = new Map(base?.values.map(({ name }, number) => [name, number]));
+  const fileNumbers = new Map(base?.values.map(({ name }, number) => [name, number]));
   const pieces: IndexFile["pieces"] = [];
-  const to = writer();
+  const output = writer();
   let offset = 0;
 
   function fileNumber({ name }: ValueFile): number {
-    const known = numbers.get(name);
-    if (known !== undefined) return known;
-    numbers.set(name, numbers.size);
-    return numbers.size - 1;
+    const existingNumber = fileNumbers.get(name);
+    if (existingNumber !== undefined) return existingNumber;
+    fileNumbers.set(name, fileNumbers.size);
+    return fileNumbers.size - 1;
   }
 
   function* endPiece(kind: PieceKind): Steps<void> {
-    const bytes = writtenSoFar(to);
+    const bytes = writtenSoFar(output);
     pieces.push([kind, bytes.length, hash("sha256", bytes, "base64")]);
     yield* waitFor(file.write(bytes, offset));
     offset += bytes.length;
-    to.length = 0;
+    output.length = 0;
   }
 
   function* writeList(kind: PieceKind, records: Iterable<Version | null>): Steps<void> {
     let recordCount = 0;
     for (const record of records) {
-      if (record !== null) writeRecord(to, record, fileNumber);
+      if (record !== null) writeRecord(output, record, fileNumber);
       recordCount += 1;
-      if (to.length >= pieceBytes) yield* endPiece(kind);
+      if (output.length >= pieceBytes) yield* endPiece(kind);
       else if (record === null || recordCount % recordsAtOnce === 0) yield;
     }
-    if (to.length > 0) yield* endPiece(kind);
+    if (output.length > 0) yield* endPiece(kind);
   }
 
-  const from = base?.at.data ?? historyBegin(at);
-  yield* writeList("system", recordsAt(system, at.system));
-  if (base === null) yield* writeList("keys", recordsAt(data, from));
-  yield* writeList("changes", changesBetween(data, from, at.data));
-  return { pieces, valueFiles: [...numbers.keys()] };
+  const baseRevision = base?.at.data ?? historyBegin(moment);
+  yield* writeList("system", recordsAt(system, moment.system));
+  if (base === null) yield* writeList("keys", recordsAt(data, baseRevision));
+  yield* writeList("changes", changesBetween(data, baseRevision, moment.data));
+  return { pieces, valueFiles: [...fileNumbers.keys()] };
 }

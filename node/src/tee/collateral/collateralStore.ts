@@ -1,10 +1,10 @@
 /**
- * Provides collateral: from memory, from the disk, and from the PCCS while it is reachable.
+ * Provides collateral from memory, from the disk, and from the PCCS while it is reachable.
  *
- * Safety assumes: nothing of PCCS, network or disk. Collateral is refused if it is not signed, is for other platforms,
- * or was signed before the present one. Signed collateral is used until it expires, and during a grace period after
- * that only if there is no newer one. A host that cuts off its node can hide a revocation for that long, and no longer.
- * Liveness assumes: the PCCS responds now and then, at least once in that time.
+ * Safety assumes: nothing about the PCCS, the network or the disk. Collateral is refused if it is not signed, is for
+ * other platforms, or is older than the current collateral. Signed collateral is used until it expires, and during a
+ * grace period after that only if no newer collateral is available. A host that cuts off its node can hide a revocation
+ * for that long, and no longer. Liveness assumes: the PCCS responds at least once in that time.
  */
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -40,7 +40,7 @@ export type CollateralStoreOptions = {
   /** Maximum age of the collateral before it is fetched again. */
   readonly refreshAfterMs: number;
   readonly log: Log;
-  /** Called after each request to the PCCS: with why it failed, or with null. */
+  /** Called after each request to the PCCS, with the reason why it failed, or with null if it succeeded. */
   readonly onAttempt?: (problem: string | null) => void;
   /** Milliseconds of a monotonic clock. */
   readonly clockMs?: () => number;
@@ -59,7 +59,7 @@ type CacheEntry = {
 
 const retryAfterMsMin = 1_000;
 const retryAfterMsMax = 30_000;
-/** A homogeneous cluster needs only one, and there are few certified models. */
+/** Maximum number of cached models. A homogeneous cluster needs only one entry, and there are few certified models. */
 const entriesMax = 64;
 
 export function createCollateralStore(options: CollateralStoreOptions): CollateralStore {
@@ -75,10 +75,11 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
     const entry = getEntry(model);
     const isNew = entry.triedMs === Number.NEGATIVE_INFINITY;
     const isExpired = entry.cached === null || nowMs > entry.cached.checked.validToMs;
-    const waitMs = Math.min(retryAfterMsMin * 2 ** (entry.failures - 1), retryAfterMsMax);
-    const dueMs = entry.failures > 0 || isExpired ? waitMs : refreshAfterMs;
-    if (clockMs() - entry.triedMs >= dueMs) entry.attempt ??= attempt(model, entry);
-    // If this process fetched the present collateral itself, do not wait for the update.
+    const backoffMs = Math.min(retryAfterMsMin * 2 ** (entry.failures - 1), retryAfterMsMax);
+    const fetchIntervalMs = entry.failures > 0 || isExpired ? backoffMs : refreshAfterMs;
+    if (clockMs() - entry.triedMs >= fetchIntervalMs) entry.attempt ??= attempt(model, entry);
+    // Wait for the fetch only on first use, or if there is no valid collateral. Otherwise it is refreshed in the
+    // background.
     if (isNew || isExpired) await entry.attempt;
     const usable = selectUsable(entry, model, { nowMs, graceMs });
     if (usable.atMs < nowMs)
@@ -97,8 +98,8 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
       entry.failure = null;
       entry.failures = 0;
       // A PCCS that has lost data, or lies, must not undo known revocations.
-      const known = entry.cached === null ? [fetched] : [entry.cached, fetched];
-      const newest = combineNewest(model, known) ?? fetched.collateral;
+      const candidates = entry.cached === null ? [fetched] : [entry.cached, fetched];
+      const newest = combineNewest(model, candidates) ?? fetched.collateral;
       entry.cached = checkForModel(model, newest, root);
       await disk.save(model, newest);
     } catch (error) {
@@ -122,8 +123,8 @@ function createCache(): (model: Model) => CacheEntry {
   const entries = new Map<string, CacheEntry>();
   return (model) => {
     const name = formatModel(model);
-    const known = entries.get(name);
-    if (known !== undefined) return known;
+    const existing = entries.get(name);
+    if (existing !== undefined) return existing;
     const oldest = entries.keys().next();
     if (entries.size >= entriesMax && oldest.done !== true) entries.delete(oldest.value);
     const triedMs = Number.NEGATIVE_INFINITY;
@@ -135,9 +136,9 @@ function createCache(): (model: Model) => CacheEntry {
 
 /** @throws QuoteError quote.unverifiable */
 function checkForModel(model: Model, collateral: Collateral, root: Certificate): KnownCollateral {
-  const known = knownCollateral(collateral, root);
-  expectCollateralFor(known.checked, model);
-  return known;
+  const verified = knownCollateral(collateral, root);
+  expectCollateralFor(verified.checked, model);
+  return verified;
 }
 
 /** @throws QuoteError quote.unverifiable when there is no usable collateral */
@@ -153,8 +154,8 @@ function selectUsable(
   if (nowMs <= validToMs) return { ...cached, atMs: nowMs };
   if (nowMs <= validToMs + graceMs) return { ...cached, atMs: validToMs };
   const endedAt = new Date(validToMs).toISOString();
-  const why = failure ?? "the PCCS has none that is newer";
-  throw unverifiable(`the collateral for ${formatModel(model)} ended at ${endedAt}: ${why}`);
+  const reason = failure ?? "the PCCS has none that is newer";
+  throw unverifiable(`the collateral for ${formatModel(model)} ended at ${endedAt}: ${reason}`);
 }
 
 type Disk = {

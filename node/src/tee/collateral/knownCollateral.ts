@@ -17,17 +17,21 @@ export function knownCollateral(collateral: Collateral, root: Certificate): Know
 }
 
 /**
- * @param known for any models, below one root
- * @returns null when nothing in it is for that model, or for platforms of that authority
+ * @param candidates collateral for any models, all under one root certificate
+ * @returns null when no candidate is for that model, or for platforms of that authority
  */
 export function combineNewest(
   { fmspc, authority }: Model,
-  known: readonly KnownCollateral[],
+  candidates: readonly KnownCollateral[],
 ): Collateral | null {
-  const tcb = newest("tcbInfo", known, ({ model }) => model.fmspc === fmspc);
-  const platforms = newest("platforms", known, ({ model }) => model.authority === authority);
-  const qe = newest("qeIdentity", known);
-  const authorities = newest("authorities", known);
+  const tcb = findNewest("tcbInfo", candidates, ({ model }) => model.fmspc === fmspc);
+  const platforms = findNewest(
+    "platforms",
+    candidates,
+    ({ model }) => model.authority === authority,
+  );
+  const qe = findNewest("qeIdentity", candidates);
+  const authorities = findNewest("authorities", candidates);
   if (tcb === null || platforms === null || qe === null || authorities === null) return null;
   return {
     tcbInfo: tcb.tcbInfo,
@@ -43,17 +47,18 @@ export function combineNewest(
 }
 
 /** If two were issued at the same time, takes the later one in the list. */
-function newest(
+function findNewest(
   part: keyof CheckedCollateral["issuedMs"],
-  known: readonly KnownCollateral[],
+  candidates: readonly KnownCollateral[],
   matches: (checked: CheckedCollateral) => boolean = () => true,
 ): Collateral | null {
-  const issued = ({ checked }: KnownCollateral): number => checked.issuedMs[part];
-  const found = known
+  const getIssuedMs = ({ checked }: KnownCollateral): number => checked.issuedMs[part];
+  const newestMatch = candidates
     .filter(({ checked }) => matches(checked))
     .reduce<KnownCollateral | null>(
-      (best, one) => (best === null || issued(one) >= issued(best) ? one : best),
+      (best, candidate) =>
+        best === null || getIssuedMs(candidate) >= getIssuedMs(best) ? candidate : best,
       null,
     );
-  return found?.collateral ?? null;
+  return newestMatch?.collateral ?? null;
 }

@@ -34,13 +34,15 @@ const qeIdentityResponse = z.object({ enclaveIdentity: z.looseObject({}), signat
 
 /**
  * Collateral is signed, but TLS still matters: whoever can impersonate the service can serve old collateral that is
- * still valid, from before a platform was found vulnerable. So a certificate that no public authority vouches for is
- * accepted only if it is named.
+ * still valid, from before a platform was found vulnerable. So a certificate that no public authority has signed is
+ * accepted only if it is configured.
  *
- * @param options.url with or without the path of version 4
- * @param options.certificate PEM: that of a service with a self-signed one, whatever host it names, or its authority's
+ * @param options.url with or without the path of API version 4
+ * @param options.certificate PEM: the service's self-signed certificate, whatever host it names, or the certificate of
+ * its authority
  * @param options.timeoutMs for all requests together
- * @param options.root names the address of its revocation list, if the service does not have it
+ * @param options.root the root certificate, which has the URL of its revocation list in case the service does not serve
+ * that list
  * @throws Error with a message of one line; nothing in the responses is verified
  */
 export async function fetchCollateral(
@@ -65,8 +67,7 @@ export async function fetchCollateral(
   const tcbInfo = tcbInfoResponse.parse(parseJsonBody(tcb));
   const qeIdentity = qeIdentityResponse.parse(parseJsonBody(identity));
   return collateralSchema.parse({
-    // The signature covers only this member's text, which has no spaces and
-    // only one form for each number.
+    // The signature covers only this field's JSON text, which has no spaces and only one form for each number.
     tcbInfo: JSON.stringify(tcbInfo.tcbInfo),
     tcbInfoSignature: tcbInfo.signature.toLowerCase(),
     tcbInfoIssuerChain: requireHeader(tcb, "tcb-info-issuer-chain", "sgx-tcb-info-issuer-chain"),
@@ -80,7 +81,8 @@ export async function fetchCollateral(
 }
 
 /**
- * A PCCS serves the list. Intel's own service does not, but the root certificate names its address.
+ * Fetches the root's revocation list. A PCCS serves it. Intel's own service does not, but the root certificate contains
+ * its URL.
  */
 async function fetchRootCrl(
   fetchPath: FetchPath,
@@ -110,15 +112,19 @@ function listLeaves(element: Der): readonly Der[] {
   return (element.tag & 0x20) === 0 ? [element] : readChildren(element).flatMap(listLeaves);
 }
 
-async function expectFound(what: string, pending: Promise<PccsResponse>): Promise<PccsResponse> {
+async function expectFound(
+  resource: string,
+  pending: Promise<PccsResponse>,
+): Promise<PccsResponse> {
   const response = await pending;
-  if (response.status !== 200) throw new Error(`${what}: status ${response.status}, expected 200`);
+  if (response.status !== 200)
+    throw new Error(`${resource}: status ${response.status}, expected 200`);
   return response;
 }
 
 /**
- * The parser's own error quotes the response, which may repeat a key in the URL. Anyone can read why the PCCS is
- * unreachable.
+ * Replaces the parser's error, because it quotes the response, which may repeat an API key from the URL. The reason why
+ * the PCCS is unreachable is public.
  */
 function parseJsonBody({ body }: PccsResponse): unknown {
   try {
@@ -129,9 +135,10 @@ function parseJsonBody({ body }: PccsResponse): unknown {
 }
 
 function requireHeader({ headers }: PccsResponse, ...names: readonly string[]): string {
-  const found = names.map((name) => headers[name]).find((value) => typeof value === "string");
-  if (typeof found !== "string") throw new Error(`a response has no header ${names.join(" or ")}`);
-  return decodeURIComponent(found);
+  const headerValue = names.map((name) => headers[name]).find((value) => typeof value === "string");
+  if (typeof headerValue !== "string")
+    throw new Error(`a response has no header ${names.join(" or ")}`);
+  return decodeURIComponent(headerValue);
 }
 
 /** Some services respond with hex text, and others with the bytes. */
@@ -154,7 +161,7 @@ async function request(
     return { status, headers, body: await readResponseBody(incoming, responseBytesMax) };
   } catch (error) {
     if (signal.aborted) throw new Error("no answer in time");
-    // Node's message advises to change the whole machine's authorities.
+    // Node's own message is replaced, because it advises changing the trusted authorities of the whole machine.
     if (getErrorCode(error) !== "DEPTH_ZERO_SELF_SIGNED_CERT") throw error;
     throw new Error("self-signed certificate, expected that of PCCS_CERTIFICATE or a public one");
   }

@@ -1,6 +1,4 @@
-/**
- * A node verifies its own proof as the others do, so that its operator learns why they refuse it.
- */
+/** A node verifies its own proof as the other members do, so that its operator learns why they refuse it. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { ProveBoot, QuoteFault, VerifyBoot } from "../../runtime/attestation.ts";
 import type { Log } from "../../runtime/ports.ts";
@@ -53,7 +51,7 @@ async function verifyOwnProof({ prove, verify }: OwnProofOptions): Promise<{
   }
 }
 
-/** Whether a fault is about the boot itself. The others may be gone the next time. */
+/** Whether a fault is caused by the boot itself. Other faults may be transient. */
 function isPermanent({ code }: QuoteFault): boolean {
   switch (code) {
     case "quote.malformed":

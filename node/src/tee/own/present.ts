@@ -37,8 +37,8 @@ export function createPresenter(
     const preimage = { domain: bootDomain, ...cluster, ...keys, blockNumber, blockHash };
     const reportData = bootReportData({ ...preimage, blockNumber: BigInt(blockNumber) });
     if (nonce !== null) reportData.set(hexToBytes(nonce), 32);
-    const fresh = nonce === null ? {} : await enclave.quote(reportData);
-    const presented: BootProof = { ...proof, ...fresh };
+    const freshQuote = nonce === null ? {} : await enclave.quote(reportData);
+    const presented: BootProof = { ...proof, ...freshQuote };
     return {
       ...presented,
       reportData: bytesToHex(reportData),
@@ -49,7 +49,7 @@ export function createPresenter(
   };
 }
 
-/** null if this node has no collateral for the quote. The verifier must then get its own. */
+/** Returns null if this node has no collateral for the quote. The verifier must then fetch the collateral itself. */
 async function findCollateral(
   { quote }: BootProof,
   { collateralFor }: PresenterOptions,

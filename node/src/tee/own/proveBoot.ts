@@ -15,14 +15,17 @@ export type BootProver = Blocks & {
   readonly tlsKey: string;
   readonly cluster: { readonly chainId: number; readonly contract: string };
   readonly log: Log;
-  /** A new quote is made at this age. Half of the age that verifiers accept leaves room for both clocks. */
+  /**
+   * A new quote is made at this age. Half of the age that verifiers accept leaves a margin for differences between the
+   * clocks.
+   */
   readonly renewAfterMs?: number;
   readonly nowMs?: () => number;
 };
 
 /**
- * Each check is a call to an endpoint. If a peer finds that the block is gone it closes the connection,
- * and a new proof is made at once.
+ * How often to check that the proof's block is still on the chain. Each check costs an RPC call. If a peer finds first
+ * that the block is gone, it closes the connection, and a new proof is made at once.
  */
 const recheckAfterMs = 60_000;
 /** A peer that always refuses this boot must not keep the host busy making quotes. */
@@ -42,7 +45,7 @@ export function createBootProver(prover: BootProver): ProveBoot {
   const { renewAfterMs = 300_000, nowMs = () => performance.now(), log } = prover;
   let cached: CachedProof | null = null;
   let renewal: Promise<BootProof> | null = null;
-  let refusedMs = Number.NEGATIVE_INFINITY;
+  let lastRefusalMs = Number.NEGATIVE_INFINITY;
 
   async function proveBoot(wasRefused = false): Promise<BootProof> {
     if (cached === null) return await renew();
@@ -53,8 +56,8 @@ export function createBootProver(prover: BootProver): ProveBoot {
         return proof;
       });
     }
-    if (wasRefused && nowMs() - refusedMs >= renewOnRefusalEveryMs) {
-      refusedMs = nowMs();
+    if (wasRefused && nowMs() - lastRefusalMs >= renewOnRefusalEveryMs) {
+      lastRefusalMs = nowMs();
       renew().catch(logFailure);
     } else if (nowMs() - cached.checkedMs >= recheckAfterMs) recheck(cached);
     return cached.proof;
@@ -115,7 +118,7 @@ async function makeProof(prover: BootProver): Promise<BootProof> {
   };
 }
 
-/** In the form of wallets and EVM tools: v is 27 or 28. */
+/** Encodes a signature as wallets and EVM tools expect it, with v as 27 or 28. */
 function proofSignature(signature: Uint8Array): string {
   const [v = 0] = signature.subarray(64);
   return `0x${bytesToHex(signature.subarray(0, 64))}${(v + 27).toString(16)}`;

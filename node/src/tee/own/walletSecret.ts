@@ -1,11 +1,11 @@
 /**
  * The secret that makes a wallet belong to one instance: a random part of the path from which its key is derived.
  *
- * All instances of an app share the key from which dstack derives theirs. They do not share the data disk, which dstack
- * encrypts for one instance. docs/security.md explains this choice and its cost.
+ * All instances of an app share the app key from which dstack derives their keys. They do not share the data disk,
+ * which dstack encrypts for one instance. docs/security.md explains this choice and its cost.
  *
- * Safety assumes: the file is on the instance's encrypted disk, and nobody else reads it.
- * Liveness assumes: the disk lasts. Without the file the instance has another wallet.
+ * Safety assumes: the file is on the instance's encrypted disk, and nobody else reads it. Liveness assumes: the disk is
+ * not lost. Without the file the instance has a different wallet.
  */
 
 import { randomBytes } from "node:crypto";
@@ -62,17 +62,17 @@ export function readWalletSecret(file: string, log: Log): string {
 
 /** @returns whether this process created the file; another one may have been faster */
 function createSecretFile(file: string): boolean {
-  const draft = `${file}.${randomBytes(8).toString("hex")}`;
+  const temporaryFile = `${file}.${randomBytes(8).toString("hex")}`;
   const secret = `${randomBytes(32).toString("hex")}\n`;
-  writeFileSync(draft, secret, { flag: "wx", mode: 0o600, flush: true });
+  writeFileSync(temporaryFile, secret, { flag: "wx", mode: 0o600, flush: true });
   try {
-    linkSync(draft, file); // unlike a rename, it replaces nothing
+    linkSync(temporaryFile, file); // unlike a rename, it replaces nothing
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;
     throw error;
   } finally {
-    unlinkSync(draft);
+    unlinkSync(temporaryFile);
   }
 }
 

@@ -21,7 +21,7 @@ import {
 
 export type Certificate = {
   readonly x509: X509Certificate;
-  /** The encoded number as hex. No issuer gives one number in two encodings. */
+  /** The encoded serial number, as hex. No issuer uses two encodings for the same number. */
   readonly serial: string;
   readonly validFromMs: number;
   readonly validToMs: number;
@@ -29,7 +29,7 @@ export type Certificate = {
   readonly extensions: ReadonlyMap<string, Uint8Array>;
 };
 
-/** The problem with a chain or a list, as the end of a sentence. */
+/** A problem with a chain or a revocation list. The message is phrased as the end of a sentence. */
 export class CertificateError extends Error {
   override readonly name = "CertificateError";
 }
@@ -43,11 +43,15 @@ const pemPattern =
  * @throws CertificateError
  */
 export function readChain(pem: string): readonly Certificate[] {
-  const found = [...pem.matchAll(pemPattern)].map(([, text = ""]) => Buffer.from(text, "base64"));
-  if (found.length === 0 || found.length > chainLengthMax) {
-    throw new CertificateError(`has ${found.length} certificates, 1 to ${chainLengthMax} expected`);
+  const derCertificates = [...pem.matchAll(pemPattern)].map(([, text = ""]) =>
+    Buffer.from(text, "base64"),
+  );
+  if (derCertificates.length === 0 || derCertificates.length > chainLengthMax) {
+    throw new CertificateError(
+      `has ${derCertificates.length} certificates, 1 to ${chainLengthMax} expected`,
+    );
   }
-  return found.map(readCertificate);
+  return derCertificates.map(readCertificate);
 }
 
 /** @throws CertificateError */
@@ -58,7 +62,7 @@ export function readCertificate(der: Uint8Array): Certificate {
     const fields = readChildren(expectTag(toBeSigned, tags.sequence));
     // If the version is not 1, it comes first, with a tag of its own.
     const [serial, , , validity] = fields[0]?.tag === 0xa0 ? fields.slice(1) : fields;
-    // Node 20, on which programs verify as well, provides dates only as text.
+    // Node 20, on which client programs also run this code, provides the dates only as text.
     const [from, to] = readChildren(expectTag(validity, tags.sequence));
     return {
       x509,
@@ -83,7 +87,7 @@ function readExtensions(field: Der | undefined): ReadonlyMap<string, Uint8Array>
   return extensions;
 }
 
-/** The certificates in canonical form: every reader of this text finds the same ones. */
+/** The certificates in canonical PEM form, so that every parser finds the same certificates in the text. */
 export function toPem(chain: readonly Certificate[]): string {
   return chain.map(({ x509 }) => x509.toString()).join("");
 }
@@ -129,14 +133,16 @@ export function expectChain(
   }
 }
 
-/** @throws CertificateError when one is not valid at `atMs` */
+/** @throws CertificateError when a certificate is not valid at `atMs` */
 export function expectValidAt(chain: readonly Certificate[], atMs: number): void {
   for (const certificate of chain) {
     const { validFromMs, validToMs } = certificate;
     if (atMs >= validFromMs && atMs <= validToMs) continue;
-    const [from, to, at] = [validFromMs, validToMs, atMs].map((ms) => new Date(ms).toISOString());
+    const [from, to, checkedAt] = [validFromMs, validToMs, atMs].map((ms) =>
+      new Date(ms).toISOString(),
+    );
     throw new CertificateError(
-      `has ${formatCertificateName(certificate)}, valid from ${from} to ${to}, which is not so at ${at}`,
+      `has ${formatCertificateName(certificate)}, valid from ${from} to ${to}, which is not so at ${checkedAt}`,
     );
   }
 }
@@ -161,7 +167,7 @@ export function readRevocationList(der: Uint8Array, issuer: Certificate): Revoca
     const signed = expectTag(list, tags.sequence);
     const method = readObjectId(readChildren(expectTag(algorithm, tags.sequence))[0]);
     if (method !== ecdsaWithSha256) throw new DerError(`its signature is of ${method}`);
-    // The first byte gives the number of unused bits in the last one, which is 0.
+    // The first byte gives the number of unused bits in the last byte, which is 0.
     const bytes = expectTag(signature, tags.bitString).content.subarray(1);
     if (!verifySignature("sha256", signed.whole, issuer.x509.publicKey, bytes)) {
       throw new DerError(`it is not signed by ${formatCertificateName(issuer)}`);
@@ -173,11 +179,11 @@ export function readRevocationList(der: Uint8Array, issuer: Certificate): Revoca
 function readRevokedSerials(fields: readonly Der[], issuer: Certificate): RevocationList {
   // Version and algorithm come first. After the dates, only the list of entries is a sequence.
   const rest = fields[0]?.tag === tags.integer ? fields.slice(1) : fields;
-  const [, name, thisUpdate, nextUpdate, ...others] = rest;
+  const [, name, thisUpdate, nextUpdate, ...optionalFields] = rest;
   if (!Buffer.from(readSubject(issuer)).equals(expectTag(name, tags.sequence).whole)) {
     throw new DerError(`it names another issuer than ${formatCertificateName(issuer)}`);
   }
-  const entries = others.find(({ tag }) => tag === tags.sequence);
+  const entries = optionalFields.find(({ tag }) => tag === tags.sequence);
   const serials = (entries === undefined ? [] : readChildren(entries)).map((entry) =>
     bytesToHex(expectTag(readChildren(entry)[0], tags.integer).content),
   );
@@ -201,15 +207,17 @@ export function formatCertificateName(certificate: Certificate | undefined): str
   if (certificate === undefined) return "nothing";
   // For an empty name, Node.js returns undefined, contrary to its types.
   const { subject = "" } = certificate.x509;
-  const common = /^CN=(.*)$/m.exec(subject)?.[1] ?? subject.replaceAll("\n", ", ");
-  return `"${common.slice(0, 80)}"`;
+  const commonName = /^CN=(.*)$/m.exec(subject)?.[1] ?? subject.replaceAll("\n", ", ");
+  return `"${commonName.slice(0, 80)}"`;
 }
 
-function withParseErrors<Value>(what: string, read: () => Value): Value {
+function withParseErrors<Value>(subjectName: string, read: () => Value): Value {
   try {
     return read();
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    throw new CertificateError(`has a ${what} that cannot be used: ${reason}`, { cause: error });
+    throw new CertificateError(`has a ${subjectName} that cannot be used: ${reason}`, {
+      cause: error,
+    });
   }
 }

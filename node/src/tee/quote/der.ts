@@ -28,11 +28,13 @@ export const tags = {
 
 /** @throws DerError when `bytes` is not exactly one element */
 export function readDer(bytes: Uint8Array): Der {
-  const [only, ...others] = readAll(bytes);
-  if (only === undefined || others.length > 0) {
-    throw new DerError(`expected one element, got ${others.length + (only === undefined ? 0 : 1)}`);
+  const [element, ...extraElements] = readAll(bytes);
+  if (element === undefined || extraElements.length > 0) {
+    throw new DerError(
+      `expected one element, got ${extraElements.length + (element === undefined ? 0 : 1)}`,
+    );
   }
-  return only;
+  return element;
 }
 
 /** The elements within a constructed one. */
@@ -59,9 +61,9 @@ export function readObjectId(element: Der | undefined): string {
     arcs.push(arc);
     arc = 0;
   }
-  const [first = 0, ...others] = arcs;
+  const [first = 0, ...remainingArcs] = arcs;
   const root = Math.min(2, Math.floor(first / 40));
-  return [root, first - root * 40, ...others].join(".");
+  return [root, first - root * 40, ...remainingArcs].join(".");
 }
 
 /** A non-negative whole number of at most 6 bytes. */
@@ -89,27 +91,29 @@ export function readTime(element: Der | undefined): number {
 
 function readAll(bytes: Uint8Array): Der[] {
   const elements: Der[] = [];
-  let at = 0;
-  while (at < bytes.length) {
-    const element = readOne(bytes, at);
+  let offset = 0;
+  while (offset < bytes.length) {
+    const element = readOne(bytes, offset);
     elements.push(element);
-    at += element.whole.length;
+    offset += element.whole.length;
   }
   return elements;
 }
 
-function readOne(bytes: Uint8Array, at: number): Der {
-  const [tag, first] = bytes.subarray(at, at + 2);
-  if (tag === undefined || first === undefined) throw new DerError("it ends within an element");
+function readOne(bytes: Uint8Array, offset: number): Der {
+  const [tag, lengthByte] = bytes.subarray(offset, offset + 2);
+  if (tag === undefined || lengthByte === undefined)
+    throw new DerError("it ends within an element");
   if ((tag & 0x1f) === 0x1f) throw new DerError("tags of several bytes are not expected");
-  const lengthBytes = first < 0x80 ? 0 : first & 0x7f;
-  if (first === 0x80 || lengthBytes > 3) throw new DerError("a length is not in the expected form");
-  const contentAt = at + 2 + lengthBytes;
+  const lengthBytes = lengthByte < 0x80 ? 0 : lengthByte & 0x7f;
+  if (lengthByte === 0x80 || lengthBytes > 3)
+    throw new DerError("a length is not in the expected form");
+  const contentOffset = offset + 2 + lengthBytes;
   const length =
     lengthBytes === 0
-      ? first
-      : bytes.subarray(at + 2, contentAt).reduce((sum, byte) => sum * 256 + byte, 0);
-  const end = contentAt + length;
+      ? lengthByte
+      : bytes.subarray(offset + 2, contentOffset).reduce((sum, byte) => sum * 256 + byte, 0);
+  const end = contentOffset + length;
   if (end > bytes.length) throw new DerError("an element is longer than what it lies in");
-  return { tag, content: bytes.subarray(contentAt, end), whole: bytes.subarray(at, end) };
+  return { tag, content: bytes.subarray(contentOffset, end), whole: bytes.subarray(offset, end) };
 }

@@ -2,7 +2,7 @@
  * The certificate of the enclave that signed a quote, for the platform's provisioning certification
  * key (PCK), and Intel's data about the platform in it.
  *
- * This is read here and not by the library that verifies quotes. That one leaves the PPID empty,
+ * This is read here and not by the library that verifies quotes. The library leaves the PPID empty,
  * and assumes the processor authority for every platform.
  *
  * @see Intel SGX PCK Certificate and CRL Profile Specification, 1.3.5
@@ -47,7 +47,7 @@ export type Pck = {
   readonly tcb: { readonly components: readonly number[]; readonly pceSvn: number };
   /** The security version of the enclave that signed the quote. The PCK vouches for it. */
   readonly enclaveSvn: number;
-  /** The authority of Intel's that certified it, and whose revocation list applies. */
+  /** Which of Intel's authorities certified the platform. That authority's revocation list applies. */
   readonly authority: "platform" | "processor";
 };
 
@@ -92,7 +92,7 @@ export function readPck(quote: Quote): Pck {
       fmspc: bytesToHex(readField(values, "fmspc")),
       pceId: bytesToHex(readField(values, "pceId")),
       tcb: readTcb(values),
-      enclaveSvn: Buffer.from(enclaveReport).readUInt16LE(enclaveSvnAt),
+      enclaveSvn: Buffer.from(enclaveReport).readUInt16LE(enclaveSvnOffset),
       authority: parseAuthority(leaf.x509.issuer),
     };
   } catch (error) {
@@ -104,15 +104,15 @@ export function readPck(quote: Quote): Pck {
 
 function readField(values: readonly Der[], name: keyof typeof fields): Uint8Array {
   const { id, bytes } = fields[name];
-  const found = expectTag(findValue(values, id, name), tags.octetString).content;
-  if (found.length === bytes) return found;
-  throw new DerError(`its ${name} has ${found.length} bytes, ${bytes} expected`);
+  const fieldBytes = expectTag(findValue(values, id, name), tags.octetString).content;
+  if (fieldBytes.length === bytes) return fieldBytes;
+  throw new DerError(`its ${name} has ${fieldBytes.length} bytes, ${bytes} expected`);
 }
 
 function readTcb(values: readonly Der[]): Pck["tcb"] {
-  const parts = readChildren(expectTag(findValue(values, tcbId, "TCB"), tags.sequence));
+  const tcbFields = readChildren(expectTag(findValue(values, tcbId, "TCB"), tags.sequence));
   const svn = (part: number): number =>
-    readInteger(findValue(parts, `${tcbId}.${part}`, "TCB part"));
+    readInteger(findValue(tcbFields, `${tcbId}.${part}`, "TCB part"));
   return {
     components: Array.from({ length: tcbComponents }, (_, component) => svn(component + 1)),
     pceSvn: svn(tcbComponents + 1),
@@ -133,18 +133,20 @@ function findValue(values: readonly Der[], id: string, name: string): Der | unde
  * @throws CertificateError when it is neither authority
  */
 export function parseAuthority(name: string): Pck["authority"] {
-  const common = /^CN=(.*)$/m.exec(name)?.[1] ?? "";
-  if (common.includes("Platform")) return "platform";
-  if (common.includes("Processor")) return "processor";
-  throw new CertificateError(`names the issuer "${common}", a Platform or Processor CA expected`);
+  const commonName = /^CN=(.*)$/m.exec(name)?.[1] ?? "";
+  if (commonName.includes("Platform")) return "platform";
+  if (commonName.includes("Processor")) return "processor";
+  throw new CertificateError(
+    `names the issuer "${commonName}", a Platform or Processor CA expected`,
+  );
 }
 
 const signatureBytes = 64;
 const enclaveReportBytes = 384;
-const enclaveSvnAt = 258;
+const enclaveSvnOffset = 258;
 const enclaveAuthDataBytes = 32;
-const certifiedEnclave = 6;
-const pemChain = 5;
+const enclaveReportCertificationType = 6;
+const pemChainCertificationType = 5;
 
 type Certification = { readonly enclaveReport: Uint8Array; readonly certificates: Uint8Array };
 
@@ -153,30 +155,34 @@ type Certification = { readonly enclaveReport: Uint8Array; readonly certificates
  * by an enclave's report. That enclave in turn is certified by a chain, which is PEM text.
  */
 function readCertification({ authData }: Quote): Certification {
-  const enclave = certificationAt(authData, 2 * signatureBytes, certifiedEnclave);
-  const at = enclaveReportBytes + signatureBytes;
+  const enclave = certificationAt(authData, 2 * signatureBytes, enclaveReportCertificationType);
+  const offset = enclaveReportBytes + signatureBytes;
   const view = new DataView(enclave.buffer, enclave.byteOffset, enclave.byteLength);
-  const length = enclave.length < at + 2 ? -1 : view.getUint16(at, true);
+  const length = enclave.length < offset + 2 ? -1 : view.getUint16(offset, true);
   // The library that verifies quotes silently pads or cuts to this length.
   if (length !== enclaveAuthDataBytes) {
     throw malformed(`its QE authentication data has ${length} bytes, 32 expected`);
   }
   return {
     enclaveReport: enclave.subarray(0, enclaveReportBytes),
-    certificates: certificationAt(enclave, at + 2 + enclaveAuthDataBytes, pemChain),
+    certificates: certificationAt(
+      enclave,
+      offset + 2 + enclaveAuthDataBytes,
+      pemChainCertificationType,
+    ),
   };
 }
 
-function certificationAt(bytes: Uint8Array, at: number, type: number): Uint8Array {
-  const contentAt = at + 6;
-  if (bytes.length < contentAt) throw malformed("its certification data is cut short");
+function certificationAt(bytes: Uint8Array, offset: number, type: number): Uint8Array {
+  const contentOffset = offset + 6;
+  if (bytes.length < contentOffset) throw malformed("its certification data is cut short");
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const actual = view.getUint16(at, true);
+  const actual = view.getUint16(offset, true);
   if (actual !== type) throw malformed(`its certification data is of type ${actual}, not ${type}`);
-  const length = view.getUint32(at + 2, true);
-  if (length !== bytes.length - contentAt) {
-    const available = bytes.length - contentAt;
+  const length = view.getUint32(offset + 2, true);
+  if (length !== bytes.length - contentOffset) {
+    const available = bytes.length - contentOffset;
     throw malformed(`its certification data should have ${length} bytes, ${available} are there`);
   }
-  return bytes.subarray(contentAt);
+  return bytes.subarray(contentOffset);
 }

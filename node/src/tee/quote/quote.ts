@@ -48,8 +48,9 @@ const tdx = 0x81;
  */
 export function parseQuote(bytes: Uint8Array): Quote {
   const { length } = bytes;
-  const authAt = signedLength + 4;
-  if (length < authAt) throw malformed(`it has ${length} bytes, at least ${authAt} expected`);
+  const authOffset = signedLength + 4;
+  if (length < authOffset)
+    throw malformed(`it has ${length} bytes, at least ${authOffset} expected`);
   if (length > quoteBytesMax) {
     throw malformed(`it has ${length} bytes, at most ${quoteBytesMax} expected`);
   }
@@ -59,14 +60,16 @@ export function parseQuote(bytes: Uint8Array): Quote {
   expectField("TEE type", view.getUint32(4, true), tdx);
 
   const authLength = view.getUint32(signedLength, true);
-  if (authLength > length - authAt) {
-    throw malformed(`its signature should have ${authLength} bytes, ${length - authAt} are there`);
+  if (authLength > length - authOffset) {
+    throw malformed(
+      `its signature should have ${authLength} bytes, ${length - authOffset} are there`,
+    );
   }
-  if (bytes.subarray(authAt + authLength).some((byte) => byte !== 0)) {
+  if (bytes.subarray(authOffset + authLength).some((byte) => byte !== 0)) {
     throw malformed("bytes other than zero follow its signature");
   }
 
-  const hexAt = (at: number, size: number) => bytesToHex(bytes.subarray(at, at + size));
+  const hexAt = (offset: number, size: number) => bytesToHex(bytes.subarray(offset, offset + size));
   return {
     qeVendorId: hexAt(12, 16),
     teeTcbSvn: hexAt(48, 16),
@@ -81,7 +84,7 @@ export function parseQuote(bytes: Uint8Array): Quote {
     rtmrs: [hexAt(376, 48), hexAt(424, 48), hexAt(472, 48), hexAt(520, 48)],
     reportData: hexAt(568, 64),
     signedBytes: bytes.slice(0, signedLength),
-    authData: bytes.slice(authAt, authAt + authLength),
+    authData: bytes.slice(authOffset, authOffset + authLength),
   };
 }
 
@@ -94,7 +97,7 @@ export function malformed(reason: string): QuoteError {
   return new QuoteError({ code: "quote.malformed", reason }, `not a TDX quote: ${reason}`);
 }
 
-/** The quote could not be verified, for a reason outside of it. */
+/** The quote could not be verified, for a reason that does not lie in the quote itself. */
 export function unverifiable(reason: string): QuoteError {
   return new QuoteError(
     { code: "quote.unverifiable", reason },
@@ -103,8 +106,8 @@ export function unverifiable(reason: string): QuoteError {
 }
 
 /** @param check for example "compose hash" */
-export function rejected(check: string, found: { expected: string; actual: string }): QuoteError {
-  const { expected, actual } = found;
+export function rejected(check: string, values: { expected: string; actual: string }): QuoteError {
+  const { expected, actual } = values;
   return new QuoteError(
     { code: "quote.rejected", check, expected, actual },
     `the quote's ${check} is ${actual}, expected ${expected}`,

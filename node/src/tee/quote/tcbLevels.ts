@@ -17,9 +17,9 @@ import { type Quote, rejected } from "./quote.ts";
 export type TcbState = { readonly tcbStatus: string; readonly advisoryIds: readonly string[] };
 
 /**
- * The platform's state is that of the first level of which it reaches every component.
+ * The platform's state is that of the first TCB level whose minimum versions it meets in every component.
  *
- * @throws QuoteError quote.rejected when it reaches none
+ * @throws QuoteError quote.rejected when it meets no level
  */
 export function platformState(
   { teeTcbSvn }: Quote,
@@ -32,8 +32,8 @@ export function platformState(
   const level = tcbLevels.find(
     ({ tcb: least }) =>
       tcb.pceSvn >= least.pcesvn &&
-      reaches(tcb.components, least.sgxtcbcomponents) &&
-      reaches(tdx.slice(comparedFrom), least.tdxtcbcomponents.slice(comparedFrom)),
+      meetsMinimums(tcb.components, least.sgxtcbcomponents) &&
+      meetsMinimums(tdx.slice(comparedFrom), least.tdxtcbcomponents.slice(comparedFrom)),
   );
   if (level !== undefined) return toTcbState(level);
   throw rejected("TCB level", {
@@ -42,8 +42,11 @@ export function platformState(
   });
 }
 
-function reaches(svns: readonly number[], least: readonly { readonly svn: number }[]): boolean {
-  return least.every(({ svn }, component) => (svns[component] ?? 0) >= svn);
+function meetsMinimums(
+  svns: readonly number[],
+  minimums: readonly { readonly svn: number }[],
+): boolean {
+  return minimums.every(({ svn }, component) => (svns[component] ?? 0) >= svn);
 }
 
 /**
@@ -59,8 +62,8 @@ export function versionState(
 ): TcbState {
   const level = levels.find(({ tcb }) => isvSvn >= tcb.isvsvn);
   if (level !== undefined) return toTcbState(level);
-  const least = Math.min(...levels.map(({ tcb }) => tcb.isvsvn));
-  throw rejected(`${what}'s version`, { expected: `at least ${least}`, actual: `${isvSvn}` });
+  const minimumSvn = Math.min(...levels.map(({ tcb }) => tcb.isvsvn));
+  throw rejected(`${what}'s version`, { expected: `at least ${minimumSvn}`, actual: `${isvSvn}` });
 }
 
 function toTcbState(level: Pick<VersionLevel, "tcbStatus" | "advisoryIDs">): TcbState {
@@ -70,7 +73,10 @@ function toTcbState(level: Pick<VersionLevel, "tcbStatus" | "advisoryIDs">): Tcb
 /** From best to worst. Any other status is worse than all of these. */
 const severities: readonly string[] = [...tcbStatuses, "Revoked"];
 
-/** The state of a platform together with that of a part: its TDX module, or the enclave that signs its quotes. */
+/**
+ * Combines the state of a platform with the state of one of its parts: its TDX module, or the enclave that signs its
+ * quotes.
+ */
 export function converge(platform: TcbState, part: TcbState): TcbState {
   const advisoryIds = [...new Set([...platform.advisoryIds, ...part.advisoryIds])];
   const needsConfiguration = platform.tcbStatus.startsWith("Configuration");
@@ -82,6 +88,6 @@ export function converge(platform: TcbState, part: TcbState): TcbState {
 }
 
 function getSeverity(status: string): number {
-  const known = severities.indexOf(status);
-  return known < 0 ? severities.length : known;
+  const index = severities.indexOf(status);
+  return index < 0 ? severities.length : index;
 }

@@ -6,7 +6,7 @@
  */
 import type { Check } from "../check.ts";
 
-const names: Readonly<Record<number, string>> = {
+const bitNames: Readonly<Record<number, string>> = {
   0: "DEBUG",
   4: "HGS_PLUS_PROF",
   5: "PERF_PROF",
@@ -19,10 +19,10 @@ const names: Readonly<Record<number, string>> = {
   62: "TPA",
   63: "PERFMON",
 };
-const debug = 0;
-const required = 28;
-/** These concern only the domain's own use of the processor, and give nothing to its host. */
-const harmless = new Set([30, 31, 63]);
+const debugBit = 0;
+const requiredBit = 28;
+/** These bits only affect the domain's own use of the processor, and reveal nothing to its host. */
+const harmlessBits = new Set([30, 31, 63]);
 
 /** @param attributes 8 bytes as in the quote, little-endian, hex */
 export function tdAttributeChecks(attributes: string): readonly Check[] {
@@ -30,24 +30,24 @@ export function tdAttributeChecks(attributes: string): readonly Check[] {
   const isSet = (bit: number): boolean => (((bytes[bit >> 3] ?? 0) >> (bit & 7)) & 1) === 1;
   const bits = Array.from({ length: 64 }, (_, bit) => bit);
   const isWrong = (bit: number): boolean =>
-    bit === required ? !isSet(bit) : bit !== debug && isSet(bit) && !harmless.has(bit);
-  const wrong = bits
+    bit === requiredBit ? !isSet(bit) : bit !== debugBit && isSet(bit) && !harmlessBits.has(bit);
+  const wrongBits = bits
     .filter(isWrong)
     .map((bit) => `${formatBit(bit)} ${isSet(bit) ? "set" : "clear"}`);
   return [
     {
       name: "debug attribute",
-      ok: !isSet(debug),
+      ok: !isSet(debugBit),
       expected: "clear",
-      actual: isSet(debug) ? "set: the host can read this machine's memory" : "clear",
+      actual: isSet(debugBit) ? "set: the host can read this machine's memory" : "clear",
     },
     {
       name: "TD attributes",
-      ok: wrong.length === 0,
+      ok: wrongBits.length === 0,
       expected: "SEPT_VE_DISABLE set, no others but PKS, KL, PERFMON",
-      actual: wrong.length === 0 ? attributes : `${attributes}: ${wrong.join(", ")}`,
+      actual: wrongBits.length === 0 ? attributes : `${attributes}: ${wrongBits.join(", ")}`,
     },
   ];
 }
 
-const formatBit = (bit: number): string => names[bit] ?? `bit ${bit}`;
+const formatBit = (bit: number): string => bitNames[bit] ?? `bit ${bit}`;

@@ -21,8 +21,8 @@ export function tdxModuleState(
   const [version, major] = [teeTcbSvn.slice(0, 2), teeTcbSvn.slice(2, 4)];
   const id = `TDX_${major.toUpperCase()}`;
   // Modules before the first numbered one are described at the top level, without TCB levels.
-  const levelled = tcbInfo.tdxModuleIdentities?.find((identity) => identity.id === id);
-  const identity = major === "00" ? tcbInfo.tdxModule : levelled;
+  const versionedIdentity = tcbInfo.tdxModuleIdentities?.find((identity) => identity.id === id);
+  const identity = major === "00" ? tcbInfo.tdxModule : versionedIdentity;
   if (identity === undefined) throw unverifiable(`the collateral describes no TDX module ${id}`);
   if (mrSignerSeam !== identity.mrsigner.toLowerCase()) {
     const expected = identity.mrsigner.toLowerCase();
@@ -36,6 +36,7 @@ export function tdxModuleState(
       actual: seamAttributes,
     });
   }
-  if (levelled === undefined || major === "00") return { tcbStatus: "UpToDate", advisoryIds: [] };
-  return versionState("TDX module", Number.parseInt(version, 16), levelled.tcbLevels);
+  if (versionedIdentity === undefined || major === "00")
+    return { tcbStatus: "UpToDate", advisoryIds: [] };
+  return versionState("TDX module", Number.parseInt(version, 16), versionedIdentity.tcbLevels);
 }

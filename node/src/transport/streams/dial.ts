@@ -1,4 +1,4 @@
-/** Opens a stream's own connection to another member's port for members. */
+/** Opens a dedicated connection for a stream to another member's peer port. */
 import { connect, createSecureContext, type TLSSocket } from "node:tls";
 import type { Boot, BootKey, MemberId } from "../../consensus/state/ids.ts";
 import { parseTarget, waitForTlsHandshake } from "../dialler.ts";
@@ -8,7 +8,7 @@ import { streamProtocol } from "../listener.ts";
 import { readLine } from "./ends.ts";
 
 const remoteRefusals = ["not-a-member", "not-shared", "full", "no-listener"] as const;
-/** Why a member does not take a stream. */
+/** Why a member refuses a stream. */
 export type RemoteRefusal = (typeof remoteRefusals)[number];
 /** Why a stream was not opened; a label of the metric. */
 export type Refusal = RemoteRefusal | "unreachable" | "old-release";
@@ -28,7 +28,10 @@ export function createDial({ identity, limits, findRoute: wayTo }: DialOptions):
   const tls = tlsOptions(identity);
   const secureContext = createSecureContext(tls);
   const limit = createConcurrencyLimiter(limits.streamDialsMax);
-  /** Boots that do not know streams. They count each try as a stranger, so they are not asked again. */
+  /**
+   * Boots of releases without streams. They count each attempt as an unverified connection, so they are not dialled
+   * again.
+   */
   const oldBoots = new Map<MemberId, BootKey>();
 
   async function connectTo(member: MemberId): Promise<Dialled | Refusal> {
@@ -38,14 +41,14 @@ export function createDial({ identity, limits, findRoute: wayTo }: DialOptions):
     const { boot } = route;
     if (oldBoots.get(member) === boot.bootKey) return "old-release";
     const socket = connect({ ...target, ...tls, secureContext, ALPNProtocols: [streamProtocol] });
-    // Node.js leaves a connection open whose bytes TLS cannot read.
+    // Node.js leaves a connection open when TLS cannot read its bytes.
     socket.on("error", () => socket.destroy());
     const failure = await waitForTlsHandshake(socket, limits);
-    const isBoot =
+    const isExpectedBoot =
       failure === null && readCertificateKey(socket.getPeerX509Certificate()) === boot.bootKey;
-    if (isBoot && socket.alpnProtocol === streamProtocol) return { boot, socket };
+    if (isExpectedBoot && socket.alpnProtocol === streamProtocol) return { boot, socket };
     socket.destroy();
-    if (!isBoot) return "unreachable";
+    if (!isExpectedBoot) return "unreachable";
     oldBoots.set(member, boot.bootKey);
     return "old-release";
   }
@@ -61,7 +64,7 @@ export function createDial({ identity, limits, findRoute: wayTo }: DialOptions):
   };
 }
 
-/** Runs at most `runningMax` tasks for each member at once, and the others in order. */
+/** Runs at most `runningMax` tasks for each member at once, and queues further tasks in order. */
 function createConcurrencyLimiter(runningMax: number) {
   const queues = new Map<MemberId, { running: number; readonly waiting: (() => void)[] }>();
   return async <Result>(member: MemberId, task: () => Promise<Result>): Promise<Result> => {

@@ -1,16 +1,17 @@
 /**
- * The two kinds of connection that a stream joins: a program's own, and one between two members.
+ * The two kinds of connection that a stream joins: a local program's connection, and a connection between two members.
  *
- * Between members, each side first sends a line: the dialling side names what it wants, and the other one responds.
- * Pieces follow, each after its length as a big-endian u32. Two lengths have no bytes: one keeps an idle connection
- * open, and one ends a direction. Hosts can close a TCP connection, but cannot write that mark. So a stream that was
- * cut short never looks complete, and half-close does not depend on the gateways on the way.
+ * Between members, each side first sends a line: the dialling side names what it wants, and the other side responds.
+ * Pieces of data follow, each prefixed with its length as a big-endian u32. Two special lengths are markers without
+ * data: one keeps an idle connection open, and the other ends a direction. Hosts can close a TCP connection, but cannot
+ * forge the end marker. So a truncated stream never looks complete, and half-close does not depend on the gateways in
+ * between.
  */
 import type { Socket } from "node:net";
 
 export type StreamEnd = {
   readonly socket: Socket;
-  /** Starts to read. `onEnd` is called once the other side has sent all that it meant to. */
+  /** Starts reading. `onEnd` is called once the other side has cleanly finished sending. */
   read(onPiece: (piece: Buffer) => void, onEnd: () => void): void;
   /** @returns false if the writer has to wait for `drain` */
   write(piece: Buffer): boolean;
@@ -31,7 +32,7 @@ export function createLocalEnd(socket: Socket): StreamEnd {
   return {
     socket,
     read: (onPiece, onEnd) => {
-      // A paused socket also reports its end, if nothing came before it.
+      // A paused socket may already have emitted its end, if no data came before the end.
       if (socket.readableEnded) onEnd();
       else socket.on("data", onPiece).on("end", onEnd).resume();
     },
@@ -42,7 +43,7 @@ export function createLocalEnd(socket: Socket): StreamEnd {
 }
 
 export function reset(socket: Socket): void {
-  // Node.js cannot reset a socket while it shuts it down, and would leave it open.
+  // Node.js cannot reset a socket that it is shutting down, and would leave it open.
   const isShutDown = socket.writableEnded && socket.writableLength === 0;
   if (socket.destroyed || isShutDown) socket.destroy();
   else socket.resetAndDestroy();
@@ -91,17 +92,17 @@ export function createPieceReader(
   let bytesLeft = 0;
   let hasEnded = false;
   return (chunk) => {
-    let at = 0;
-    while (at < chunk.length && !hasEnded) {
+    let offset = 0;
+    while (offset < chunk.length && !hasEnded) {
       if (bytesLeft > 0) {
-        const piece = chunk.subarray(at, at + bytesLeft);
-        at += piece.length;
+        const piece = chunk.subarray(offset, offset + bytesLeft);
+        offset += piece.length;
         bytesLeft -= piece.length;
         onPiece(piece);
         continue;
       }
-      const copied = chunk.copy(prefix, prefixFilled, at);
-      at += copied;
+      const copied = chunk.copy(prefix, prefixFilled, offset);
+      offset += copied;
       prefixFilled = (prefixFilled + copied) % 4;
       if (prefixFilled > 0) return;
       bytesLeft = prefix.readUInt32BE();

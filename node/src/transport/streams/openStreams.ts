@@ -1,4 +1,4 @@
-/** Watches the open streams, and ends those whose other end is no longer a member's present boot. */
+/** Monitors the open streams, and ends a stream when its other end is no longer a member's current boot. */
 import type { Boot } from "../../consensus/state/ids.ts";
 import type { Limits } from "../limits.ts";
 import type { StreamAccess } from "../peers.ts";
@@ -27,7 +27,10 @@ export function createOpenStreams(options: {
   readonly access: Pick<StreamAccess, "findMemberByKey">;
 }): OpenStreams {
   const { limits, isCurrent, access } = options;
-  /** With the time for which the other end has had no channel. Counted in sweeps, so a stall here adds nothing. */
+  /**
+   * For each stream, how long its other end has had no channel. The time is counted in sweeps, so a stall of this node
+   * adds nothing.
+   */
   const silentMs = new Map<Stream, number>();
   let sweeper: NodeJS.Timeout | undefined;
   let sweeps = 0;
@@ -35,10 +38,11 @@ export function createOpenStreams(options: {
 
   function sweep(): void {
     sweeps += 1;
-    for (const [stream, before] of silentMs) {
+    for (const [stream, previousSilentMs] of silentMs) {
       const { boot, far } = stream;
       if (boot === null) continue;
-      const ms = access.findMemberByKey(boot.bootKey) === null ? before + limits.streamSweepMs : 0;
+      const ms =
+        access.findMemberByKey(boot.bootKey) === null ? previousSilentMs + limits.streamSweepMs : 0;
       silentMs.set(stream, ms);
       if (!isCurrent(boot) || ms > limits.streamSilenceMs) abort(stream);
       else if (sweeps % sweepsPerKeepAlive === 0) far.keepAlive?.();

@@ -1,16 +1,20 @@
-/** Copies bytes between two connections, no faster than each is read, and without holding up the node's thread. */
+/** Copies bytes between two connections, with backpressure, and without blocking the node's main thread. */
 import type { StreamEnd } from "./ends.ts";
 
-/** Limits what all streams together copy in one turn of the event loop, so that heartbeats and the log get theirs. */
+/**
+ * Limits what all streams together copy in one turn of the event loop, so that time remains for heartbeats and the log.
+ */
 export type Pacer = {
   /** @returns false once this turn's share is used up */
   spend(bytes: number): boolean;
-  /** Calls back in a later turn, in the order of asking. */
+  /** Calls `resume` in a later turn, in first-in, first-out order. */
   later(resume: () => void): void;
 };
 
 const turnBytesMax = 512 * 1024;
-/** Each may copy a buffer of 64 KiB before it has to wait again. */
+/**
+ * Maximum number of streams that are resumed per turn. Each may copy a buffer of 64 KiB before it has to wait again.
+ */
 const resumedPerTurnMax = 8;
 
 export function createPacer(): Pacer {
@@ -49,13 +53,14 @@ export type RelayOptions = {
 };
 
 /**
- * Each direction ends by itself. If a connection closes before both have ended, the other one is aborted.
+ * Each direction ends independently. If a connection closes before both directions have ended, the other connection is
+ * aborted.
  *
  * @returns resolves once both connections are closed
  */
 export async function relay(
-  one: StreamEnd,
-  other: StreamEnd,
+  firstEnd: StreamEnd,
+  secondEnd: StreamEnd,
   options: RelayOptions,
 ): Promise<void> {
   let directionsOpen = 2;
@@ -70,7 +75,7 @@ export async function relay(
     }
     if (directionsOpen > 0) to.abort();
   }
-  await Promise.all([serve(one, other), serve(other, one)]);
+  await Promise.all([serve(firstEnd, secondEnd), serve(secondEnd, firstEnd)]);
 }
 
 function copy(

@@ -1,8 +1,8 @@
 /**
- * Shared ports: a program beside this node reaches a port beside any member at `NETWORK.SLOT:PORT`.
+ * Shared ports: a program next to this node reaches a port next to any member at `NETWORK.SLOT:PORT`.
  *
- * Entrances and exits are loopback addresses. So only programs in the node's own network namespace reach them, and no
- * resolver is asked for them: a host runs both the network and the DNS.
+ * A stream enters and exits at loopback addresses. So only programs in the node's own network namespace reach these
+ * addresses, and no DNS lookup is needed, which matters because a host controls both the network and the DNS.
  */
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
@@ -18,9 +18,9 @@ export type SharedPortsOptions = {
     readonly targetPort: number;
     readonly addsSlot: boolean;
   }[];
-  /** The first three numbers of the entrances' addresses. */
+  /** The first three octets of the addresses on which shared ports listen. */
   readonly network: string;
-  /** Tells programs this member's slot and names; null for none. */
+  /** Path of a file from which programs can read this member's slot and names; null for none. */
   readonly file: string | null;
   readonly self: MemberId;
   readonly members: () => readonly { readonly id: MemberId; readonly slot: number }[];
@@ -32,7 +32,7 @@ export type SharedPortsOptions = {
 const pollIntervalMs = 500;
 const slotCount = 256;
 
-/** Resolves once the signal has aborted, and the entrances are closed. */
+/** Resolves once the signal has aborted, and the listeners are closed. */
 export async function sharePorts(options: SharedPortsOptions): Promise<void> {
   const { ports, network, file, self, members, streams, failed, signal } = options;
   const ownSlot = () => members().find(({ id }) => id === self)?.slot;
@@ -44,10 +44,11 @@ export async function sharePorts(options: SharedPortsOptions): Promise<void> {
     });
   }
   const entrances = createStreamListeners(streams, failed);
-  /** null until the file is written or removed: an earlier process may have left one with another slot. */
+  /** null until the file is written or removed: an earlier process may have left a file with another slot. */
   let slotInFile: number | undefined | null = null;
   while (!signal.aborted) {
-    // Clients with a list of hosts try the next one if a connection is refused, but not after a reset.
+    // Listen only for reachable members: clients with a list of hosts try the next host if a connection is refused, but
+    // not after a reset.
     const reachable = members().filter(({ id }) => streams.reaches(id));
     await entrances.set(
       reachable.flatMap(({ id, slot }) =>
@@ -86,8 +87,9 @@ async function writeSlotFile(
 }
 
 /**
- * Lines for a shell. A program gets a name only if `hosts` has it for every slot, and the address otherwise. It will
- * tell the others that name, and any that is missing there would be asked of the host's DNS.
+ * Formats shell variables. A program gets a host name only if `hosts` lists that name for every slot, and gets the
+ * address otherwise. The program announces its name to its peers, and a name that is missing from `hosts` would be
+ * resolved by the host's DNS.
  */
 export function formatMemberVariables(member: {
   readonly names: readonly string[];
@@ -96,15 +98,17 @@ export function formatMemberVariables(member: {
   readonly hosts: string;
 }): string {
   const { names, network, slot, hosts } = member;
-  const known = new Set(
+  const hostsEntries = new Set(
     hosts.split("\n").flatMap((line) => {
       const [address, ...hostNames] = line.replace(/#.*/, "").trim().split(/\s+/);
       return hostNames.map((hostName) => `${address} ${hostName}`);
     }),
   );
-  const slots = Array.from({ length: slotCount }, (_, each) => each);
+  const slots = Array.from({ length: slotCount }, (_, slotNumber) => slotNumber);
   const lines = [...new Set(names)].map((name) => {
-    const resolves = slots.every((each) => known.has(`${network}.${each} ${name}${each}.cluster`));
+    const resolves = slots.every((slotNumber) =>
+      hostsEntries.has(`${network}.${slotNumber} ${name}${slotNumber}.cluster`),
+    );
     const host = resolves ? `${name}${slot}.cluster` : `${network}.${slot}`;
     return `${name.toUpperCase().replaceAll("-", "_")}_HOST=${host}\n`;
   });

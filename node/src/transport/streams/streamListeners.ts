@@ -33,7 +33,9 @@ export function createStreamListeners(
 
   return {
     async set(configured) {
-      entrances = new Map(configured.map((each) => [`${each.host}:${each.port}`, each]));
+      entrances = new Map(
+        configured.map((listener) => [`${listener.host}:${listener.port}`, listener]),
+      );
       for (const [address, server] of servers) {
         if (entrances.has(address)) continue;
         servers.delete(address);

@@ -1,11 +1,11 @@
 /**
- * Streams: TCP connections that enter at one member and come out at another.
+ * Streams: TCP connections that enter at one member and exit at another.
  *
- * Each has a TLS connection of its own, so bulk data never queues in front of heartbeats or the log. It needs no
- * quote: both ends show their boot keys, and a key counts only while the channel of its attested boot is open. The
- * dialling side sends a name, never an address. The other side alone decides where a name leads.
+ * Each stream has its own TLS connection, so bulk data never queues in front of heartbeats or the log. A stream needs
+ * no quote: both ends present their boot keys, and a key is accepted only while the channel of its attested boot is
+ * open. The dialling side sends a name, never an address. The other side alone decides where a name leads.
  *
- * **Safety assumes** that `findBoot` returns only the boot that counts for a present member.
+ * **Safety assumes** that `findBoot` returns only the boot that represents a current member.
  */
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -39,7 +39,9 @@ export type StreamsOptions = {
   readonly identity: BootIdentity;
   readonly self: MemberId;
   readonly access: StreamAccess;
-  /** The boot that counts for a member; null if it is not a member, is revoked, or its attestation is refused. */
+  /**
+   * The boot that currently represents a member; null if it is not a member, is revoked, or its attestation is refused.
+   */
   readonly findBoot: (member: MemberId) => BootKey | null;
   readonly count: Count;
 };
@@ -56,38 +58,38 @@ export function createStreams(options: StreamsOptions): Streams {
   const limiter = createStreamLimiter(limits.streamsMax, count);
   const isCurrent = (boot: Boot) =>
     options.findBoot(boot.member) === boot.bootKey && options.findBoot(self) === identity.bootKey;
-  const open = createOpenStreams({ limits, isCurrent, access });
-  function wayTo(member: MemberId) {
+  const openStreams = createOpenStreams({ limits, isCurrent, access });
+  function findCurrentRoute(member: MemberId) {
     const route = access.findRoute(member);
     return route !== null && isCurrent(route.boot) ? route : null;
   }
-  const dial = createDial({ identity, limits, findRoute: wayTo });
+  const dial = createDial({ identity, limits, findRoute: findCurrentRoute });
   access.onStream((key, socket) => void receive(key, socket));
 
   async function pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void> {
     socket.on("error", () => socket.destroy());
     const refusal = await limiter.hold(name, "entrance", async () => {
-      let last: Refusal = "no-listener";
+      let lastRefusal: Refusal = "no-listener";
       for (const route of routes) {
         const far = await openRoute(name, route);
         if (typeof far !== "string") return await relayStream(socket, far, name, "entrance");
         rejections.failed(`a stream to ${name}`, route.member, far);
-        last = far;
+        lastRefusal = far;
       }
-      return last;
+      return lastRefusal;
     });
     if (refusal !== null) reset(socket);
   }
 
   async function openRoute(name: string, { member, target }: Route): Promise<RemoteEnd | Refusal> {
-    const found =
+    const connection =
       member === self
         ? await connectToTarget(name, target)
         : await dial(memberId(member), `${name} ${target}`);
-    if (typeof found === "string") return found;
-    return "boot" in found
-      ? { end: createMemberEnd(found.socket), boot: found.boot }
-      : { end: createLocalEnd(found), boot: null };
+    if (typeof connection === "string") return connection;
+    return "boot" in connection
+      ? { end: createMemberEnd(connection.socket), boot: connection.boot }
+      : { end: createLocalEnd(connection), boot: null };
   }
 
   async function receive(key: BootKey, socket: TLSSocket): Promise<void> {
@@ -128,28 +130,28 @@ export function createStreams(options: StreamsOptions): Streams {
     ];
     const onBytes = (from: StreamEnd, bytes: number) =>
       count("stream_bytes_total", from === near ? sent : received, bytes);
-    const forget = open.add({ near, far: far.end, boot: far.boot });
-    await relay(near, far.end, { pacer, onBytes }).finally(forget);
+    const removeStream = openStreams.add({ near, far: far.end, boot: far.boot });
+    await relay(near, far.end, { pacer, onBytes }).finally(removeStream);
     return null;
   }
 
   return {
     offer: (name, find) => offers.set(name, find),
     pass,
-    reaches: (member) => member === self || wayTo(member) !== null,
-    close: open.close,
+    reaches: (member) => member === self || findCurrentRoute(member) !== null,
+    close: openStreams.close,
   };
 }
 
-/** Bounds the streams of each name and side, also those that are still being opened. */
+/** Limits the number of streams for each name and side, including streams that are still being opened. */
 function createStreamLimiter(streamsMax: number, count: Count) {
   const openCounts = new Map<string, number>();
-  function add(name: string, side: Side, by: number): void {
-    openCounts.set(`${name} ${side}`, (openCounts.get(`${name} ${side}`) ?? 0) + by);
-    count("streams", { name, side }, by);
+  function add(name: string, side: Side, delta: number): void {
+    openCounts.set(`${name} ${side}`, (openCounts.get(`${name} ${side}`) ?? 0) + delta);
+    count("streams", { name, side }, delta);
   }
   return {
-    /** @param run resolves with null once the stream is over, or with why there was none */
+    /** @param run resolves with null once the stream is over, or with the reason why it could not be opened */
     async hold<Reason extends Refusal>(
       name: string,
       side: Side,

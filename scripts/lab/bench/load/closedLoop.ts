@@ -1,4 +1,4 @@
-/** A closed loop: each connection sends its next request when the last is answered. */
+/** Closed-loop load: each connection sends its next request once the previous one is answered. */
 import { setTimeout as delay } from "node:timers/promises";
 import { pollUntil } from "../../../lib/wait.ts";
 import type { HttpRequest } from "../subject.ts";
@@ -13,7 +13,7 @@ export type ClosedLoopOptions = {
 };
 
 export type ClosedLoopResult = {
-  /** Successful requests: those with status 200. */
+  /** Successful requests (status 200) per second. */
   readonly perSecond: number;
   /** Requests with another status, or whose connection closed. */
   readonly failed: number;
@@ -22,7 +22,7 @@ export type ClosedLoopResult = {
   readonly elapsedSeconds: number;
 };
 
-/** Resolves once the last requests are answered too, so that none is executed later. */
+/** Resolves only after the last requests are answered, so that no request is executed after the run. */
 export async function runClosedLoop(options: ClosedLoopOptions): Promise<ClosedLoopResult> {
   const { targets, connections, seconds } = options;
   const latenciesMs: number[] = [];

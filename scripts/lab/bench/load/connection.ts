@@ -1,11 +1,11 @@
-/** A keep-alive connection that takes requests whether or not earlier ones are answered. */
+/** A keep-alive HTTP connection with pipelining: it sends requests without waiting for earlier responses. */
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { HttpRequest } from "../subject.ts";
 import { createResponseReader, type HttpResponse } from "./responses.ts";
 
 export type Connection = {
-  /** @param dueMs when the request was meant to be sent: latencies count from there */
+  /** @param dueMs when the request was scheduled to be sent; its latency is measured from that time */
   send(request: string, dueMs: number): void;
   /** The number of requests without a response so far. */
   outstanding(): number;
@@ -23,7 +23,7 @@ export function openConnection(
   url: URL,
   { onResponse: onAnswer, onEnd }: ConnectionEvents,
 ): Connection {
-  const due: number[] = [];
+  const scheduledTimesMs: number[] = [];
   let open = true;
   const address = { host: url.hostname, port: Number(url.port), noDelay: true };
   // Certificates are not checked, because they do not affect how fast the server responds.
@@ -31,30 +31,30 @@ export function openConnection(
     url.protocol === "https:"
       ? connectTls({ ...address, rejectUnauthorized: false })
       : connect(address);
-  const read = createResponseReader((response) => {
-    const sinceMs = due.shift();
-    if (sinceMs === undefined) throw new Error("expected no more responses than requests");
-    onAnswer(response, performance.now() - sinceMs);
+  const readResponses = createResponseReader((response) => {
+    const scheduledMs = scheduledTimesMs.shift();
+    if (scheduledMs === undefined) throw new Error("expected no more responses than requests");
+    onAnswer(response, performance.now() - scheduledMs);
   });
-  socket.on("data", read);
+  socket.on("data", readResponses);
   // "close" follows, and reports how many requests were lost.
   socket.on("error", () => undefined);
   socket.on("close", () => {
     open = false;
-    onEnd(due.length);
+    onEnd(scheduledTimesMs.length);
   });
   return {
     send(request, dueMs) {
-      due.push(dueMs);
+      scheduledTimesMs.push(dueMs);
       socket.write(request, "latin1");
     },
-    outstanding: () => due.length,
+    outstanding: () => scheduledTimesMs.length,
     isOpen: () => open,
     close: () => socket.destroy(),
   };
 }
 
-/** A request as it goes over the wire; its body is ASCII. */
+/** Serializes a request as HTTP/1.1. The body must be ASCII. */
 export function formatRequest({ url, method, body }: HttpRequest): string {
   const { host, pathname, search } = new URL(url);
   const type = body === null ? "" : "content-type: application/json\r\n";

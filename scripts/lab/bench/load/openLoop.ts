@@ -1,6 +1,6 @@
 /**
- * An open loop: requests are sent on schedule, whether or not responses arrive. This shows the delays
- * that a closed loop hides, since its clients wait with the server.
+ * Open-loop load: requests are sent on schedule, whether or not responses arrive. This shows the delays that a closed
+ * loop hides, because closed-loop clients stop sending while the server stalls.
  */
 
 import { percentile } from "../../../lib/percentile.ts";
@@ -9,13 +9,16 @@ import { type Connection, formatRequest, openConnection } from "./connection.ts"
 import type { HttpResponse } from "./responses.ts";
 
 export type OpenLoopOptions = {
-  /** Origins; requests go to them in turn. */
+  /** The base URLs that requests are sent to, round-robin. */
   readonly urls: readonly string[];
   readonly perSecond: number;
   readonly seconds: number;
-  /** The total, shared evenly. */
+  /** The total number of connections, spread evenly over the URLs. */
   readonly connections: number;
-  /** Maximum of unanswered requests on one connection. When all are full, a request is not sent. */
+  /**
+   * The maximum number of unanswered requests on one connection. If all connections are at this limit, a request is not
+   * sent.
+   */
   readonly depthMax: number;
   /** A slower or missing response counts as a timeout. */
   readonly timeoutMs: number;
@@ -25,7 +28,7 @@ export type OpenLoopResult = {
   readonly elapsedSeconds: number;
   /** Requests that were scheduled. */
   readonly due: number;
-  /** Requests that were due when no connection had room. */
+  /** Scheduled requests that were not sent, because all connections were at their limit. */
   readonly unsent: number;
   /** Responses within the timeout, by status. */
   readonly byStatus: Readonly<Record<string, number>>;
@@ -42,7 +45,7 @@ export type OpenLoopResult = {
 export type Latencies = { readonly p50: number; readonly p99: number; readonly max: number };
 
 const tickMs = 1;
-/** Handshakes begun at once: listen queues hold a few hundred. */
+/** How many connections are opened per tick. A server's listen queue holds only a few hundred. */
 const opensPerTick = 32;
 
 export async function runOpenLoop(options: OpenLoopOptions): Promise<OpenLoopResult> {
@@ -76,11 +79,11 @@ function createTally(timeoutMs: number) {
   let answered = 0;
   let shed = 0;
   let shedWithRetryAfter = 0;
-  let late = 0;
+  let lateResponses = 0;
   let cut = 0;
   const byStatus: Record<string, number> = {};
-  const acknowledged: number[] = [];
-  const refused: number[] = [];
+  const acknowledgedLatenciesMs: number[] = [];
+  const shedLatenciesMs: number[] = [];
   return {
     due: () => due,
     onDue(sent: boolean) {
@@ -90,14 +93,14 @@ function createTally(timeoutMs: number) {
     onResponse({ status, retryAfterSeconds, body }: HttpResponse, latencyMs: number) {
       answered += 1;
       if (latencyMs > timeoutMs) {
-        late += 1;
+        lateResponses += 1;
         return;
       }
       byStatus[status] = (byStatus[status] ?? 0) + 1;
-      if (status === 200) acknowledged.push(latencyMs);
+      if (status === 200) acknowledgedLatenciesMs.push(latencyMs);
       if (status !== 503 || !body.includes('"code":"overloaded"')) return;
       shed += 1;
-      refused.push(latencyMs);
+      shedLatenciesMs.push(latencyMs);
       if (retryAfterSeconds !== null) shedWithRetryAfter += 1;
     },
     onCut(requests: number) {
@@ -110,10 +113,10 @@ function createTally(timeoutMs: number) {
       byStatus,
       shed,
       shedWithRetryAfter,
-      timedOut: late + (due - unsent - answered - cut),
+      timedOut: lateResponses + (due - unsent - answered - cut),
       cut,
-      acknowledgedMs: summarizeLatencies(acknowledged),
-      shedMs: summarizeLatencies(refused),
+      acknowledgedMs: summarizeLatencies(acknowledgedLatenciesMs),
+      shedMs: summarizeLatencies(shedLatenciesMs),
     }),
   };
 }
@@ -147,26 +150,26 @@ function createPool({ urls, connections, depthMax }: OpenLoopOptions, tally: Tal
       onEnd(unanswered) {
         if (closing) return;
         tally.onCut(unanswered);
-        for (let each = 0; each < unanswered; each++) freeList.put(position);
+        for (let count = 0; count < unanswered; count++) freeList.put(position);
         open(position);
       },
     });
   }
 
   const filled = new Promise<void>((resolve) => {
-    const opening = setInterval(() => {
-      for (let each = 0; each < opensPerTick && slots.length < connections; each++) {
+    const openTimer = setInterval(() => {
+      for (let count = 0; count < opensPerTick && slots.length < connections; count++) {
         open(slots.length);
       }
       if (slots.length < connections) return;
-      clearInterval(opening);
+      clearInterval(openTimer);
       resolve();
     }, tickMs);
   });
 
   return {
     filled,
-    /** @returns false when no connection has room */
+    /** @returns false if all connections are at their limit */
     send(dueMs: number): boolean {
       const position = freeList.take();
       if (position === null) return false;
@@ -185,7 +188,10 @@ function createPool({ urls, connections, depthMax }: OpenLoopOptions, tally: Tal
 
 /** Free request slots: `depthMax` on each connection. The slot that has been free longest is used first. */
 function createFreeList(connections: number, depthMax: number) {
-  const ring = Int32Array.from({ length: connections * depthMax }, (_, at) => at % connections);
+  const ring = Int32Array.from(
+    { length: connections * depthMax },
+    (_, index) => index % connections,
+  );
   let first = 0;
   let freeCount = ring.length;
   return {

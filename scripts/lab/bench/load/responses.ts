@@ -15,11 +15,11 @@ const headEnd = "\r\n\r\n";
  * @throws Error if the bytes are not an HTTP/1.1 response with a Content-Length
  */
 export function createResponseReader(
-  onResponse: (answer: HttpResponse) => void,
+  onResponse: (response: HttpResponse) => void,
 ): (bytes: Buffer) => void {
   let pending = "";
   return (bytes) => {
-    // One byte is one character, so lengths stay right. The bodies that are looked at are ASCII.
+    // In latin1 one byte is one character, so lengths stay correct. The bodies that the benchmark inspects are ASCII.
     pending += bytes.toString("latin1");
     let start = 0;
     for (;;) {

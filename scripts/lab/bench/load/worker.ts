@@ -1,6 +1,6 @@
 /**
- * A process for one load or one probe, so that neither waits for the other nor for the measuring
- * program. Takes one `LoadTask` from its parent and sends back the result.
+ * A child process that runs one load or one probe, so that loads, probes and the measuring program do not delay each
+ * other. It receives one `LoadTask` from its parent and sends back the result.
  */
 
 import { printError } from "../../../lib/terminal.ts";

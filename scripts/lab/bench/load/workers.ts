@@ -12,7 +12,7 @@ const worker = fileURLToPath(new URL("./worker.ts", import.meta.url));
 /** Time allowed beyond the load itself: for process start-up, the last responses and computing the result. */
 const graceMs = 30_000;
 
-/** @throws Error if the process ends without a result; so do the other functions here */
+/** @throws Error if the process exits without a result. The other functions in this file do the same. */
 export function closedLoop(options: ClosedLoopOptions): Promise<ClosedLoopResult> {
   return runInWorker<ClosedLoopResult>({ kind: "closed-loop", order: options });
 }

@@ -43,7 +43,7 @@ export type OverloadFigures = {
 
 export type MemberMemory = {
   readonly name: string;
-  /** Resident memory: before the load, and the most in its first and second half. */
+  /** Resident memory before the load. The next two fields are the peaks in the first and second half of the load. */
   readonly idleMiB: number;
   readonly firstHalfMiB: number;
   readonly secondHalfMiB: number;
@@ -67,13 +67,13 @@ export async function measureOverload(
   const probeOptions = { perSecond: statusPerSecond, timeoutMs: overload.timeoutMs };
   await closedLoop({ targets, connections: warmUpConnections, seconds: warmUp });
   const statusIdle = await probe({ urls, ...probeOptions, seconds: idleSeconds });
-  const idle = subject.members.map(readRssMiB);
+  const idleMemoryMiB = subject.members.map(readRssMiB);
   const capacity = await closedLoop({ targets, ...capacityLoad });
   const perSecond = times * capacity.perSecond;
-  const before = await readCounter(urls);
+  const counterBefore = await readCounter(urls);
   const idleServer = await startIdleServer();
   const samples = sampleMemory(subject.members);
-  const [load, status, machine] = await Promise.all([
+  const [load, status, idleServerProbe] = await Promise.all([
     openLoop({ urls, perSecond, seconds, ...overload }),
     probe({ urls, ...probeOptions, seconds }),
     probe({ urls: [idleServer.url], ...probeOptions, seconds }),
@@ -83,11 +83,13 @@ export async function measureOverload(
     capacity,
     offeredPerSecond: perSecond,
     load,
-    counted: (await readCounter(urls)) - before,
+    counted: (await readCounter(urls)) - counterBefore,
     statusIdle,
     status,
-    idleServer: machine,
-    memory: samples.stop().map((row, position) => ({ ...row, idleMiB: idle[position] ?? NaN })),
+    idleServer: idleServerProbe,
+    memory: samples
+      .stop()
+      .map((row, position) => ({ ...row, idleMiB: idleMemoryMiB[position] ?? NaN })),
   };
 }
 
@@ -120,7 +122,7 @@ function sampleMemory(members: readonly Member[]) {
   };
 }
 
-/** Runs in this process, which does nothing else meanwhile. */
+/** Starts an HTTP server in this process, which is otherwise idle during the load. */
 async function startIdleServer() {
   const body = JSON.stringify({ term: 0 });
   const server = createServer((_request, response) => {

@@ -1,4 +1,4 @@
-/** Formats the figures of an overload for people. */
+/** Formats the results of the overload benchmark as text. */
 import { columns } from "../../../lib/columns.ts";
 import type { Latencies } from "../load/openLoop.ts";
 import type { OverloadFigures } from "./measure.ts";
@@ -52,8 +52,8 @@ export function formatOverload(figures: OverloadFigures): string {
 }
 
 function latencyRow(name: string, { p50, p99, max }: Latencies): string[] {
-  const fixed = (value: number) => (Number.isFinite(value) ? value.toFixed(1) : "-");
-  return [name, fixed(p50), fixed(p99), fixed(max)];
+  const formatMs = (value: number) => (Number.isFinite(value) ? value.toFixed(1) : "-");
+  return [name, formatMs(p50), formatMs(p99), formatMs(max)];
 }
 
 function formatAnswered({ answered, asked }: { answered: number; asked: number }): string {

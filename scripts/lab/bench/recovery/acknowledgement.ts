@@ -1,10 +1,12 @@
-/** What clients see after the leader has failed: they keep trying all members. */
+/**
+ * Acts as the clients after the leader has failed: keeps trying all members, and reports when requests succeed again.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { type BenchSystem, fetchJson, send } from "../subject.ts";
 
 /** A light load: one write per interval, to the members in turn. */
 const writeIntervalMs = 5;
-/** Limits how many requests wait at unresponsive members, above all the faulty one. */
+/** Limits how many requests pile up at unresponsive members, especially the faulty member. */
 const responseTimeoutMs = 2_000;
 const timeoutMs = 60_000;
 
@@ -15,14 +17,14 @@ const timeoutMs = 60_000;
  * @throws Error on timeout, or if the faulty member acknowledges a write, which it cannot have committed alone
  */
 export function waitForAcknowledgement(subject: BenchSystem, faulty: number): Promise<number> {
-  const giveUp = new AbortController();
-  let turn = 0;
+  const abortController = new AbortController();
+  let attempt = 0;
   return new Promise<number>((resolve, reject) => {
     const finish = (settle: () => void) => {
       clearInterval(timer);
       clearTimeout(deadline);
       settle();
-      giveUp.abort();
+      abortController.abort();
     };
     const onAcknowledged = (position: number) => {
       const atMs = performance.now();
@@ -31,8 +33,11 @@ export function waitForAcknowledgement(subject: BenchSystem, faulty: number): Pr
       finish(() => reject(new Error(`${name} acknowledged a write although it was cut off`)));
     };
     const timer = setInterval(() => {
-      const position = turn++ % subject.members.length;
-      const signal = AbortSignal.any([giveUp.signal, AbortSignal.timeout(responseTimeoutMs)]);
+      const position = attempt++ % subject.members.length;
+      const signal = AbortSignal.any([
+        abortController.signal,
+        AbortSignal.timeout(responseTimeoutMs),
+      ]);
       void send(subject.write(position), signal).then((acknowledged) => {
         if (acknowledged) onAcknowledged(position);
       });
@@ -51,10 +56,12 @@ export function waitForAcknowledgement(subject: BenchSystem, faulty: number): Pr
  * @throws Error on timeout
  */
 export async function writeNewest(subject: BenchSystem, faulty: number): Promise<number> {
-  const others = subject.members.map((_, position) => position).filter((each) => each !== faulty);
-  const untilMs = performance.now() + timeoutMs;
-  for (let turn = 0; performance.now() < untilMs; turn++) {
-    const target = subject.write(others[turn % others.length] ?? 0);
+  const healthyPositions = subject.members
+    .map((_, position) => position)
+    .filter((each) => each !== faulty);
+  const deadlineMs = performance.now() + timeoutMs;
+  for (let attempt = 0; performance.now() < deadlineMs; attempt++) {
+    const target = subject.write(healthyPositions[attempt % healthyPositions.length] ?? 0);
     const response = await fetchJson(target, AbortSignal.timeout(responseTimeoutMs));
     if (response !== null) return subject.writePosition(response);
     await delay(writeIntervalMs);
@@ -63,7 +70,7 @@ export async function writeNewest(subject: BenchSystem, faulty: number): Promise
 }
 
 /**
- * Resolves once a member's own read shows the write at `newest`.
+ * Resolves once a local read at the member shows the write whose position in the history is `newest`.
  *
  * @throws Error on timeout
  */
@@ -71,8 +78,8 @@ export async function waitUntilVisible(
   subject: BenchSystem,
   { position, newest }: { readonly position: number; readonly newest: number },
 ): Promise<void> {
-  const untilMs = performance.now() + timeoutMs;
-  while (performance.now() < untilMs) {
+  const deadlineMs = performance.now() + timeoutMs;
+  while (performance.now() < deadlineMs) {
     const target = subject.localRead(position);
     const response = await fetchJson(target, AbortSignal.timeout(responseTimeoutMs));
     if (response !== null && subject.visiblePosition(response) >= newest) return;

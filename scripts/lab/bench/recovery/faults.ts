@@ -1,4 +1,4 @@
-/** The ways to lose a leader. Each is injected in the same way into every system under test. */
+/** The faults that take a leader down. Each is injected in the same way into every system under test. */
 import { waitUntilStopped } from "../../../lib/stopped.ts";
 import type { BenchSystem } from "../subject.ts";
 

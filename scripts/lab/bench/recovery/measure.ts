@@ -1,4 +1,6 @@
-/** How long the loss of a leader affects clients, and the member itself once it is back. */
+/**
+ * Measures how long a leader failure interrupts clients, and how long the failed member takes to catch up afterwards.
+ */
 import type { BenchSystem } from "../subject.ts";
 import { waitForAcknowledgement, waitUntilVisible, writeNewest } from "./acknowledgement.ts";
 import { type Fault, faults } from "./faults.ts";
@@ -6,7 +8,7 @@ import { type Fault, faults } from "./faults.ts";
 export type Recovery = {
   /** From the fault to the first acknowledgement of a write that was sent after it. */
   readonly unavailableMs: number;
-  /** From the heal until a read at the member itself shows the newest acknowledged write. */
+  /** The catch-up time: from healing the fault until a local read at the member shows the newest acknowledged write. */
   readonly wholeMs: number;
 };
 
@@ -40,7 +42,7 @@ export async function measureRecovery(subject: BenchSystem, fault: Fault): Promi
   return { unavailableMs: acknowledgedMs - injectedMs, wholeMs: visibleMs - healedMs };
 }
 
-/** Measures each fault `times` times, with the subjects in turns. */
+/** Measures each fault `times` times, alternating between the systems under test. */
 export async function measureRecoveries(
   subjects: readonly BenchSystem[],
   times: number,
@@ -48,18 +50,22 @@ export async function measureRecoveries(
 ): Promise<readonly Recoveries[]> {
   const measured: Recoveries[] = [];
   for (const fault of faults) {
-    const lists = subjects.map((): Recovery[] => []);
-    for (let each = 0; each < times; each++) {
+    const recoveriesBySubject = subjects.map((): Recovery[] => []);
+    for (let round = 0; round < times; round++) {
       for (const [position, subject] of subjects.entries()) {
         const recovery = await measureRecovery(subject, fault);
-        lists[position]?.push(recovery);
+        recoveriesBySubject[position]?.push(recovery);
         const { unavailableMs, wholeMs } = recovery;
-        const [unavailable, whole] = [unavailableMs.toFixed(0), wholeMs.toFixed(0)];
-        log(`${subject.name}, ${fault.name}: ${unavailable} ms, recovered after ${whole} ms`);
+        const [unavailable, recovered] = [unavailableMs.toFixed(0), wholeMs.toFixed(0)];
+        log(`${subject.name}, ${fault.name}: ${unavailable} ms, recovered after ${recovered} ms`);
       }
     }
     for (const [position, { name }] of subjects.entries()) {
-      measured.push({ fault: fault.name, subject: name, recoveries: lists[position] ?? [] });
+      measured.push({
+        fault: fault.name,
+        subject: name,
+        recoveries: recoveriesBySubject[position] ?? [],
+      });
     }
   }
   return measured;

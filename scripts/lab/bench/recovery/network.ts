@@ -14,11 +14,11 @@ export type PeerNetwork = {
   /** The port that each member advertises to the others, by position. */
   readonly ports: readonly number[];
   /**
-   * Stops everything between that member and the others, without telling them. Bytes wait where a
-   * real network would send them again.
+   * Silently blocks all traffic between that member and the other members. The proxy buffers the bytes that a real
+   * network would retransmit.
    */
   isolate(position: number): void;
-  /** Opens all links. The waiting bytes pass, in order. */
+  /** Restores all links. The buffered bytes are delivered in order. */
   heal(): void;
   close(): Promise<void>;
 };
@@ -26,13 +26,13 @@ export type PeerNetwork = {
 export type PeerNetworkOptions = {
   /** The members' names, by position. */
   readonly names: readonly string[];
-  /** Where a member listens behind the proxy. */
+  /** Returns the port on which a member listens behind the proxy. */
   readonly listensAt: (position: number) => number;
-  /** The processes that run now, members and others. */
+  /** Returns the running processes, including those that are not members. */
   readonly processes: () => readonly { readonly name: string; readonly pid: number }[];
 };
 
-/** @throws StartError if the system cannot tell which member dials */
+/** @throws StartError if this operating system cannot show which member opened a connection */
 export async function openPeerNetwork(options: PeerNetworkOptions): Promise<PeerNetwork> {
   const { names, listensAt, processes } = options;
   if (!canFindSocketOwners)

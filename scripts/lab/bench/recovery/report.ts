@@ -5,7 +5,10 @@ import type { Recoveries, Recovery } from "./measure.ts";
 
 export type RecoveryFigures = {
   readonly times: number;
-  /** For each fault, the subject that the other is compared with comes first. */
+  /**
+   * For each fault, the results of the main system under test come first, and those of the system that it is compared
+   * with follow.
+   */
   readonly measured: readonly Recoveries[];
 };
 
@@ -32,13 +35,15 @@ function toRow({ fault, subject, recoveries }: Recoveries): readonly string[] {
 
 function formatComparison(measured: readonly Recoveries[]): readonly string[] {
   const ours = measured.filter(({ subject }) => subject === measured[0]?.subject);
-  const rows = ours.flatMap((our) => {
-    const their = measured.find(
-      ({ fault, subject }) => fault === our.fault && subject !== our.subject,
+  const rows = ours.flatMap((ourResult) => {
+    const otherResult = measured.find(
+      ({ fault, subject }) => fault === ourResult.fault && subject !== ourResult.subject,
     );
-    if (their === undefined) return [];
-    const ratios = measures.map((measure) => median(our, measure) / median(their, measure));
-    return [[our.fault, ...ratios.map((ratio) => `${ratio.toFixed(2)}×`)]];
+    if (otherResult === undefined) return [];
+    const ratios = measures.map(
+      (measure) => median(ourResult, measure) / median(otherResult, measure),
+    );
+    return [[ourResult.fault, ...ratios.map((ratio) => `${ratio.toFixed(2)}×`)]];
   });
   if (rows.length === 0) return [];
   const title = `${ours[0]?.subject} relative to the other, medians`;

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { CallError, openChannel, statuses } from "../load/etcd/channel.ts";
 
 export type Caller = {
-  /** @throws CallError if the call is refused for good, or still fails after `retryForMs` */
+  /** @throws CallError if the call fails with a permanent error, or still fails after `retryForMs` */
   call(message: Uint8Array): Promise<Buffer>;
   close(): void;
 };
@@ -42,7 +42,7 @@ export function openCaller({ url, path, onRetry }: Destination): Caller {
 function isTemporary(error: unknown): error is CallError {
   if (!(error instanceof CallError)) return false;
   const { status, message } = error;
-  // A full store has the same status as too many requests.
+  // Check the message, because a full store returns the same status code as too many requests.
   return (
     status === statuses.unavailable ||
     status === statuses.deadlineExceeded ||

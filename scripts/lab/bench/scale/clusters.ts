@@ -15,22 +15,22 @@ export type Cluster = GrowingSubject & { readonly side: Side };
 
 export type ClustersOptions = {
   readonly withOurs: boolean;
-  /** The program etcd; null: no cluster of etcd is started. */
+  /** The path of the etcd binary, or null to start no etcd cluster. */
   readonly etcd: string | null;
   readonly adaptNode: AdaptNode;
   readonly dataDir: string;
-  /** Gets the members' logs after a failure. */
+  /** The folder to which the members' logs are copied after a failure. */
   readonly logDir: string;
   readonly signal: AbortSignal;
 };
 
 /**
- * By default etcd 3.5 refuses more than 2 GiB. It would also keep the last 100,000 entries of its log in memory and
- * replay them at a restart, and here those hold the whole store.
+ * By default, etcd 3.5 limits its store to 2 GiB. It also keeps the last 100,000 log entries in memory and replays them
+ * at a restart, and in this benchmark those entries contain the whole store.
  */
 const etcdFlags = { "quota-backend-bytes": String(8 * 1_024 ** 3), "snapshot-count": "10000" };
 
-/** @throws Error that names the members that have ended, and where their logs are kept */
+/** @throws Error that names the members that have exited, and the folder with their logs */
 export async function withClusters(
   options: ClustersOptions,
   work: (clusters: readonly Cluster[]) => Promise<void>,
@@ -53,21 +53,27 @@ export async function withClusters(
     await Promise.race([work(clusters), rejectOnAbort(signal)]);
   } catch (error) {
     signal.throwIfAborted();
-    const ended = clusters
+    const exitedMembers = clusters
       .flatMap(({ members }) => members)
       .filter((member) => member.pid() === null);
-    const endings = ended.map(({ name }) => `${name} has ended`);
+    const exitMessages = exitedMembers.map(({ name }) => `${name} has ended`);
     await copyLogs(dataDir, logDir);
-    throw new Error([describeError(error), ...endings, `the logs are in ${logDir}`].join("; "), {
-      cause: error,
-    });
+    throw new Error(
+      [describeError(error), ...exitMessages, `the logs are in ${logDir}`].join("; "),
+      {
+        cause: error,
+      },
+    );
   } finally {
     await Promise.all(clusters.map((cluster) => cluster.stop()));
     rmSync(dataDir, { recursive: true, force: true });
   }
 }
 
-/** The steps of each start would bury the results. Only lines about a process that ended name its log. */
+/**
+ * Prints only the messages about a process that exited, which are the only ones that name a log file. Start-up progress
+ * would bury the results.
+ */
 function reportExits(line: string): void {
   if (line.includes(".log")) printError(line);
 }

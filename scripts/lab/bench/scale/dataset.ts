@@ -1,12 +1,15 @@
-/** The keys and values of a large store. Each value follows from its key, so that all can be verified and none is kept. */
+/**
+ * The keys and values of a large store. Each value is derived from its key, so all values can be verified without
+ * keeping them in memory.
+ */
 import { randomBytes } from "node:crypto";
 import { type Bytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import type { StoreSize } from "./plan.ts";
 
 export type Dataset = StoreSize & {
-  /** The index of the key that is loaded `nth`. Each index comes once, in scattered order. */
+  /** The index of the `nth` key to be loaded. Each index occurs once, in scattered order. */
   loadedAt(nth: number): number;
-  /** The same for the overwrites, in another order. */
+  /** The index of the `nth` key to be overwritten. The order differs from the load order. */
   overwrittenAt(nth: number): number;
   loadedValue(index: number): Bytes;
   /** The value after all overwrites. */
@@ -15,11 +18,11 @@ export type Dataset = StoreSize & {
 
 const prefix = "scale/";
 const keyBytes = 32;
-/** Larger than any number of keys, so that their multiples reach every index. */
+/** The primes are larger than any key count, so their multiples modulo the key count reach every index. */
 const primes = { load: 15_485_863, overwrite: 32_452_843 };
 const noiseBytes = 1_048_576;
 
-/** Keys sort as their indexes do. */
+/** Returns the key with this index. Keys sort in the same order as their indexes. */
 export function keyAt(index: number): Bytes {
   return toBytes(prefix + String(index).padStart(keyBytes - prefix.length, "0"));
 }
@@ -31,7 +34,7 @@ export function createDataset(size: StoreSize): Dataset {
   const isOverwritten = new Uint8Array(keys);
   for (let nth = 0; nth < overwrites; nth++) isOverwritten[overwrittenAt(nth)] = 1;
 
-  function valueAt(index: number, generation: number): Bytes {
+  function makeValue(index: number, generation: number): Bytes {
     const label = `${index}/${generation}/`;
     const start = ((2 * index + generation) * primes.load) % noiseBytes;
     return toBytes(label + noise.slice(start, start + valueBytes - label.length));
@@ -41,7 +44,7 @@ export function createDataset(size: StoreSize): Dataset {
     ...size,
     loadedAt: (nth) => (nth * primes.load) % keys,
     overwrittenAt,
-    loadedValue: (index) => valueAt(index, 0),
-    finalValue: (index) => valueAt(index, isOverwritten[index] ?? 0),
+    loadedValue: (index) => makeValue(index, 0),
+    finalValue: (index) => makeValue(index, isOverwritten[index] ?? 0),
   };
 }

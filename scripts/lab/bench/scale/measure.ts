@@ -1,4 +1,7 @@
-/** What each part of `bench --scale` does to running clusters. docs/performance.md describes the method. */
+/**
+ * The measurements that each part of `bench --scale` takes on running clusters. docs/performance.md describes the
+ * method.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { leaseGrantRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
@@ -46,14 +49,17 @@ export type Recorder = {
   countFailedCalls(cluster: Cluster, reason: string, count: number): void;
 };
 
-/** etcd's whole list takes minutes. Its pages get cheaper linearly, so a few give the sum. */
+/**
+ * Listing all keys takes etcd minutes. Its cost per page falls linearly, so a few pages are enough to estimate the
+ * total.
+ */
 const etcdPagesMax = 10;
 const leaseSeconds = 3_600;
-/** Both runtimes collect the garbage of the grants in the first seconds. */
+/** Both systems spend the first seconds after the grants on garbage collection. */
 const leaseSettleMs = 10_000;
 const leaseIdleMs = 20_000;
 
-/** The parts `values` and `keys`. */
+/** Measures the benchmark's `values` or `keys` part. */
 export async function measureStore(
   recorder: Recorder,
   cluster: Cluster,
@@ -93,7 +99,10 @@ async function measureList(recorder: Recorder, cluster: Cluster, dataset: Datase
   recorder.record(cluster, "keys.list", (seconds * total) / pages.length, caveat);
 }
 
-/** The part `large`. @param isLimited whether the members' memory is really limited */
+/**
+ * Measures the benchmark's `large` part.
+ * @param isLimited whether the members' memory limit is enforced
+ */
 export async function measureEndurance(
   recorder: Recorder,
   cluster: Cluster,
@@ -119,7 +128,7 @@ export async function measureEndurance(
       announce(cluster, `verifying values at ${name}`);
       const isNew = position === cluster.members.length - 1;
       const pages = spreadEvenly(isNew ? total : Math.ceil(total / 10), total);
-      await verifyPages(endpointAt(recorder, cluster, position), dataset, pages);
+      await verifyPages(getEndpoint(recorder, cluster, position), dataset, pages);
     }
     // Fails if a member ends before it has finished its work in the background.
     await waitUntilIdle(recorder, cluster);
@@ -128,7 +137,7 @@ export async function measureEndurance(
   record(cluster, "large.verified", dataset.keys, isLimited ? null : "unlimited");
 }
 
-/** @returns overwrites a second */
+/** @returns the number of overwrites per second */
 async function fillStore(recorder: Recorder, cluster: Cluster, dataset: Dataset): Promise<number> {
   recorder.announce(cluster, `loading ${formatNumber(dataset.keys)} keys`);
   await loadKeys(await leaderEndpoint(recorder, cluster), dataset);
@@ -145,19 +154,19 @@ export async function measureWatchers(
 ): Promise<void> {
   const { sizes, seconds, warmUpSeconds } = recorder;
   await warmUp(clusters, warmUpSeconds);
-  const opened: Watchers[] = [];
+  const openedWatchers: Watchers[] = [];
   try {
     for (const cluster of clusters) {
       recorder.announce(cluster, `opening ${formatNumber(sizes.watchers)} watchers`);
       const { url } = await leaderEndpoint(recorder, cluster);
-      opened.push(await openWatchers(url, sizes.watchers));
+      openedWatchers.push(await openWatchers(url, sizes.watchers));
     }
     const measurements = await measureAlternately(clusters, {
       workload: "put",
       connections: 1,
       seconds,
     });
-    for (const watchers of opened) watchers.requireOpen();
+    for (const watchers of openedWatchers) watchers.requireOpen();
     for (const cluster of clusters) {
       recorder.record(
         cluster,
@@ -166,7 +175,7 @@ export async function measureWatchers(
       );
     }
   } finally {
-    for (const watchers of opened) watchers.close();
+    for (const watchers of openedWatchers) watchers.close();
   }
 }
 
@@ -194,12 +203,12 @@ function findMeasurement(
   cluster: Cluster,
   measurements: readonly Measurement[],
 ): Measurement {
-  const found = measurements.find(({ subject }) => subject === cluster.name);
-  if (found === undefined || found.perSecond === 0)
+  const measurement = measurements.find(({ subject }) => subject === cluster.name);
+  if (measurement === undefined || measurement.perSecond === 0)
     throw new Error(`${cluster.name} acknowledged no put`);
-  if (found.failed > 0)
-    recorder.countFailedCalls(cluster, "a put was not acknowledged", found.failed);
-  return found;
+  if (measurement.failed > 0)
+    recorder.countFailedCalls(cluster, "a put was not acknowledged", measurement.failed);
+  return measurement;
 }
 
 export async function measureLeases(
@@ -231,10 +240,10 @@ async function waitUntilIdle(recorder: Recorder, cluster: Cluster): Promise<void
 }
 
 async function leaderEndpoint(recorder: Recorder, cluster: Cluster): Promise<Endpoint> {
-  return endpointAt(recorder, cluster, await awaitLeader(cluster));
+  return getEndpoint(recorder, cluster, await awaitLeader(cluster));
 }
 
-function endpointAt(recorder: Recorder, cluster: Cluster, position: number): Endpoint {
+function getEndpoint(recorder: Recorder, cluster: Cluster, position: number): Endpoint {
   return {
     url: cluster.urls[position] ?? "",
     onRetry: (reason) => recorder.countFailedCalls(cluster, reason, 1),

@@ -1,4 +1,4 @@
-/** Restarts and adds members, and reads what their processes use. */
+/** Restarts and adds members, and reads the CPU and memory usage of their processes. */
 import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { rangeRequest, rangeResponse } from "../../../../node/src/stateMachine/etcd/schema.ts";
@@ -11,17 +11,17 @@ import type { BenchSystem, GrowingSubject } from "../subject.ts";
 import { readUsages } from "../throughput.ts";
 import { keyAt } from "./dataset.ts";
 
-/** From the start of a member's process until it serves. */
+/** The time from the start of a member's process until it serves requests. */
 export type StartCost = { readonly wallSeconds: number; readonly cpuSeconds: number };
 
 const serveTimeoutMs = 600_000;
 const leaderTimeoutMs = 60_000;
-/** A member may hold a read that it got too early, so a new one is sent after this time. */
+/** A member may leave a read unanswered if it arrived too early, so a new read is sent after this time. */
 const readTimeoutMs = 1_000;
 const readPauseMs = 50;
 const sampleEveryMs = 100;
-/** A member is idle if it takes less than this share of a core for this long. */
-const idle = { share: 0.1, forMs: 1_000, timeoutMs: 60_000 };
+/** A member is idle if it uses less than `share` of a core for `forMs`. */
+const idleThreshold = { share: 0.1, forMs: 1_000, timeoutMs: 60_000 };
 
 /** @returns the position of the leader, once there is one */
 export async function awaitLeader(subject: BenchSystem): Promise<number> {
@@ -71,13 +71,14 @@ async function servesRead(url: string): Promise<boolean> {
 }
 
 /**
- * Waits until no member works in the background any more, as it does to build its Merkle tree.
+ * Waits until all members have finished their background work, such as building the Merkle tree.
  *
  * @returns false if a member is still busy after a minute
  */
 export function becomesIdle(subject: BenchSystem): Promise<boolean> {
-  const isIdle = async () => (await measureBusiestCpuShare(subject, idle.forMs)) < idle.share;
-  return pollUntil(isIdle, idle.timeoutMs);
+  const isIdle = async () =>
+    (await measureBusiestCpuShare(subject, idleThreshold.forMs)) < idleThreshold.share;
+  return pollUntil(isIdle, idleThreshold.timeoutMs);
 }
 
 /** @returns the share of a core that the busiest member takes during the next `durationMs` */
@@ -89,18 +90,18 @@ export async function measureBusiestCpuShare(
     subject.members.map((_, position) => readUsage(subject, position).cpuSeconds);
   const [before, startedMs] = [cpuSeconds(), performance.now()];
   await delay(durationMs);
-  const spent = cpuSeconds().map((seconds, position) => seconds - (before[position] ?? 0));
-  return (1_000 * Math.max(...spent)) / (performance.now() - startedMs);
+  const cpuSecondsUsed = cpuSeconds().map((seconds, position) => seconds - (before[position] ?? 0));
+  return (1_000 * Math.max(...cpuSecondsUsed)) / (performance.now() - startedMs);
 }
 
-/** @returns the most anonymous memory that any member had while `work` ran, in MiB */
+/** @returns the peak anonymous memory of any member while `work` ran, in MiB */
 export async function measurePeakMemory(
   subject: BenchSystem,
   work: () => Promise<void>,
 ): Promise<number> {
   let peakMiB = 0;
   const sample = () => {
-    // A process that is just ending has no figure for its memory.
+    // A process that is exiting reports no memory usage.
     peakMiB = Math.max(peakMiB, ...readUsages(subject).map((usage) => usage?.anonymousMiB || 0));
   };
   const timer = setInterval(sample, sampleEveryMs);

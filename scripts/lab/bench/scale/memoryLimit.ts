@@ -1,6 +1,6 @@
 /**
- * Limits the memory of each node as a container does: by a cgroup of its own, of version 1 or 2. The node enters its
- * cgroup before Node.js starts, because V8's heap and the store's quota follow the limit.
+ * Limits the memory of each node as a container does: with a separate cgroup (v1 or v2). The node enters its cgroup
+ * before Node.js starts, because V8's heap size and the store's quota are derived from the limit.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
@@ -54,15 +54,17 @@ export function createMemoryLimit(limitBytes: number, nodeCount: number): Memory
 }
 
 /**
- * With version 1 this is the process's own cgroup. With version 2 a cgroup that has processes cannot limit its
- * children, so it is the nearest one that passes the memory controller on.
+ * Finds the cgroup in which the nodes' cgroups can be created. With cgroup v1, this is the process's own cgroup. With
+ * v2, a cgroup that contains processes cannot limit its children, so the result is the nearest cgroup that enables the
+ * memory controller for its children.
  *
  * @param ownCgroups the content of /proc/self/cgroup
  * @param root where cgroups are mounted
  */
 export function findParentCgroup(ownCgroups: string, root: string): ParentCgroup {
-  const first = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(ownCgroups)?.[1];
-  if (first !== undefined) return { version: 1, directory: join(root, "memory", first) };
+  const version1Path = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(ownCgroups)?.[1];
+  if (version1Path !== undefined)
+    return { version: 1, directory: join(root, "memory", version1Path) };
   for (let path = /^0::(\/.*)$/m.exec(ownCgroups)?.[1] ?? "/"; ; path = dirname(path)) {
     const directory = join(root, path);
     const control = join(directory, "cgroup.subtree_control");
@@ -73,7 +75,7 @@ export function findParentCgroup(ownCgroups: string, root: string): ParentCgroup
   }
 }
 
-/** Swap is ruled out as well, where the kernel accounts for it. */
+/** Sets the memory limit. Also disables swap, if the kernel has swap accounting. */
 function setLimit(directory: string, version: 1 | 2, limitBytes: number): void {
   const [memory, swap, swapBytes] =
     version === 1

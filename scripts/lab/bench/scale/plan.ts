@@ -6,7 +6,7 @@ export type Part = (typeof parts)[number];
 export type StoreSize = {
   readonly keys: number;
   readonly valueBytes: number;
-  /** Single puts of existing keys that follow the loading. At most `keys`. */
+  /** The number of single puts to existing keys that are made after loading. At most `keys`. */
   readonly overwrites: number;
 };
 
@@ -18,7 +18,7 @@ export type Sizes = {
   readonly leases: number;
 };
 
-/** The limit of each member in the part `large`, at every size. */
+/** Each member's memory limit in the `large` part, whatever size is chosen. */
 export const memoryLimitBytes = 2 * 1_024 ** 3;
 
 /** @param factor 1 for the sizes that the goals are set for */
@@ -33,27 +33,27 @@ export function scaleSizes(factor: number): Sizes {
   };
 }
 
-/** For logs, and for the space that members reserve in advance. */
+/** Disk space for logs, and for the space that members reserve in advance. */
 const baseBytes = 1e9;
-/** Three members and a new one. */
+/** The number of copies of the store: three initial members and one that is added. */
 const copies = 4;
-/** What a member keeps beside each value: its key, revisions and hashes. */
+/** The bytes that a member stores with each value: its key, revisions and hashes. */
 const overheadBytes = 100;
-/** Bytes on disk for each byte written. etcd takes the most, and does not run the part `large`. */
+/** Bytes on disk for each byte written. etcd has the higher factor, but it does not run the `large` part. */
 const amplification = { values: 2.5, keys: 2.5, large: 1.5 } as const;
 
 /**
- * Each part removes its data before the next begins, so the largest one counts.
+ * Each part removes its data before the next begins, so only the largest part has to fit.
  *
  * @returns why the parts do not fit on the disk; null if they do
  */
 export function checkDiskSpace(
-  chosen: readonly Part[],
+  chosenParts: readonly Part[],
   sizes: Sizes,
   freeBytes: number,
 ): string | null {
   const bytesNeeded = (part: Part) => baseBytes + storeBytes(part, sizes);
-  const [largest] = chosen.toSorted((a, b) => bytesNeeded(b) - bytesNeeded(a));
+  const [largest] = chosenParts.toSorted((a, b) => bytesNeeded(b) - bytesNeeded(a));
   if (largest === undefined || bytesNeeded(largest) <= freeBytes) return null;
   const formatGb = (bytes: number) => `${(bytes / 1e9).toFixed(1)} GB`;
   return (

@@ -1,4 +1,4 @@
-/** Compares the figures of `bench --scale` with their goals, and formats them for people. */
+/** Compares the figures of `bench --scale` with their goals, and formats them as a table. */
 import { columns } from "../../../lib/columns.ts";
 import { type Part, scaleSizes } from "./plan.ts";
 import {
@@ -16,7 +16,10 @@ export type Figure = {
   readonly row: RowId;
   readonly side: Side;
   readonly value: number;
-  /** An estimate is scaled from a sample. An unlimited figure lacks the memory limit that its goal is set for. */
+  /**
+   * `estimate`: the figure is extrapolated from a sample. `unlimited`: it was measured without the memory limit that
+   * its goal assumes.
+   */
   readonly caveat: "estimate" | "unlimited" | null;
 };
 
@@ -26,7 +29,7 @@ export type Row = RowDefinition & {
   readonly ours: number | null;
   readonly etcd: number | null;
   readonly isEtcdEstimated: boolean;
-  /** Ours divided by etcd's. */
+  /** The dstack-cluster figure divided by the etcd figure. */
   readonly ratio: number | null;
   /** null: there is no goal, or the figures cannot show whether it is met. */
   readonly isMet: boolean | null;
@@ -38,7 +41,7 @@ export type ScaleFigures = {
   readonly size: number;
   readonly rows: readonly Row[];
   readonly failures: readonly Failure[];
-  /** What a reader must know to judge the figures. */
+  /** Caveats that a reader needs in order to judge the figures. */
   readonly notes: readonly string[];
 };
 
@@ -54,19 +57,19 @@ export function compareFigures(
     .map(([id, definition]) => {
       const findFigure = (side: Side) =>
         figures.find((each) => each.row === id && each.side === side);
-      const [our, their] = [findFigure("ours"), findFigure("etcd")];
-      const [ours, etcd] = [our?.value ?? null, their?.value ?? null];
+      const [ourFigure, etcdFigure] = [findFigure("ours"), findFigure("etcd")];
+      const [ours, etcd] = [ourFigure?.value ?? null, etcdFigure?.value ?? null];
       const ratio = ours === null || etcd === null || etcd === 0 ? null : ours / etcd;
       const { goal } = definition;
       const compared = goal?.of === "ratio" ? ratio : ours;
-      const canJudge = goal !== null && compared !== null && our?.caveat !== "unlimited";
-      const isMet = canJudge ? meets(compared, goal) : null;
-      const isEtcdEstimated = their?.caveat === "estimate";
+      const canJudge = goal !== null && compared !== null && ourFigure?.caveat !== "unlimited";
+      const isMet = canJudge ? meetsGoal(compared, goal) : null;
+      const isEtcdEstimated = etcdFigure?.caveat === "estimate";
       return { id, ...definition, ours, etcd, isEtcdEstimated, ratio, isMet };
     });
 }
 
-function meets(value: number, { is, bound }: Goal): boolean {
+function meetsGoal(value: number, { is, bound }: Goal): boolean {
   if (is === "below") return value < bound;
   return is === "at most" ? value <= bound : value >= bound;
 }
@@ -77,9 +80,9 @@ export function formatScale({ size, rows, failures, notes }: ScaleFigures): stri
     ["", "ours", "etcd", "ratio", "goal", ""],
     ...rows.map(toCells),
   ]);
-  const table = rows.flatMap(({ part }, at) => {
-    const title = rows[at - 1]?.part === part ? [] : [`${part}: ${describePart(part, sizes)}`];
-    return [...title, lines[at] ?? ""];
+  const table = rows.flatMap(({ part }, index) => {
+    const title = rows[index - 1]?.part === part ? [] : [`${part}: ${describePart(part, sizes)}`];
+    return [...title, lines[index] ?? ""];
   });
   const hasEstimate = rows.some((row) => row.isEtcdEstimated);
   return [
@@ -102,13 +105,13 @@ function toCells({
   isMet,
 }: Row): readonly string[] {
   const cell = (value: number | null) => (value === null ? "-" : formatNumber(value, digits));
-  const about = isEtcdEstimated ? "~" : "";
+  const estimateMark = isEtcdEstimated ? "~" : "";
   const verdict = isMet ? "met" : "missed";
   return [
     `  ${label}`,
     cell(ours),
-    about + cell(etcd),
-    ratio === null ? "-" : `${about}${ratio.toFixed(ratio < 0.2 ? 3 : 2)}×`,
+    estimateMark + cell(etcd),
+    ratio === null ? "-" : `${estimateMark}${ratio.toFixed(ratio < 0.2 ? 3 : 2)}×`,
     goal === null ? "" : describeGoal(goal),
     isMet === null ? "" : verdict,
   ];

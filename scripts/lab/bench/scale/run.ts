@@ -1,4 +1,7 @@
-/** Runs the chosen parts of `bench --scale` one after another. A part that fails keeps its figures so far. */
+/**
+ * Runs the chosen parts of `bench --scale` one after another. If a part fails, the figures that it has measured so far
+ * are kept.
+ */
 import { statfsSync } from "node:fs";
 import { join } from "node:path";
 import { describeError, StartError } from "../../../lib/failure.ts";
@@ -29,24 +32,24 @@ export type ScaleOptions = {
   /** Duration of each round of puts. */
   readonly seconds: number;
   readonly warmUp: number;
-  /** The program etcd; null: this cluster is measured alone. */
+  /** The path of the etcd binary, or null to measure only dstack-cluster. */
   readonly etcd: string | null;
   readonly dataDir: string;
-  /** Gets the members' logs of parts that fail. */
+  /** The folder to which the members' logs are copied if a part fails. */
   readonly logDir: string;
   readonly signal: AbortSignal;
 };
 
-/** Runs `work` on fresh clusters, and notes its failure instead of throwing. */
+/** Runs `work` on fresh clusters, and records a failure instead of throwing it. */
 type Attempt = (
-  choice: Partial<ClustersOptions>,
+  overrides: Partial<ClustersOptions>,
   work: (clusters: readonly Cluster[]) => Promise<void>,
 ) => Promise<void>;
 
-/** Three members and a new one. */
+/** Three initial members and one that is added. */
 const nodeCountMax = 4;
 
-/** @throws StartError if the disk is too small; the signal's reason */
+/** @throws StartError if there is not enough disk space, or the signal's reason if the run is aborted */
 export async function runScale(options: ScaleOptions): Promise<ScaleFigures> {
   const { parts, size, etcd, dataDir } = options;
   const { bavail, bsize } = statfsSync(dataDir);
@@ -98,10 +101,10 @@ async function runPart(part: Part, options: ScaleOptions): Promise<ScaleFigures>
     logDir: join(options.logDir, part),
     signal,
   };
-  const attempt: Attempt = (choice, work) =>
-    withClusters({ ...defaults, ...choice }, work).catch((error: unknown) => {
+  const attempt: Attempt = (overrides, work) =>
+    withClusters({ ...defaults, ...overrides }, work).catch((error: unknown) => {
       signal.throwIfAborted();
-      const subject = choice.withOurs === false ? "etcd: " : "";
+      const subject = overrides.withOurs === false ? "etcd: " : "";
       failures.push({ part, reason: subject + describeError(error) });
     });
   await measurePart(part, recorder, attempt, etcd !== null);

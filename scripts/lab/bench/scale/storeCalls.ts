@@ -46,7 +46,10 @@ export function overwriteKeys(endpoint: Endpoint, dataset: Dataset): Promise<voi
   });
 }
 
-/** @returns `count` of the numbers below `total`, each from the middle of an equal share; all if there are no more */
+/**
+ * @returns `count` evenly spaced numbers below `total`, each from the middle of its interval; all numbers below `total`
+ * if `count` is at least `total`
+ */
 export function spreadEvenly(count: number, total: number): readonly number[] {
   const length = Math.min(count, total);
   return Array.from({ length }, (_, nth) => Math.floor(((nth + 0.5) * total) / length));
@@ -103,9 +106,9 @@ function checkPage(dataset: Dataset, page: number, kvs: RangeResponse["kvs"]): v
   const first = page * keysPerPage(dataset);
   const end = Math.min(first + keysPerPage(dataset), dataset.keys);
   for (let index = first; index < end; index++) {
-    const [key, found] = [keyAt(index), kvs[index - first]];
-    if (found?.key !== key) throw new Error(`the key ${key} is missing`);
-    if (found.value !== dataset.finalValue(index)) {
+    const [key, keyValue] = [keyAt(index), kvs[index - first]];
+    if (keyValue?.key !== key) throw new Error(`the key ${key} is missing`);
+    if (keyValue.value !== dataset.finalValue(index)) {
       throw new Error(`the key ${key} does not have the value that was written last`);
     }
   }

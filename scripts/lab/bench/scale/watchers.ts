@@ -1,4 +1,4 @@
-/** Watchers of keys that nobody writes, each on a key of its own. */
+/** Opens idle watchers. Each watches a different key, which nobody writes. */
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import {
   watchCreateRequest,
@@ -18,7 +18,7 @@ export type Watchers = {
   close(): void;
 };
 
-/** Their requests fit into one frame. */
+/** The create requests for this many watchers fit into one HTTP/2 frame. */
 const watchersPerStream = 100;
 const createTimeoutMs = 60_000;
 

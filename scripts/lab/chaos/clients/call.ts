@@ -1,4 +1,4 @@
-/** One HTTP call of a client, and what the client may conclude from how it ended. */
+/** Makes one HTTP call for a client, and classifies the outcome as ok, definitely failed, or unknown. */
 import { Agent, request } from "node:http";
 
 export type Call = {
@@ -15,8 +15,8 @@ export type Reply =
   | { readonly outcome: "failed" | "unknown"; readonly error: string; readonly body?: unknown };
 
 const agent = new Agent({ keepAlive: true, maxSockets: Number.POSITIVE_INFINITY });
-/** Errors of a connection that was never made, so that nothing was sent. */
-const neverSent = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"];
+/** Error codes that mean the connection was never established, so nothing was sent. */
+const connectErrorCodes = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"];
 
 export function call({ url, method, headers, body, timeoutMs }: Call): Promise<Reply> {
   return new Promise((resolve) => {
@@ -25,7 +25,7 @@ export function call({ url, method, headers, body, timeoutMs }: Call): Promise<R
     const outgoing = request(url, { method, agent, headers: { ...headers, ...length }, signal });
     outgoing.on("error", (error: NodeJS.ErrnoException) => {
       const code = error.code ?? error.message;
-      const outcome = neverSent.includes(code) ? "failed" : "unknown";
+      const outcome = connectErrorCodes.includes(code) ? "failed" : "unknown";
       resolve({ outcome, error: signal.aborted ? "client.timeout" : code });
     });
     outgoing.on("response", (response) => {
@@ -42,13 +42,13 @@ export function call({ url, method, headers, body, timeoutMs }: Call): Promise<R
 
 /** @param text a problem document (RFC 9457) unless `status` is 200 */
 function parseReply(status: number, text: Buffer): Reply {
-  const body = parse(text.toString("utf8"));
+  const body = parseJsonOrNull(text.toString("utf8"));
   if (status === 200 && body !== null) return { outcome: "ok", body };
   const { code = `http.${status}`, outcome } = (body ?? {}) as { code?: string; outcome?: string };
   return { outcome: outcome === "definite" ? "failed" : "unknown", error: code, body };
 }
 
-function parse(text: string): unknown {
+function parseJsonOrNull(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -38,7 +38,7 @@ const retryPauseMs = 30;
 /** An increment that is not acknowledged within this time is abandoned, with an unknown outcome. */
 const callTimeoutMs = 20_000;
 /** The share of each kind of operation. */
-const mix: readonly (readonly [OperationKind | "keyless", number])[] = [
+const operationMix: readonly (readonly [OperationKind | "keyless", number])[] = [
   ["increment", 0.55],
   ["keyless", 0.1],
   ["repeat", 0.05],
@@ -49,34 +49,38 @@ const responseSchema = z.object({ value: z.number(), term: z.number(), index: z.
 
 export async function runClient(options: ClientOptions): Promise<void> {
   const { random, signal, pauseMs } = options;
-  let last: PlannedOperation | null = null;
+  let lastIncrement: PlannedOperation | null = null;
   let node = random.integer(0, options.nodes.length - 1);
   while (!signal.aborted) {
     if (random.chance(0.3)) node = random.integer(0, options.nodes.length - 1);
-    const planned = drawOperation(options, last);
-    const done = await execute(options, planned, node);
-    if (done.outcome === "ok" && done.kind === "increment" && done.key !== null) last = planned;
-    node = done.outcome === "ok" ? done.node : (done.node + 1) % options.nodes.length;
-    const ms = done.outcome === "ok" ? pauseMs * 2 * random.float() : retryPauseMs;
+    const planned = drawOperation(options, lastIncrement);
+    const operation = await execute(options, planned, node);
+    if (operation.outcome === "ok" && operation.kind === "increment" && operation.key !== null)
+      lastIncrement = planned;
+    node =
+      operation.outcome === "ok" ? operation.node : (operation.node + 1) % options.nodes.length;
+    const ms = operation.outcome === "ok" ? pauseMs * 2 * random.float() : retryPauseMs;
     await delay(ms, undefined, { signal }).catch(() => undefined);
   }
 }
 
 function drawOperation(
   { random, recorder }: ClientOptions,
-  last: PlannedOperation | null,
+  lastIncrement: PlannedOperation | null,
 ): PlannedOperation {
-  let at = random.float();
-  const [kind] = mix.find(([, share]) => {
-    at -= share;
-    return at < 0;
+  let remainingShare = random.float();
+  const [kind] = operationMix.find(([, share]) => {
+    remainingShare -= share;
+    return remainingShare < 0;
   }) ?? ["read"];
   switch (kind) {
     case "read":
     case "local-read":
       return { kind, by: null, key: null };
     case "repeat":
-      return last === null ? { kind: "read", by: null, key: null } : { ...last, kind };
+      return lastIncrement === null
+        ? { kind: "read", by: null, key: null }
+        : { ...lastIncrement, kind };
     case "keyless":
       return { kind: "increment", by: recorder.nextId(), key: null };
     default: {
@@ -86,19 +90,23 @@ function drawOperation(
   }
 }
 
-/** Sends one increment with a key to that node. */
+/** Sends one increment with an idempotency key to the given node. */
 export async function incrementOnce(options: Caller, node: number): Promise<void> {
   const by = options.recorder.nextId();
   await execute(options, { kind: "increment", by, key: `chaos-${by}` }, node);
 }
 
-async function execute(options: Caller, planned: PlannedOperation, at: number): Promise<Operation> {
+async function execute(
+  options: Caller,
+  planned: PlannedOperation,
+  firstNode: number,
+): Promise<Operation> {
   const { recorder, client } = options;
   const [id, invokedNs] = [recorder.nextId(), recorder.nowNs()];
   const { node, askedNs, attempts, reply, mayHaveApplied } = await sendWithRetries(
     options,
     planned,
-    at,
+    firstNode,
   );
   const response = reply.outcome === "ok" ? responseSchema.parse(reply.body) : null;
   const operation: Operation = {
@@ -123,16 +131,16 @@ async function execute(options: Caller, planned: PlannedOperation, at: number): 
 async function sendWithRetries(
   options: Caller,
   planned: PlannedOperation,
-  at: number,
+  firstNode: number,
 ): Promise<AttemptsResult> {
   const { nodes, recorder } = options;
-  const until = performance.now() + callTimeoutMs;
-  let node = at;
+  const deadlineMs = performance.now() + callTimeoutMs;
+  let node = firstNode;
   let mayHaveApplied = false;
   for (let attempts = 1; ; attempts += 1) {
     const askedNs = recorder.nowNs();
     const reply = await call(toCall(planned, nodes[node]?.url ?? ""));
-    const isLastAttempt = planned.key === null || performance.now() > until;
+    const isLastAttempt = planned.key === null || performance.now() > deadlineMs;
     if (reply.outcome === "ok" || isLastAttempt)
       return { node, askedNs, attempts, reply, mayHaveApplied };
     mayHaveApplied ||= reply.outcome === "unknown";

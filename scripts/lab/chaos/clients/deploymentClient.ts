@@ -59,12 +59,12 @@ export function startDeploymentClient(options: Options): DeploymentClient {
       if (!(await deployed)) unasked.add("deployment");
       await pollUntil(isComplete, settledWithinMs);
       const running = (await workloads.containers()).length;
-      const isGone = async () => {
+      const tryRemove = async () => {
         const reply = await callWithFailover(nodes, { method: "DELETE", path, body: null });
         if (reply !== null) unasked.delete("removal");
         return (await workloads.left()).length === 0;
       };
-      await pollUntil(isGone, settledWithinMs);
+      await pollUntil(tryRemove, settledWithinMs);
       const left = await workloads.left();
       // The response to the removal may have been lost: a service that ran and is gone was removed.
       if (running > 0 && left.length === 0) unasked.delete("removal");
@@ -73,7 +73,10 @@ export function startDeploymentClient(options: Options): DeploymentClient {
   };
 }
 
-/** Tries until a member accepts it: before the first fault, there may be no leader either. @returns whether one did */
+/**
+ * Retries until a member accepts the deployment, because there may be no leader even before the first fault.
+ * @returns whether a member accepted it
+ */
 async function deploy({ nodes, workloads, signal }: Options): Promise<boolean> {
   const spec = {
     name: workloads.name,
@@ -102,10 +105,10 @@ async function pollReplicas(
   let urls: readonly string[] = [];
   while (!signal.aborted) {
     const atNs = nowNs();
-    const first = await findRespondingReplica(urls);
-    // A client that reaches nobody looks up where the replicas are now.
-    if (first === null) urls = (await fetchDeployment())?.urls ?? urls;
-    const answered = first ?? (await findRespondingReplica(urls));
+    const firstResponder = await findRespondingReplica(urls);
+    // If no replica responds, fetch the replicas' current URLs.
+    if (firstResponder === null) urls = (await fetchDeployment())?.urls ?? urls;
+    const answered = firstResponder ?? (await findRespondingReplica(urls));
     // Requests count only from the first response on, because the service has not started before then.
     if (answered !== null || requests.length > 0)
       requests.push({ atNs, answered: answered !== null });

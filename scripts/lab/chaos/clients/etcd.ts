@@ -28,25 +28,25 @@ export async function callEtcd<Request, Response>(
   const target = `${url}/v3/${method.path}`;
   const reply = await call({ url: target, method: "POST", headers, body, timeoutMs });
   if (reply.outcome !== "ok") return reply;
-  // A streaming call answers with one `result` after another. Here there is one.
+  // A streaming call wraps each response in `result`. Here it sends only one response.
   const { result = reply.body } = reply.body as { readonly result?: unknown };
   return { outcome: "ok", response: fromJson(method.response, result) };
 }
 
 /**
- * Reads a streaming call until it ends, nothing has come for `silentMs`, or `signal` is aborted.
+ * Reads a streaming call until it ends, nothing has arrived for `silentMs`, or `signal` is aborted.
  *
- * @param onResponse gets each response, and returns whether to continue
+ * @param onResponse receives each response, and returns whether to continue
  */
 export function streamEtcd<Request, Response>(
   { url, silentMs, signal }: StreamOptions,
   method: Method<Request, Response>,
   fields: Partial<Request>,
-  onResponse: (answer: Response) => boolean,
+  onResponse: (response: Response) => boolean,
 ): Promise<void> {
   return new Promise((resolve) => {
     const target = `${url}/v3/${method.path}`;
-    // Takes a connection of its own, so that other calls do not wait behind it.
+    // Uses a separate connection, so that other calls do not wait behind the stream.
     const outgoing = request(target, { method: "POST", agent: false, timeout: silentMs, signal });
     outgoing.on("timeout", () => outgoing.destroy());
     outgoing.on("error", () => undefined);

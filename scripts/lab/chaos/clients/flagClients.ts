@@ -8,7 +8,7 @@ import type { StoreClientOptions } from "./storeClients.ts";
 const clientCount = 2;
 const names = ["a", "b", "c"];
 
-/** @returns their changes, once all have ended */
+/** @returns the flag changes that the clients made, once all clients have stopped */
 export async function runFlagClients(options: StoreClientOptions): Promise<readonly FlagChange[]> {
   const changes: FlagChange[] = [];
   const clients = Array.from({ length: clientCount }, (_, nth) =>
@@ -22,22 +22,22 @@ async function runFlagClient(
   { nodes, random, pauseMs, nowNs, signal }: StoreClientOptions,
   changes: FlagChange[],
 ): Promise<void> {
-  const seen = new Map<string, number>();
+  const knownVersions = new Map<string, number>();
   while (!signal.aborted) {
     const flag = random.pick(names);
-    // A client stays with the node that answers, so each change takes a new one.
+    // A client sticks to the first node that responds, so create a new client for each change.
     const members = [random.pick(nodes), ...nodes].map(({ url }) => url);
     const { call } = createClient({ members }).service<typeof flags>();
     const invoked = nowNs();
     try {
-      const body = { on: true, version: seen.get(flag) ?? 0 };
+      const body = { on: true, version: knownVersions.get(flag) ?? 0 };
       const { version } = await call("PUT /flags/:name", { params: { name: flag }, body, signal });
-      seen.set(flag, version);
+      knownVersions.set(flag, version);
       changes.push({ flag, version, invoked, returned: nowNs() });
     } catch (error) {
       // A client that got no response learns the flag's version from its next rejection.
       const { version }: Partial<Problem> = error instanceof RefusedError ? error.problem : {};
-      if (typeof version === "number") seen.set(flag, version);
+      if (typeof version === "number") knownVersions.set(flag, version);
     }
     await delay(pauseMs * 2 * random.float(), undefined, { signal }).catch(() => undefined);
   }

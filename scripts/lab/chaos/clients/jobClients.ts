@@ -14,7 +14,7 @@ import { readJobRecords } from "./jobRecords.ts";
 import type { StoreClientOptions } from "./storeClients.ts";
 
 export type JobClients = {
-  /** Resolves once the clients have ended and the cluster has done everything that was due. */
+  /** Resolves once the clients have stopped and the cluster has processed all overdue jobs. */
   settled(): Promise<JobHistory>;
 };
 
@@ -27,9 +27,12 @@ type Client = StoreClientOptions & {
 type JobEnding = JobHistory["endings"][number];
 
 const [creatorCount, workerCount] = [3, 4];
-/** How much slower than other clients these are: each operation takes a signature, which is checked. */
+/**
+ * How much slower these clients run than the other clients, because each operation needs a signature that the cluster
+ * verifies.
+ */
 const slowdownFactor = 10;
-/** The cluster looks for due jobs at least once a minute. */
+/** The cluster checks for overdue jobs at least once a minute. */
 const settleMs = 75_000;
 const capabilities = { cpu: 64, memoryMb: 65_536, docker: false, wasm: true };
 const jobSpec = {
@@ -63,7 +66,10 @@ export function startJobClients(options: StoreClientOptions): JobClients {
   };
 }
 
-/** Repeats the step. A refusal means that it came too late; without a response, its effect is unknown. */
+/**
+ * Repeats `step` until the client is stopped. Failed calls are ignored: a rejected call came too late, and a call
+ * without a response has an unknown effect.
+ */
 async function repeat(
   { random, pauseMs, signal }: Client,
   step: () => Promise<void>,
@@ -79,7 +85,7 @@ async function repeat(
 
 async function runCreator(client: Client): Promise<void> {
   const { random, market, call, seen } = client;
-  const own: string[] = [];
+  const createdJobIds: string[] = [];
   const recordEnding = ({ id, status }: JobEnding) => void seen.endings.push({ id, status });
   await repeat(client, async () => {
     if (random.chance(0.5)) {
@@ -87,16 +93,20 @@ async function runCreator(client: Client): Promise<void> {
       const reviewSeconds = random.integer(1, 5);
       const body = { ...jobSpec, deadline, reviewSeconds };
       const { id } = await market.signedCall<Job>("POST /api/v1/jobs", body);
-      own.push(id);
+      createdJobIds.push(id);
       seen.created.push({ id, creator: market.address });
-    } else if (random.chance(0.1) && own.length > 0) {
+    } else if (random.chance(0.1) && createdJobIds.length > 0) {
       recordEnding(
-        await market.signedCall<Job>("POST /api/v1/jobs/:id/cancel", {}, { id: random.pick(own) }),
+        await market.signedCall<Job>(
+          "POST /api/v1/jobs/:id/cancel",
+          {},
+          { id: random.pick(createdJobIds) },
+        ),
       );
     } else {
       const query = { creator: market.address, status: "submitted" } as const;
       const [job] = await call("GET /api/v1/jobs", { query });
-      // The creator ignores some jobs for good.
+      // The creator never reviews some of its jobs.
       if (job === undefined || job.number % 4 === 0) return;
       const [body, params] = [{ quality: random.integer(0, 100) }, { id: job.id }];
       if (random.chance(0.8)) {
@@ -136,14 +146,14 @@ async function runWorker(client: Client): Promise<void> {
     const { id } = random.pick(available);
     const invoked = nowNs();
     const { fence } = await callJob<{ readonly fence: number }>("claim", id);
-    const held = { job: id, fence, invoked, returned: nowNs() };
-    seen.claims.push(held);
+    const claim = { job: id, fence, invoked, returned: nowNs() };
+    seen.claims.push(claim);
     if (random.chance(0.8)) await callJob("heartbeat", id, { fence, state: "running" });
-    const drawn = random.float();
-    if (drawn < 0.7) return submit(held);
+    const roll = random.float();
+    if (roll < 0.7) return submit(claim);
     // A result must be rejected after the worker has failed or released the job, or has missed its heartbeats.
-    abandoned.push(held);
-    if (drawn < 0.8) await callJob("fail", id, { fence, error: "out of luck" });
-    else if (drawn < 0.9) await callJob("release", id, { fence });
+    abandoned.push(claim);
+    if (roll < 0.8) await callJob("fail", id, { fence, error: "out of luck" });
+    else if (roll < 0.9) await callJob("release", id, { fence });
   });
 }

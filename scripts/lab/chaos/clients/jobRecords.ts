@@ -1,4 +1,4 @@
-/** The cluster's records of jobs and workers, all as of one revision. */
+/** Reads the cluster's records of jobs and workers, all at the same revision. */
 
 import type { z } from "../../../../node/src/framework/service.ts";
 import { block } from "../../../../node/src/services/events/tables.ts";
@@ -12,7 +12,7 @@ import type { JobRecords } from "../judge/jobHistory.ts";
 import { callEtcd } from "./etcd.ts";
 
 const pageLength = 1_000;
-const kv = {
+const rangeMethod = {
   path: "kv/range",
   request: schema.rangeRequest,
   response: schema.rangeResponse,
@@ -24,7 +24,7 @@ export async function readJobRecords(
 ): Promise<JobRecords | Unobserved> {
   const reasons: string[] = [];
   for (const { name, url } of nodes) {
-    const records = await readAt(url).catch((error: unknown) => {
+    const records = await readFromNode(url).catch((error: unknown) => {
       if (error instanceof ReadError) return unseen(error);
       throw error;
     });
@@ -36,26 +36,26 @@ export async function readJobRecords(
 
 class ReadError extends Error {}
 
-async function readAt(url: string): Promise<JobRecords> {
+async function readFromNode(url: string): Promise<JobRecords> {
   let revision = 0;
   /** Reads the rows below `prefix`, indexed by the rest of their keys. */
   async function readRows<Row>(
     prefix: string,
     row: z.ZodType<Row>,
   ): Promise<ReadonlyMap<string, Row>> {
-    const found = new Map<string, Row>();
+    const rows = new Map<string, Row>();
     const { from, to } = prefixInterval(toBytes(`dstack-cluster/${prefix}`));
     for (let key = from; ; ) {
       const request = { key, range_end: to ?? toBytes("\0"), limit: pageLength, revision };
-      const reply = await callEtcd(url, kv, request);
+      const reply = await callEtcd(url, rangeMethod, request);
       if (reply.outcome !== "ok") throw new ReadError(reply.error);
       const { kvs, more, header } = reply.response;
       revision ||= header?.revision ?? 0;
-      for (const { key: at, value } of kvs) {
-        found.set(at.slice(from.length), row.parse(JSON.parse(value)));
+      for (const { key: rowKey, value } of kvs) {
+        rows.set(rowKey.slice(from.length), row.parse(JSON.parse(value)));
       }
       const last = kvs.at(-1);
-      if (!more || last === undefined) return found;
+      if (!more || last === undefined) return rows;
       key = keyAfter(last.key);
     }
   }

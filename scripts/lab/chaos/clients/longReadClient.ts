@@ -1,8 +1,8 @@
 /**
- * A client that reads many keys at an old revision, and compacts the store past that revision meanwhile.
+ * A client that reads many keys at an old revision, and meanwhile compacts the store past that revision.
  *
- * It writes a fixed set of keys, which nobody deletes. In each round it overwrites some of them, so that their old
- * versions are forgotten by the compaction. A read of many ranges in one transaction takes a node many turns.
+ * It writes a fixed set of keys, which nobody deletes. In each round it overwrites some of them, so that the compaction
+ * discards their old versions. A read of many ranges in one transaction takes a node many event loop turns.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
@@ -22,16 +22,19 @@ export type LongReadClient = {
 
 export type LongReadOptions = {
   readonly nodes: readonly NodeUnderTest[];
-  /** The last revision that all watches have seen. They need the later ones, so those must not be compacted. */
+  /**
+   * The last revision that all watches have seen. The watches still need the later revisions, so those must not be
+   * compacted.
+   */
   readonly watchedRevision: () => number;
 };
 
 const prefix = "chaos/long/";
-/** The most that one transaction may have. */
+/** The maximum number of operations in one transaction. */
 const operationsMax = 128;
 const blockCount = 16;
 const keyCount = blockCount * operationsMax;
-/** On a slow machine, the first tries may end in writes that time out. */
+/** The minimum number of tries to complete a round. On a slow machine, the writes of the first tries may time out. */
 const triesMin = 4;
 const retryMs = 20;
 const watchedWithinMs = 10_000;
@@ -72,20 +75,20 @@ export function createLongReadClient(options: LongReadOptions): LongReadClient {
 async function runRound(state: ClientState): Promise<void> {
   const { nodes, random, watchedRevision } = state;
   const block = random.integer(0, blockCount - 1);
-  const old = await putBlock(state, block);
-  const overwritten = await putBlock(state, block);
-  if (old === null || overwritten === null) return;
-  // The changes of the compacted revision itself are kept for watches, so go one further.
-  const revision = overwritten + 1;
+  const oldRevision = await putBlock(state, block);
+  const overwriteRevision = await putBlock(state, block);
+  if (oldRevision === null || overwriteRevision === null) return;
+  // The changes at the compaction revision itself are kept for watches, so compact one revision further.
+  const revision = overwriteRevision + 1;
   if (!(await pollUntil(() => watchedRevision() >= revision, watchedWithinMs))) return;
 
   let isCompacted = false;
   const readers = nodes.flatMap((node) =>
     [countKeys, listKeys].map(async (read) => {
       while (!isCompacted) {
-        const found = await read(node.url, old);
-        state.reads.push({ node: node.name, revision: old, keyCount, ...found });
-        if ("error" in found) return;
+        const result = await read(node.url, oldRevision);
+        state.reads.push({ node: node.name, revision: oldRevision, keyCount, ...result });
+        if ("error" in result) return;
       }
     }),
   );

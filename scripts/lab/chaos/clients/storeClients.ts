@@ -1,6 +1,6 @@
 /**
- * Clients of the store. Some run transactions on few keys. Some hold leases for a while and let them end. One at each
- * node watches all keys, and moves on whenever its node falls silent.
+ * Clients of the store. Some run transactions on a few keys. Some keep leases alive for a while and then let them
+ * expire. One watcher per node watches all keys, and fails over to the next node whenever its node stops responding.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
@@ -29,20 +29,22 @@ export type StoreClientOptions = {
   /** Pause between operations, on average. */
   readonly pauseMs: number;
   readonly nowNs: () => number;
-  /** Ends the clients after their current operation; the watches go on. */
+  /** Stops the clients after their current operation. The watches keep running. */
   readonly signal: AbortSignal;
 };
 
 export type StoreClients = {
   /** The last revision that all watches have seen. */
   watchedRevision(): number;
-  /** Resolves once clients and leases have ended, and the watches have seen all of that. */
+  /**
+   * Resolves once the clients have stopped, their leases have expired, and the watches have seen all resulting events.
+   */
   settled(): Promise<StoreEvidence>;
 };
 
 const transactingCount = 3;
 const leasingCount = 2;
-/** Seconds. Short, so that leases end while faults go on. */
+/** The lease TTL in seconds. It is short, so that leases expire while faults are active. */
 const ttl = 3;
 const settleMs = 30_000;
 const silentMs = 1_500;
@@ -80,8 +82,8 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
   const state: ClientState = { ...options, operations: [], refused: new Set(), leases: [] };
   const changes = createChanges();
   const stopping = new AbortController();
-  const followers = nodes.map(({ name }) => changes.follow(`the watch of ${name}`, firstRevision));
-  const watching = followers.map((follower, node) =>
+  const cursors = nodes.map(({ name }) => changes.follow(`the watch of ${name}`, firstRevision));
+  const watching = cursors.map((follower, node) =>
     watchWithFailover({ nodes, follower, node, nowNs, signal: stopping.signal }),
   );
   const clients = [
@@ -93,12 +95,12 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
     ),
   ];
   return {
-    watchedRevision: () => Math.min(...followers.map((follower) => follower.lastRevision())),
+    watchedRevision: () => Math.min(...cursors.map((follower) => follower.lastRevision())),
     async settled() {
       await Promise.all(clients);
       let finalCheck: FinalCheck = { haveLeasesExpired: false, watchGap: null };
       await pollUntil(async () => {
-        finalCheck = await checkFinalState(nodes, followers);
+        finalCheck = await checkFinalState(nodes, cursors);
         return finalCheck.haveLeasesExpired && finalCheck.watchGap === null;
       }, settleMs);
       stopping.abort();
@@ -127,7 +129,7 @@ type FinalCheck = {
 /** Reads from the first node that answers. */
 async function checkFinalState(
   nodes: readonly NodeUnderTest[],
-  followers: readonly WatchCursor[],
+  cursors: readonly WatchCursor[],
 ): Promise<FinalCheck> {
   const reasons: string[] = [];
   for (const { name, url } of nodes) {
@@ -135,12 +137,12 @@ async function checkFinalState(
     if (reply.outcome === "ok") {
       const { leases, header } = reply.response;
       const revision = header?.revision ?? 0;
-      const behind = followers.findIndex((follower) => follower.lastRevision() < revision);
-      const seen = followers[behind]?.lastRevision();
+      const laggingIndex = cursors.findIndex((follower) => follower.lastRevision() < revision);
+      const laggingRevision = cursors[laggingIndex]?.lastRevision();
       const watchGap =
-        seen === undefined
+        laggingRevision === undefined
           ? null
-          : `the watch of ${nodes[behind]?.name} received events up to revision ${seen} of ${revision}`;
+          : `the watch of ${nodes[laggingIndex]?.name} received events up to revision ${laggingRevision} of ${revision}`;
       return { haveLeasesExpired: leases.length === 0, watchGap };
     }
     reasons.push(`${name} could not be asked for the newest revision (${reply.error})`);
@@ -150,14 +152,14 @@ async function checkFinalState(
 
 async function transact(state: ClientState, name: string, random: Random): Promise<void> {
   const { nodes, nowNs, signal, operations, refused } = state;
-  let seen: readonly StoredKey[] = [];
+  let lastReadKeys: readonly StoredKey[] = [];
   for (let count = 1; !signal.aborted; count += 1) {
-    const input = drawTransaction(random, `${name}-${count}`, seen);
+    const input = drawTransaction(random, `${name}-${count}`, lastReadKeys);
     const invoked = nowNs();
     const reply = await callEtcd(random.pick(nodes).url, txn, toTxnRequest(input));
     if (reply.outcome === "ok") {
       const output = toTransactionResult(reply.response);
-      seen = output.held;
+      lastReadKeys = output.held;
       operations.push({ input, output, invoked, returned: nowNs() });
     } else if (reply.outcome === "failed") refused.add(input.id);
     else operations.push({ input, output: null, invoked, returned: Number.POSITIVE_INFINITY });
@@ -173,17 +175,21 @@ async function keepLeases(state: ClientState, nth: number, random: Random): Prom
     const success = keys.map((key) =>
       create(schema.requestOp, { request_put: create(schema.putRequest, { key, lease: ID }) }),
     );
-    const fromNow = () => nowNs() + ttl * 1e9;
-    let keptUntil = fromNow();
+    const computeExpiryNs = () => nowNs() + ttl * 1e9;
+    let keptUntil = computeExpiryNs();
     const granted = await callEtcd(random.pick(nodes).url, grant, { ID, TTL: ttl });
     const attached = await callEtcd(random.pick(nodes).url, txn, { success });
-    for (let left = random.integer(0, 8); left > 0 && !signal.aborted; left -= 1) {
+    for (
+      let renewalsLeft = random.integer(0, 8);
+      renewalsLeft > 0 && !signal.aborted;
+      renewalsLeft -= 1
+    ) {
       await delay(random.integer(100, 900));
-      const until = fromNow();
+      const renewedUntil = computeExpiryNs();
       const renewed = await callEtcd(random.pick(nodes).url, keepAlive, { ID });
       if (renewed.outcome !== "ok") continue;
       if (renewed.response.TTL === 0) break;
-      keptUntil = until;
+      keptUntil = renewedUntil;
     }
     if (granted.outcome === "ok" && attached.outcome === "ok") {
       leases.push({ name: `lease ${ID}`, keys, keptUntil });
@@ -202,8 +208,9 @@ type WatchOptions = Pick<StoreClientOptions, "nodes" | "nowNs" | "signal"> & {
 };
 
 /**
- * Watches the keys below `chaos/` and the cluster's own, from the follower's revision on, at `node` first. Nothing else
- * is written, so every revision has to come.
+ * Watches the keys below `chaos/` and the cluster's internal keys, from the last revision that `follower` has seen. It
+ * starts at `node`, and fails over to the next node when the stream ends. No other keys are written, so the watch must
+ * receive every revision.
  */
 export async function watchWithFailover({
   nodes,
@@ -213,10 +220,10 @@ export async function watchWithFailover({
   signal,
 }: WatchOptions): Promise<void> {
   const wholeStore = { key: toBytes("\0"), range_end: toBytes("dstack-cluster/\xff") };
-  for (let at = node; !signal.aborted; at += 1) {
+  for (let nodeIndex = node; !signal.aborted; nodeIndex += 1) {
     const start_revision = follower.lastRevision() + 1;
     const create_request = create(schema.watchCreateRequest, { ...wholeStore, start_revision });
-    const url = nodes[at % nodes.length]?.url ?? "";
+    const url = nodes[nodeIndex % nodes.length]?.url ?? "";
     await streamEtcd(
       { url, silentMs, signal },
       watch,

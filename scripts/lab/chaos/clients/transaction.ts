@@ -1,4 +1,4 @@
-/** A client's transaction in etcd's terms, and its result. */
+/** Generates random transactions, and converts them to etcd requests and their responses to results. */
 
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import {
@@ -21,28 +21,31 @@ import { decodeValue, encodeValue } from "../largeValues.ts";
 export const prefix = "chaos/txn/";
 const keys = ["a", "b", "c", "d"].map((name) => `${prefix}${name}`);
 
-/** Uses few keys, so that clients conflict. @param seen the keys that the client read last */
+/**
+ * Generates a random transaction. It uses only a few keys, so that clients conflict.
+ * @param lastReadKeys the keys that the client read last
+ */
 export function drawTransaction(
   random: Random,
   id: string,
-  seen: readonly StoredKey[],
+  lastReadKeys: readonly StoredKey[],
 ): Transaction {
-  const guarded = random.pick(keys);
-  const modRevision = seen.find(({ key }) => key === guarded)?.modRevision ?? 0;
-  const guard = { key: guarded, modRevision };
+  const guardedKey = random.pick(keys);
+  const modRevision = lastReadKeys.find(({ key }) => key === guardedKey)?.modRevision ?? 0;
+  const guard = { key: guardedKey, modRevision };
   if (random.chance(0.3)) return { id, guard, puts: [], deletes: [] };
-  const [put, other] = [random.pick(keys), random.pick(keys)];
-  if (put === other) return { id, guard, puts: [put], deletes: [] };
+  const [put, secondKey] = [random.pick(keys), random.pick(keys)];
+  if (put === secondKey) return { id, guard, puts: [put], deletes: [] };
   return random.chance(0.5)
-    ? { id, guard, puts: [put, other], deletes: [] }
-    : { id, guard, puts: [put], deletes: [other] };
+    ? { id, guard, puts: [put, secondKey], deletes: [] }
+    : { id, guard, puts: [put], deletes: [secondKey] };
 }
 
 export function toTxnRequest({ id, guard, puts, deletes }: Transaction): TxnRequest {
   const { from, to } = prefixInterval(toBytes(prefix));
-  const all = create(rangeRequest, { key: from, range_end: to ?? toBytes("\0") });
-  const reading = create(requestOp, { request_range: all });
-  const writing = [
+  const rangeOfAllKeys = create(rangeRequest, { key: from, range_end: to ?? toBytes("\0") });
+  const readOp = create(requestOp, { request_range: rangeOfAllKeys });
+  const writeOps = [
     ...deletes.map((key) => ({
       request_delete_range: create(deleteRangeRequest, { key: toBytes(key) }),
     })),
@@ -53,8 +56,8 @@ export function toTxnRequest({ id, guard, puts, deletes }: Transaction): TxnRequ
   const { key, modRevision: mod_revision } = guard;
   return create(txnRequest, {
     compare: [create(compare, { target: "MOD", key: toBytes(key), mod_revision })],
-    success: [...writing, reading],
-    failure: [reading],
+    success: [...writeOps, readOp],
+    failure: [readOp],
   });
 }
 

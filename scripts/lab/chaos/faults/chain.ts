@@ -1,8 +1,15 @@
-/** Faults of the chain, of its responses to nodes, and of the guest agents. */
+/** Faults of the chain, of the nodes' RPC endpoints, and of the guest agents. */
 import { pollUntil } from "../../../lib/wait.ts";
 import type { EnvironmentFaultRequest } from "../../../local/control/messages.ts";
 import { lieNames } from "../../../local/network/lies.ts";
-import { always, atFollowers, type Fault, type FaultContext, never, otherNodes } from "./fault.ts";
+import {
+  always,
+  type Fault,
+  type FaultContext,
+  ifTargetIsFollower,
+  never,
+  otherNodes,
+} from "./fault.ts";
 
 const chainStop: Fault = {
   name: "chain-stop",
@@ -54,23 +61,23 @@ function revertBlocksFault(how: "reorg" | "rollback", about: string): Fault {
     targets: ["leader"],
     holdMs: [3_000, 6_000],
     writesGoOn: never,
-    async inject(stage) {
-      const { subject, random } = stage;
+    async inject(context) {
+      const { subject, random } = context;
       const { chain } = subject.cluster;
-      await changeLeader(stage);
+      await changeLeader(context);
       const reverted = await chain.revert(how, random.integer(1, blocksMax));
       const detail = `${reverted} ${reverted === 1 ? "block" : "blocks"}`;
-      // The next block shows the nodes what became of the last ones.
+      // Nodes notice the reverted blocks when the next block is mined.
       return { affected: [], detail, heal: () => chain.mine(1) };
     },
   };
 }
 
-const changesWithinMs = 8_000;
+const leaderChangeTimeoutMs = 8_000;
 
 /**
- * Changes the leader, so that the chain has a term to revert.
- * @throws Error if no leader could be asked to hand over
+ * Changes the leader, so that the blocks to be reverted include a leader change.
+ * @throws Error if no leader accepted the request to hand over
  */
 async function changeLeader({
   subject,
@@ -78,7 +85,7 @@ async function changeLeader({
   currentLeader: leaderNow,
   waitForLeader: untilLeads,
 }: FaultContext): Promise<void> {
-  let refusal: unknown = null;
+  let lastError: unknown = null;
   let successor = 0;
   const changed = await pollUntil(async () => {
     const leader = leaderNow();
@@ -88,20 +95,20 @@ async function changeLeader({
       return true;
     } catch (error) {
       // The leader has changed since the nodes last reported it.
-      refusal = error;
+      lastError = error;
       return false;
     }
-  }, changesWithinMs);
-  if (!changed) throw refusal;
+  }, leaderChangeTimeoutMs);
+  if (!changed) throw lastError;
   await untilLeads(successor);
 }
 
-type Rpc = Extract<EnvironmentFaultRequest, { readonly kind: "rpc" }>;
+type RpcFaultRequest = Extract<EnvironmentFaultRequest, { readonly kind: "rpc" }>;
 
 function rpcFault(
   name: string,
   about: string,
-  chooseBehaviour: (stage: FaultContext) => Pick<Rpc, "behaviour" | "nth">,
+  chooseBehaviour: (context: FaultContext) => Pick<RpcFaultRequest, "behaviour" | "nth">,
 ): Fault {
   const lies = name === "rpc-lies";
   return {
@@ -112,15 +119,15 @@ function rpcFault(
     targets: ["leader", "follower"],
     holdMs: [1_500, 3_500],
     writesGoOn: lies ? never : always,
-    async inject(stage) {
-      const { subject, target } = stage;
+    async inject(context) {
+      const { subject, target } = context;
       const { chain, clearFaults } = subject.cluster;
       await subject.cluster.applyFault({
         kind: "rpc",
         numbers: [target],
-        ...chooseBehaviour(stage),
+        ...chooseBehaviour(context),
       });
-      // A node asks for more than the newest block only when there is a new one.
+      // A node reads the contracts only when it sees a new block, so mine one.
       await chain.mine(1);
       return {
         affected: lies ? [target] : [],
@@ -140,7 +147,7 @@ const agentUnreachable: Fault = {
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [1_000, 3_000],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   async inject({ subject, target }) {
     const { agents, nodes } = subject.cluster;
     await agents.hide(target);

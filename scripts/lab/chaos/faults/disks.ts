@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { flipBit } from "../../diskFaults/flipBit.ts";
 import { whilePaused } from "../../faultInjector.ts";
-import { always, atFollowers, type Fault, never, nodeNumbers } from "./fault.ts";
+import { always, type Fault, ifTargetIsFollower, never, nodeNumbers } from "./fault.ts";
 
 const oldDisk: Fault = {
   name: "old-disk",
@@ -11,7 +11,7 @@ const oldDisk: Fault = {
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [1_000, 3_000],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   async inject({ subject: { cluster }, target, holdMs }) {
     const { nodes, disks } = cluster;
     await whilePaused(cluster, target, () => disks.save(target));
@@ -34,7 +34,7 @@ const emptyDisk: Fault = {
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   async inject({ subject, target }) {
     const { nodes, disks } = subject.cluster;
     await nodes.kill(target);
@@ -55,7 +55,7 @@ const flippedBit: Fault = {
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   async inject({ subject, target, random }) {
     const { nodes } = subject.cluster;
     await nodes.kill(target);
@@ -91,7 +91,7 @@ const fullDisk: Fault = {
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
-  // A leader hands over after five seconds.
+  // A leader whose disk is full hands over leadership after five seconds.
   holdMs: [3_000, 9_000],
   writesGoOn: always,
   async inject({ subject, target }) {
@@ -107,15 +107,16 @@ const fullFileSystem: Fault = {
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [2_000, 4_000],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   async inject({ subject, target }) {
     return { affected: [target], heal: await subject.fillDisk(target) };
   },
 };
 
 /**
- * Protocol, section 1: fewer than a quorum may be rolled back into a cold start. Here the last
- * anchor bounds what is lost: if the disks are older, the cluster waits for an operator instead of continuing.
+ * This fault is outside the fault model (protocol, section 1), in which fewer than a quorum of members are rolled back
+ * before a cold start. The last anchor limits how much is lost: if the disks are older than the anchor, the cluster
+ * waits for an operator instead of continuing.
  */
 const allOldDisks: Fault = {
   name: "all-old-disks",
@@ -129,15 +130,17 @@ const allOldDisks: Fault = {
   async inject({ subject, holdMs }) {
     const { cluster } = subject;
     const { nodes, disks } = cluster;
-    const all = nodeNumbers(subject);
-    await Promise.all(all.map((number) => whilePaused(cluster, number, () => disks.save(number))));
+    const allNodes = nodeNumbers(subject);
+    await Promise.all(
+      allNodes.map((number) => whilePaused(cluster, number, () => disks.save(number))),
+    );
     await delay(holdMs / 2);
-    await Promise.all(all.map(nodes.kill));
+    await Promise.all(allNodes.map(nodes.kill));
     return {
-      affected: all,
+      affected: allNodes,
       async heal() {
-        await Promise.all(all.map(disks.restore));
-        await Promise.all(all.map(nodes.start));
+        await Promise.all(allNodes.map(disks.restore));
+        await Promise.all(allNodes.map(nodes.start));
       },
     };
   },

@@ -5,55 +5,60 @@ import { firstNumbers } from "../../../target/ports.ts";
 import type { Capability, ClusterUnderTest } from "../../clusterUnderTest.ts";
 import type { LongReadClient } from "../clients/longReadClient.ts";
 
-/** Relative to the leader at the time of the injection; `follower 1` is the node after the leader. */
+/**
+ * Which node a fault targets, relative to the leader at the time of injection. In reports, `follower 1` is the node
+ * after the leader.
+ */
 export type TargetKind = "leader" | "follower" | "all";
 
 /** Nodes are named by their numbers: node1 is 1. */
 export type FaultContext = {
   readonly subject: ClusterUnderTest;
-  /** This fault's own random numbers: the same seed gives the same draws. */
+  /** This fault's own random number generator. The same seed gives the same numbers. */
   readonly random: Random;
-  /** The node that gets the fault; with "all" the leader. */
+  /** The node into which the fault is injected. For the target kind "all", this is the leader. */
   readonly target: number;
   readonly leader: number;
   /** Duration of the fault, counted from its injection. */
   readonly holdMs: number;
-  /** Begins a write at that node and does not wait for its end. */
+  /** Starts a write at that node, without waiting for it to complete. */
   readonly write: (node: number) => void;
   readonly longReads: LongReadClient;
-  /** Resolves once the nodes say that `node` leads, or after a few seconds. */
+  /** Resolves once the nodes report `node` as the leader, or after a few seconds. */
   readonly waitForLeader: (node: number) => Promise<void>;
-  /** The present leader; the last one if nobody leads. */
+  /** Returns the current leader, or the last known leader if there is none. */
   readonly currentLeader: () => number;
 };
 
 export type InjectedFault = {
-  /** Nodes at which clients cannot expect to be served meanwhile. */
+  /** Nodes that are not expected to serve clients while the fault lasts. */
   readonly affected: readonly number[];
-  /** Details that were drawn or found when the fault began, for people. */
+  /** Human-readable details that were chosen at random or observed when the fault began. */
   readonly detail?: string;
   heal(): Promise<void>;
 };
 
 export type Fault = {
   readonly name: string;
-  /** One line for a person. */
+  /** A one-line description of the fault. */
   readonly about: string;
   readonly needs: readonly Capability[];
   readonly nodesMin: number;
   readonly targets: readonly TargetKind[];
   readonly holdMs: readonly [min: number, max: number];
-  /** It exceeds the fault model: acknowledged writes may be lost, or the cluster may stay unavailable. */
+  /**
+   * Set if the fault is outside the fault model: acknowledged writes may be lost, or the cluster may stay unavailable.
+   */
   readonly beyond?: true;
-  /** Whether clients of other nodes must not notice, as the protocol promises for this target. */
+  /** Whether the protocol guarantees that writes continue at the unaffected nodes, for this kind of target. */
   readonly writesGoOn: (target: TargetKind) => boolean;
-  inject(stage: FaultContext): Promise<InjectedFault>;
+  inject(context: FaultContext): Promise<InjectedFault>;
 };
 
 export const never = () => false;
 export const always = () => true;
-/** Writes stop without the leader, and go on without a follower. */
-export const atFollowers = (target: TargetKind) => target === "follower";
+/** Writes stop if the fault hits the leader, and continue if it hits a follower. */
+export const ifTargetIsFollower = (target: TargetKind) => target === "follower";
 
 export function otherNodes(subject: ClusterUnderTest, excluded: number): readonly number[] {
   return nodeNumbers(subject).filter((number) => number !== excluded);

@@ -1,9 +1,9 @@
-/** Faults that clients cause by asking for as much as the limits allow. */
+/** Faults that clients cause by sending the most expensive requests that the limits allow. */
 import { largestCalls } from "../../largestCalls/all.ts";
 import { type LargeCall, send } from "../../largestCalls/call.ts";
 import { always, type Fault, type FaultContext } from "./fault.ts";
 
-const callsAtOnce = 8;
+const concurrentCalls = 8;
 
 const largeCalls: Fault = {
   name: "large-calls",
@@ -13,16 +13,16 @@ const largeCalls: Fault = {
   targets: ["leader"],
   holdMs: [3_000, 6_000],
   writesGoOn: always,
-  async inject(stage) {
-    const { url = "" } = stage.subject.nodes[stage.target - 1] ?? {};
-    // Calls that change something would delete what the clients look for.
+  async inject(context) {
+    const { url = "" } = context.subject.nodes[context.target - 1] ?? {};
+    // Use only calls that change nothing, because the rest would delete keys that the clients check.
     const calls = (await largestCalls(url)).flat().filter(({ changesNothing }) => changesNothing);
-    const end = new AbortController();
-    const sending = keepSending(stage, url, calls, end.signal);
+    const stopController = new AbortController();
+    const sending = keepSending(context, url, calls, stopController.signal);
     return {
       affected: [],
       async heal() {
-        end.abort();
+        stopController.abort();
         await sending;
       },
     };
@@ -38,7 +38,7 @@ async function keepSending(
   while (!signal.aborted) {
     const call = random.pick(calls);
     const body = call.body();
-    await Promise.all(Array.from({ length: callsAtOnce }, () => send(url, call, body)));
+    await Promise.all(Array.from({ length: concurrentCalls }, () => send(url, call, body)));
   }
 }
 
@@ -51,12 +51,12 @@ const compaction: Fault = {
   holdMs: [3_000, 6_000],
   writesGoOn: always,
   async inject({ longReads, random }) {
-    const end = new AbortController();
-    const reading = longReads.run(random, end.signal);
+    const stopController = new AbortController();
+    const reading = longReads.run(random, stopController.signal);
     return {
       affected: [],
       async heal() {
-        end.abort();
+        stopController.abort();
         await reading;
       },
     };

@@ -1,11 +1,11 @@
-/** Faults of machines: processes end, freeze or get a clone, and clocks jump. */
+/** Machine faults: processes are killed, paused or cloned, and clocks jump. */
 import { setTimeout as delay } from "node:timers/promises";
 import { whilePaused } from "../../faultInjector.ts";
 import {
   always,
-  atFollowers,
   type Fault,
   type FaultContext,
+  ifTargetIsFollower,
   injectFault,
   never,
   nodeNumbers,
@@ -21,7 +21,7 @@ const kill: Fault = {
   nodesMin: 1,
   targets: ["leader", "follower"],
   holdMs: [300, 2_500],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   async inject({ subject, target }) {
     const { nodes } = subject.cluster;
     await nodes.kill(target);
@@ -36,7 +36,7 @@ const pause: Fault = {
   nodesMin: 1,
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   async inject({ subject, target }) {
     const { nodes } = subject.cluster;
     await nodes.pause(target);
@@ -54,7 +54,7 @@ const pauseAtQuorum: Fault = {
   writesGoOn: never,
   async inject(context) {
     const { subject, target } = context;
-    const detail = await stopAtAcks(context);
+    const detail = await pauseLeaderAtAcks(context);
     return { affected: [target], detail, heal: () => subject.cluster.nodes.resume(target) };
   },
 };
@@ -62,10 +62,10 @@ const pauseAtQuorum: Fault = {
 const ackTimeoutMs = 2_000;
 
 /**
- * Best effort: the traffic is encrypted, so what followers next send to the leader is taken for the
- * acks of the write just sent.
+ * Pauses the leader just as a quorum's acks of a write reach it. This is best effort: the traffic is encrypted, so the
+ * next bytes that the followers send to the leader are assumed to be those acks.
  */
-async function stopAtAcks({ subject, target, write }: FaultContext): Promise<string> {
+async function pauseLeaderAtAcks({ subject, target, write }: FaultContext): Promise<string> {
   const acksWanted = Math.floor(subject.nodes.length / 2);
   const acked = new Set<number>();
   const { promise: stopped, resolve, reject } = Promise.withResolvers<string>();
@@ -73,7 +73,7 @@ async function stopAtAcks({ subject, target, write }: FaultContext): Promise<str
     subject.onDelivery(follower, target, () => {
       acked.add(follower);
       if (acked.size < acksWanted) return;
-      // The leader is paused before it gets the bytes, and finds them when it goes on.
+      // The leader is paused before it reads the acks, and reads them when it resumes.
       subject.cluster.nodes
         .pause(target)
         .then(() => resolve("stopped as the acks arrived"), reject);
@@ -82,7 +82,7 @@ async function stopAtAcks({ subject, target, write }: FaultContext): Promise<str
   write(target);
   const timeout = delay(ackTimeoutMs, "no acks were seen: stopped anyway");
   const detail = await Promise.race([stopped, timeout]);
-  for (const end of unsubscribes) end();
+  for (const unsubscribe of unsubscribes) unsubscribe();
   await subject.cluster.nodes.pause(target);
   return detail;
 }
@@ -97,9 +97,12 @@ const killAll: Fault = {
   writesGoOn: never,
   async inject({ subject }) {
     const { nodes } = subject.cluster;
-    const all = nodeNumbers(subject);
-    await Promise.all(all.map(nodes.kill));
-    return { affected: all, heal: async () => void (await Promise.all(all.map(nodes.start))) };
+    const allNodes = nodeNumbers(subject);
+    await Promise.all(allNodes.map(nodes.kill));
+    return {
+      affected: allNodes,
+      heal: async () => void (await Promise.all(allNodes.map(nodes.start))),
+    };
   },
 };
 
@@ -115,20 +118,20 @@ const clone: Fault = {
     const { clones, nodes } = cluster;
     await whilePaused(cluster, target, () => clones.prepare(target));
     await clones.start(target);
-    // The hold begins once the clone runs, however long its start takes.
+    // The fault's duration counts from when the clone is running, however long it takes to start.
     await delay(holdMs);
     return {
       affected: [target],
       async heal() {
         await clones.endAll();
-        // Clone and original may have replaced one another until neither was started again.
+        // The clone and the original may have kept replacing each other until neither was restarted.
         await nodes.start(target);
       },
     };
   },
 };
 
-function clockJump(name: string, byMs: number, about: string): Fault {
+function clockJump(name: string, offsetMs: number, about: string): Fault {
   return {
     name,
     about,
@@ -138,7 +141,7 @@ function clockJump(name: string, byMs: number, about: string): Fault {
     holdMs: [1_500, 3_500],
     writesGoOn: always,
     inject: ({ subject, target }) =>
-      injectFault(subject, { kind: "clock", numbers: [target], offMs: byMs }, []),
+      injectFault(subject, { kind: "clock", numbers: [target], offMs: offsetMs }, []),
   };
 }
 
@@ -153,12 +156,12 @@ const handOver: Fault = {
   holdMs: [3_000, 6_000],
   writesGoOn: never,
   async inject(context) {
-    const end = new AbortController();
-    const running = keepHandingOver(context, end.signal);
+    const stopController = new AbortController();
+    const running = keepHandingOver(context, stopController.signal);
     return {
       affected: [],
       async heal() {
-        end.abort();
+        stopController.abort();
         await running;
       },
     };
@@ -172,7 +175,7 @@ async function keepHandingOver(
   while (!signal.aborted) {
     const leader = currentLeader();
     const successor = random.pick(otherNodes(subject, leader));
-    // This is refused if another node leads by now: there is another try in the next second.
+    // This fails if the leader has changed in the meantime. The loop tries again a second later.
     await subject.cluster.handOver(leader, successor).catch(() => undefined);
     await delay(handOverEveryMs, undefined, { signal }).catch(() => undefined);
   }

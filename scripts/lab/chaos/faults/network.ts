@@ -1,9 +1,9 @@
-/** Faults of the network between nodes. Clients can reach every node all the while. */
+/** Faults of the network between nodes. Clients can still reach every node during these faults. */
 import {
   always,
-  atFollowers,
   type Fault,
   type FaultContext,
+  ifTargetIsFollower,
   injectFault,
   never,
   nodeNumbers,
@@ -17,7 +17,7 @@ const isolate: Fault = {
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [1_200, 4_000],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   inject: ({ subject, target }) =>
     injectFault(subject, { kind: "partition", numbers: [target], oneWay: false }, [target]),
 };
@@ -37,7 +37,10 @@ const split: Fault = {
   },
 };
 
-/** @param chooseMuted returns the nodes whose messages reach only each other */
+/**
+ * Creates a one-way partition fault.
+ * @param chooseMuted returns the nodes whose outgoing messages reach only each other
+ */
 function oneWay(
   name: string,
   about: string,
@@ -50,7 +53,7 @@ function oneWay(
     nodesMin: 3,
     targets: ["leader", "follower"],
     holdMs: [1_200, 4_000],
-    writesGoOn: atFollowers,
+    writesGoOn: ifTargetIsFollower,
     inject: (context) =>
       injectFault(
         context.subject,
@@ -60,15 +63,17 @@ function oneWay(
   };
 }
 
-const deaf = oneWay(
+const inboundBlocked = oneWay(
   "one-way-in",
   "one node hears nobody, and is heard by all",
   ({ subject, target }) => otherNodes(subject, target),
 );
 
-const mute = oneWay("one-way-out", "one node is heard by nobody, and hears all", ({ target }) => [
-  target,
-]);
+const outboundBlocked = oneWay(
+  "one-way-out",
+  "one node is heard by nobody, and hears all",
+  ({ target }) => [target],
+);
 
 const bridge: Fault = {
   name: "bridge",
@@ -84,13 +89,13 @@ const bridge: Fault = {
       random,
     );
     const half = Math.ceil(rest.length / 2);
-    // The node in the middle makes the leader's half a quorum.
-    const far = rest.slice(0, half);
-    const near = [leader, ...rest.slice(half)];
+    // The target is connected to both halves, and forms a quorum together with the leader's half.
+    const farSide = rest.slice(0, half);
+    const leaderSide = [leader, ...rest.slice(half)];
     return injectFault(
       subject,
-      { kind: "partition", numbers: far, from: near, oneWay: false },
-      far,
+      { kind: "partition", numbers: farSide, from: leaderSide, oneWay: false },
+      farSide,
     );
   },
 };
@@ -130,7 +135,7 @@ const resets: Fault = {
   nodesMin: 2,
   targets: ["leader", "follower"],
   holdMs: [1_500, 3_500],
-  writesGoOn: atFollowers,
+  writesGoOn: ifTargetIsFollower,
   async inject({ subject, target }) {
     const reset = () => subject.cluster.applyFault({ kind: "reset", numbers: [target] });
     await reset();
@@ -142,8 +147,8 @@ const resets: Fault = {
 export const networkFaults: readonly Fault[] = [
   isolate,
   split,
-  deaf,
-  mute,
+  inboundBlocked,
+  outboundBlocked,
   bridge,
   slow,
   lossy,
@@ -154,6 +159,6 @@ function shuffle(
   numbers: readonly number[],
   { integer }: { integer(min: number, max: number): number },
 ): readonly number[] {
-  const left = [...numbers];
-  return numbers.map(() => left.splice(integer(0, left.length - 1), 1)[0] ?? 0);
+  const remaining = [...numbers];
+  return numbers.map(() => remaining.splice(integer(0, remaining.length - 1), 1)[0] ?? 0);
 }

@@ -1,6 +1,6 @@
 /**
- * One store's changes as its watches report them. Each revision must come once, in order, complete,
- * and the same at every member.
+ * Collects the store's changes as its watches report them. Each revision must arrive exactly once, in order and
+ * complete, and must be the same at every member.
  */
 
 import type { Event as WatchEvent } from "../../../../node/src/stateMachine/etcd/schema.ts";
@@ -18,21 +18,22 @@ export function toEvent({ type, kv }: WatchEvent): Event {
 
 export type SeenChanges = {
   readonly changes: readonly Change[];
-  /** When the first watch saw it. */
+  /** When a watch first received this revision, in nanoseconds since the run began. */
   readonly at: number;
 };
 
 export type WatchCursor = {
-  /** The last revision that the watch has seen. It goes on at the next one, at any member. */
+  /** The last revision that the watch has seen. The watch resumes from the next revision, at any member. */
   lastRevision(): number;
   /** Adds the events of one watch response. */
-  addEvents(events: readonly Event[], at: number): void;
+  addEvents(events: readonly Event[], receivedNs: number): void;
 };
 
 export type Changes = {
-  follow(name: string, after: number): WatchCursor;
-  /** By revision, ascending. */
+  follow(name: string, startRevision: number): WatchCursor;
+  /** The reported changes, keyed by revision in ascending order. */
   readonly observed: ReadonlyMap<number, SeenChanges>;
+  /** Descriptions of the violations found so far. */
   readonly wrong: readonly string[];
 };
 
@@ -40,12 +41,12 @@ export function createChanges(): Changes {
   const reported = new Map<number, SeenChanges>();
   const violations: string[] = [];
 
-  function record(name: string, revision: number, next: SeenChanges): void {
-    const known = reported.get(revision);
-    if (known === undefined) reported.set(revision, next);
-    else if (formatChanges(known) !== formatChanges(next)) {
+  function record(name: string, revision: number, newReport: SeenChanges): void {
+    const firstReport = reported.get(revision);
+    if (firstReport === undefined) reported.set(revision, newReport);
+    else if (formatChanges(firstReport) !== formatChanges(newReport)) {
       violations.push(
-        `${name} was told ${formatChanges(next)} of ${revision}, another ${formatChanges(known)}`,
+        `${name} was told ${formatChanges(newReport)} of ${revision}, another ${formatChanges(firstReport)}`,
       );
     }
   }
@@ -53,16 +54,16 @@ export function createChanges(): Changes {
   return {
     observed: reported,
     wrong: violations,
-    follow(name, after) {
-      let seen = after;
+    follow(name, startRevision) {
+      let lastRevision = startRevision;
       return {
-        lastRevision: () => seen,
-        addEvents(events, at) {
+        lastRevision: () => lastRevision,
+        addEvents(events, receivedNs) {
           for (const { revision, changes } of groupByRevision(events)) {
-            if (revision !== seen + 1)
-              violations.push(`${name} was told ${revision} after ${seen}`);
-            seen = revision;
-            record(name, revision, { changes, at });
+            if (revision !== lastRevision + 1)
+              violations.push(`${name} was told ${revision} after ${lastRevision}`);
+            lastRevision = revision;
+            record(name, revision, { changes, at: receivedNs });
           }
         },
       };

@@ -1,10 +1,10 @@
 /**
  * Checks in O(n log n) whether a history of one counter is linearizable.
  *
- * Each increment adds a different number, so the values determine the order. An operation's response gives its
- * position. An increment whose response was lost gets its position from the log, or has none. This order is a
- * linearization if and only if no operation that ended before another began comes after it. The general search
- * (`linearizability.ts`) agrees, on histories that are short enough for it.
+ * Each increment adds a different number, so the counter values determine the order. An operation's response gives its
+ * position in that order. An increment whose response was lost gets its position from the log, or has no position if it
+ * is not in the log. This order is a linearization if and only if it never puts an operation after one that began after
+ * it ended. The general search (`linearizability.ts`) gives the same result on histories that are short enough for it.
  */
 
 /** One operation with its place in the order of values. */
@@ -24,36 +24,37 @@ export type OrderViolation = {
   readonly later: OrderedOperation;
 };
 
-/** @returns pairs in which the first ended before the second began, but shows a later value */
+/** @returns pairs of operations in which the first ended before the second began, but saw a later counter value */
 export function findOrderViolations(
   history: readonly OrderedOperation[],
 ): readonly OrderViolation[] {
   const byInvocation = [...history].sort((a, b) => a.invoked - b.invoked);
   const byReturn = [...history].sort((a, b) => a.returned - b.returned);
   const violations: OrderViolation[] = [];
-  let returned = 0;
-  let furthest: OrderedOperation | null = null;
+  let returnedCount = 0;
+  let highestReturned: OrderedOperation | null = null;
   for (const later of byInvocation) {
-    for (let next = byReturn[returned]; next !== undefined; next = byReturn[returned]) {
+    for (let next = byReturn[returnedCount]; next !== undefined; next = byReturn[returnedCount]) {
       if (next.returned >= later.invoked) break;
-      if (furthest === null || next.after > furthest.after) furthest = next;
-      returned += 1;
+      if (highestReturned === null || next.after > highestReturned.after) highestReturned = next;
+      returnedCount += 1;
     }
-    // An increment comes after every value that was seen before it; a read may see the same again.
-    if (furthest !== null && later.before < furthest.after) {
-      violations.push({ earlier: furthest, later });
+    // An increment must come after every value that was returned before it began. A read may return the same value
+    // again.
+    if (highestReturned !== null && later.before < highestReturned.after) {
+      violations.push({ earlier: highestReturned, later });
     }
   }
   return violations;
 }
 
-/** @returns increments that claim the same step of the counter as another */
+/** @returns pairs of increments whose ranges from `before` to `after` overlap */
 export function findOverlaps(history: readonly OrderedOperation[]): readonly OrderViolation[] {
-  const steps = history
+  const increments = history
     .filter(({ kind }) => kind === "increment")
     .sort((a, b) => a.before - b.before);
-  return steps.flatMap((later, at) => {
-    const earlier = steps[at - 1];
+  return increments.flatMap((later, index) => {
+    const earlier = increments[index - 1];
     return earlier !== undefined && later.before < earlier.after ? [{ earlier, later }] : [];
   });
 }

@@ -1,4 +1,4 @@
-/** The model that every client history is compared with: one counter in one copy. */
+/** The sequential model that every client history is checked against: a single, unreplicated counter. */
 import type { Model, Operation } from "./linearizability.ts";
 
 export type CounterInput =

@@ -2,25 +2,26 @@
 import type { Findings } from "./findings.ts";
 
 export type DeploymentHistory = {
-  /** The number of replicas. */
+  /** The requested number of replicas. */
   readonly wanted: number;
   /** Requests of a client that asks one replica after another until one answers. */
   readonly requests: readonly { readonly atNs: number; readonly answered: boolean }[];
-  /** Containers that ran once every fault was over. */
+  /** The number of containers that were running after all faults were healed. */
   readonly running: number;
-  /** Names of what the engine still had after the removal. */
+  /** The containers that the engine still listed after the deployment was removed. */
   readonly left: readonly string[];
   /** Requests that no member accepted, and that were therefore never executed. */
   readonly unasked: readonly ("deployment" | "removal")[];
 };
 
 export function checkDeployment({ wanted, running, left, unasked }: DeploymentHistory): Findings {
-  const counted = running === wanted ? [] : [`${running} of it run in the end, not ${wanted}`];
-  const remains = left.map((what) => `${what} was left behind`);
+  const countViolations =
+    running === wanted ? [] : [`${running} of it run in the end, not ${wanted}`];
+  const leftoverViolations = left.map((what) => `${what} was left behind`);
   return {
     violations: [
-      ...(unasked.includes("deployment") ? [] : counted),
-      ...(unasked.includes("removal") ? [] : remains),
+      ...(unasked.includes("deployment") ? [] : countViolations),
+      ...(unasked.includes("removal") ? [] : leftoverViolations),
     ],
     unknown: unasked.map((what) => `no member took the ${what}`),
   };

@@ -1,4 +1,4 @@
-/** All the evidence that a run is judged by. */
+/** Everything that was recorded during a run, which is the input of the checks. */
 import type { Election, NodeExit, Unobserved } from "../../clusterUnderTest.ts";
 import type { StoreEvidence } from "../clients/storeClients.ts";
 import type { Operation } from "../history.ts";
@@ -18,14 +18,17 @@ export type Evidence = {
   readonly jobs: JobHistory;
   /** null: members ran no containers. */
   readonly deployment: DeploymentHistory | null;
+  /** The faults that were injected or skipped, in order. */
   readonly strikes: readonly FaultRecord[];
   readonly entries: readonly LogEntry[];
   readonly conflicts: readonly LogConflict[];
   /** Logs that could not be read to their end after the clients had stopped. */
   readonly unread: readonly UnreadLog[];
   readonly elections: readonly Election[];
+  /** Nodes that exited on their own. */
   readonly endings: readonly NodeExit[];
   readonly mandates: readonly number[] | Unobserved;
+  /** The state of each node at the end of the run. */
   readonly finals: readonly NodeFinalState[];
   /** Why the cluster was unhealthy at the end, or after a fault. */
   readonly stuck: string | null;
@@ -38,7 +41,7 @@ export type NodeFinalState = { readonly node: string } & (FinalState | Unobserve
 export type FinalState = {
   readonly appliedIndex: number;
   readonly value: number;
-  /** The newest checkpoint that a quorum signed, as this node shows it. */
+  /** The newest checkpoint that a quorum signed, as this node reports it. */
   readonly checkpoint: {
     readonly index: number;
     readonly logRoot: string;

@@ -1,4 +1,4 @@
-/** Whether all nodes hold the same data once everything is over. */
+/** Checks that all nodes hold the same data at the end of a run. */
 import type { Evidence, FinalState, NodeFinalState } from "./evidence.ts";
 import type { Findings } from "./findings.ts";
 import type { Replay } from "./replay.ts";
@@ -9,24 +9,24 @@ export function checkStatesEqual(
   { finals, stuck }: Pick<Evidence, "finals" | "stuck">,
   { valueAt, lastIndex }: Replay,
 ): Findings {
-  const known = finals.filter((final): final is ObservedState => !("unseen" in final));
+  const observedStates = finals.filter((final): final is ObservedState => !("unseen" in final));
   const unreachable = finals.flatMap((final) =>
     "unseen" in final ? [`${final.node} did not report its state (${final.unseen})`] : [],
   );
-  const behind = known
+  const lagMessages = observedStates
     .filter(({ appliedIndex }) => appliedIndex < lastIndex)
     .map(({ node, appliedIndex }) => `${node} ends at ${appliedIndex}, others at ${lastIndex}`);
-  const atEnd = known.filter(({ appliedIndex }) => appliedIndex >= lastIndex);
-  const expected = valueAt(lastIndex) ?? atEnd[0]?.value;
-  const differing = atEnd
+  const upToDate = observedStates.filter(({ appliedIndex }) => appliedIndex >= lastIndex);
+  const expected = valueAt(lastIndex) ?? upToDate[0]?.value;
+  const differing = upToDate
     .filter(({ value }) => value !== expected)
     .map(({ node, value }) => `${node} ends with ${value}, not ${expected}`);
-  const checkpoints = checkCheckpointsEqual(known);
-  // A node without a leader cannot catch up: that says nothing about its state.
+  const checkpoints = checkCheckpointsEqual(observedStates);
+  // A node cannot catch up without a leader, so lagging is a violation only if the cluster is healthy.
   const isHealthy = stuck === null;
   return {
-    violations: [...differing, ...(isHealthy ? behind : []), ...checkpoints.violations],
-    unknown: [...unreachable, ...(isHealthy ? [] : behind), ...checkpoints.unknown],
+    violations: [...differing, ...(isHealthy ? lagMessages : []), ...checkpoints.violations],
+    unknown: [...unreachable, ...(isHealthy ? [] : lagMessages), ...checkpoints.unknown],
   };
 }
 
@@ -36,15 +36,15 @@ function checkCheckpointsEqual(finals: readonly ObservedState[]): Findings {
     (best, final) => (checkpointIndex(final) > checkpointIndex(best) ? final : best),
     undefined,
   );
-  const others = finals.filter((final) => formatCheckpoint(final) !== formatCheckpoint(newest));
-  const pair = (final: ObservedState) =>
+  const mismatched = finals.filter((final) => formatCheckpoint(final) !== formatCheckpoint(newest));
+  const describeMismatch = (final: ObservedState) =>
     `${final.node}: checkpoint ${formatCheckpoint(final)}; ${newest?.node}: ${formatCheckpoint(newest)}`;
   const isComparable = (final: ObservedState) => checkpointIndex(final) === checkpointIndex(newest);
   return {
-    violations: others.filter(isComparable).map(pair),
-    unknown: others
+    violations: mismatched.filter(isComparable).map(describeMismatch),
+    unknown: mismatched
       .filter((final) => !isComparable(final))
-      .map((final) => `${pair(final)}: these cannot be compared`),
+      .map((final) => `${describeMismatch(final)}: these cannot be compared`),
   };
 }
 

@@ -1,15 +1,15 @@
 /** The result of one check. */
 export type Findings = {
-  /** Each shows that the rule was broken. */
+  /** Each entry describes a violation of the rule. */
   readonly violations: readonly string[];
-  /** Each names what could not be observed, and why. Whether the rule held there is not known. */
+  /** Each entry names something that could not be observed, and why. The check is inconclusive for that part. */
   readonly unknown: readonly string[];
 };
 
-export function mergeFindings(found: readonly Findings[]): Findings {
+export function mergeFindings(results: readonly Findings[]): Findings {
   return {
-    violations: found.flatMap(({ violations }) => violations),
-    unknown: found.flatMap(({ unknown }) => unknown),
+    violations: results.flatMap(({ violations }) => violations),
+    unknown: results.flatMap(({ unknown }) => unknown),
   };
 }
 

@@ -1,6 +1,6 @@
-/** Whether each feature flag had a single history, though several clients set it at a time. */
+/** Checks that each feature flag had a single history, although several clients set it concurrently. */
 
-/** An acknowledged change. Times are in nanoseconds of the run. */
+/** An acknowledged change. Times are in nanoseconds since the run began. */
 export type FlagChange = {
   readonly flag: string;
   /** The flag's version after the change. */
@@ -9,18 +9,18 @@ export type FlagChange = {
   readonly returned: number;
 };
 
-/** @returns contradictions to a single history: a version given twice, or one that went back */
+/** @returns violations: a version that was assigned twice, or a version that decreased */
 export function findFlagViolations(changes: readonly FlagChange[]): readonly string[] {
   return [...Map.groupBy(changes, ({ flag }) => flag)].flatMap(([flag, flagChanges]) => {
     const ordered = flagChanges.toSorted((a, b) => a.version - b.version);
-    return ordered.flatMap((change, at) => {
-      const before = ordered[at - 1];
-      if (before === undefined) return [];
+    return ordered.flatMap((change, index) => {
+      const previousChange = ordered[index - 1];
+      if (previousChange === undefined) return [];
       const { version } = change;
-      if (before.version === version) return [`${flag} got version ${version} twice`];
-      const isLate = change.returned < before.invoked;
-      return isLate
-        ? [`${flag} had version ${version} before ${before.version} was asked for`]
+      if (previousChange.version === version) return [`${flag} got version ${version} twice`];
+      const isOutOfOrder = change.returned < previousChange.invoked;
+      return isOutOfOrder
+        ? [`${flag} had version ${version} before ${previousChange.version} was asked for`]
         : [];
     });
   });

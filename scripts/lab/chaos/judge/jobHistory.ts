@@ -6,7 +6,7 @@ import type { Unobserved } from "../../clusterUnderTest.ts";
 import { type Findings, onlyViolations } from "./findings.ts";
 import { findFlagViolations } from "./flagHistory.ts";
 
-/** An acknowledged claim, or a result accepted under it. Times are in nanoseconds of the run. */
+/** An acknowledged claim, or a result that was accepted under a claim. Times are in nanoseconds since the run began. */
 export type JobClaim = {
   readonly job: string;
   readonly fence: number;
@@ -21,7 +21,7 @@ export type JobRecords = {
   readonly nowMs: number;
   readonly totals: Totals | null;
   readonly jobs: ReadonlyMap<string, Job>;
-  /** By job and number; `changes` are by worker and number. */
+  /** Keyed by job id and entry number. `changes` is keyed by worker address and entry number. */
   readonly history: ReadonlyMap<string, HistoryEntry>;
   readonly workers: ReadonlyMap<string, Worker>;
   readonly changes: ReadonlyMap<string, Change>;
@@ -32,14 +32,15 @@ export type JobHistory = {
   readonly created: readonly Pick<Job, "id" | "creator">[];
   readonly claims: readonly JobClaim[];
   readonly submissions: readonly JobClaim[];
-  /** How jobs had ended, as clients were shown it. */
+  /** The final statuses of jobs, as reported to clients. */
   readonly endings: readonly { readonly id: string; readonly status: string }[];
+  /** The cluster's job records at the end of the run. */
   readonly books: JobRecords | Unobserved;
 };
 
 const finalStatuses: ReadonlySet<string> = new Set(["confirmed", "cancelled", "failed", "expired"]);
 
-/** Jobs that should have moved on by time alone. */
+/** Finds unfinished jobs whose deadline or lease has expired. */
 export function findOverdueJobs({ jobs, chainNow, nowMs }: JobRecords): readonly Job[] {
   return [...jobs.values()].filter(({ status, endsAt, leaseEndsMs }) => {
     const isLeaseExpired = leaseEndsMs !== null && leaseEndsMs <= nowMs;
@@ -74,27 +75,31 @@ function checkJobHistory(
   { id, status, events }: Job,
   rows: readonly HistoryEntry[],
 ): readonly string[] {
-  const ends = rows.filter(({ to }) => finalStatuses.has(to)).length;
+  const finalEntryCount = rows.filter(({ to }) => finalStatuses.has(to)).length;
   const isComplete =
-    rows.length === events && rows.every(({ from }, at) => from === (rows[at - 1]?.to ?? null));
+    rows.length === events &&
+    rows.every(({ from }, index) => from === (rows[index - 1]?.to ?? null));
   const last = rows.at(-1)?.to;
   return [
     ...(isComplete ? [] : [`${id} has gaps in its history of ${events} rows`]),
     ...(last === status ? [] : [`${id} is ${status}, but its history ends with ${last}`]),
-    ...(ends === (finalStatuses.has(status) ? 1 : 0)
+    ...(finalEntryCount === (finalStatuses.has(status) ? 1 : 0)
       ? []
-      : [`${id} is ${status}, and ended ${ends} times`]),
+      : [`${id} is ${status}, and ended ${finalEntryCount} times`]),
   ];
 }
 
-/** Each claim must have a higher fence than those before, and only the last one's result counts. */
+/**
+ * Each claim of a job must have a higher fence than the earlier claims, and only the last claim's result may be
+ * accepted.
+ */
 export function findFenceViolations({ claims, submissions }: JobHistory): readonly string[] {
-  const taken = Map.groupBy(submissions, ({ job }) => job);
+  const submissionsByJob = Map.groupBy(submissions, ({ job }) => job);
   return [
     ...findFlagViolations(
-      claims.map(({ job, fence, ...at }) => ({ ...at, flag: job, version: fence })),
+      claims.map(({ job, fence, ...times }) => ({ ...times, flag: job, version: fence })),
     ),
-    ...[...taken]
+    ...[...submissionsByJob]
       .filter(([, submissions]) => submissions.length > 1)
       .map(
         ([job, submissions]) =>
@@ -136,7 +141,7 @@ export function checkJobTotals({ books }: JobHistory): Findings {
     ...[...books.workers.values()].flatMap((worker) => {
       const changes = changesByWorker.get(worker.address) ?? [];
       const score = changes.reduce((sum, { delta }) => sum + delta, 0);
-      const done = jobs.filter(
+      const confirmedCount = jobs.filter(
         (job) => job.worker === worker.address && job.status === "confirmed",
       ).length;
       const { address, reputation, jobsCompleted } = worker;
@@ -144,17 +149,17 @@ export function checkJobTotals({ books }: JobHistory): Findings {
         ...(score === reputation
           ? []
           : [`${address} has the reputation ${reputation}, by its history ${score}`]),
-        ...(done === jobsCompleted
+        ...(confirmedCount === jobsCompleted
           ? []
-          : [`${address} is said to have done ${jobsCompleted} jobs, and did ${done}`]),
+          : [`${address} is said to have done ${jobsCompleted} jobs, and did ${confirmedCount}`]),
       ];
     }),
   ]);
 }
 
-/** Groups rows by the part of the key before the number. */
+/** Groups rows by the part of the key before the entry number. */
 function groupRows<Row>(rows: ReadonlyMap<string, Row>): ReadonlyMap<string, readonly Row[]> {
-  const all = [...rows].sort(([a], [b]) => (a < b ? -1 : 1));
-  const groups = Map.groupBy(all, ([id]) => id.slice(0, id.lastIndexOf("/")));
+  const sortedRows = [...rows].sort(([a], [b]) => (a < b ? -1 : 1));
+  const groups = Map.groupBy(sortedRows, ([id]) => id.slice(0, id.lastIndexOf("/")));
   return new Map([...groups].map(([id, group]) => [id, group.map(([, row]) => row)]));
 }

@@ -1,4 +1,4 @@
-/** Judges a run by pure functions of what was recorded. */
+/** Runs all checks on a run. Each check is a pure function of the recorded evidence. */
 
 import type { Election, NodeExit } from "../../clusterUnderTest.ts";
 import { isWrite, type Operation } from "../history.ts";
@@ -27,7 +27,7 @@ import { checkLeases, checkTransactions, checkWatches } from "./storeChecks.ts";
 
 export type Finding = { readonly check: string; readonly text: string };
 export type Judgement = {
-  /** Every check that was made, and the data for it. */
+  /** Every check that was run. `on` describes how much data it covered, such as "120 writes". */
   readonly checks: readonly { readonly check: string; readonly on: string }[];
   /** Violations. */
   readonly findings: readonly Finding[];
@@ -35,7 +35,7 @@ export type Judgement = {
   readonly unknown: readonly Finding[];
 };
 
-/** Maximum number of findings shown for one check. The rest is counted. */
+/** The maximum number of findings shown for one check. Further findings are only counted. */
 const findingsShownMax = 5;
 /** EX_TEMPFAIL: another boot of the member has replaced this one. */
 const replacedExitCode = 75;
@@ -128,16 +128,20 @@ function deploymentChecks({ deployment }: Evidence): readonly Check[] {
 
 type Check = readonly [check: string, on: string, found: Findings];
 
-function truncate(found: readonly string[]): readonly string[] {
-  const more = found.length - findingsShownMax;
-  return more > 0 ? [...found.slice(0, findingsShownMax), `and ${more} more`] : found;
+function truncate(findings: readonly string[]): readonly string[] {
+  const omittedCount = findings.length - findingsShownMax;
+  return omittedCount > 0
+    ? [...findings.slice(0, findingsShownMax), `and ${omittedCount} more`]
+    : findings;
 }
 
 function checkCounterLinearizable({ operations }: Evidence, { applied }: Replay): Findings {
   const ordered = operations.flatMap((operation) => toOrderedOperation(operation, applied));
   return onlyViolations([
-    ...findOverlaps(ordered).map((pair) => `two increments took the same step: ${describe(pair)}`),
-    ...findOrderViolations(ordered).map((pair) => `it went back: ${describe(pair)}`),
+    ...findOverlaps(ordered).map(
+      (pair) => `two increments took the same step: ${describeViolation(pair)}`,
+    ),
+    ...findOrderViolations(ordered).map((pair) => `it went back: ${describeViolation(pair)}`),
   ]);
 }
 
@@ -148,26 +152,27 @@ function toOrderedOperation(operation: Operation, applied: AppliedBy): readonly 
   if (kind === "local-read" || outcome === "failed") return [];
   // A repeat has no effect: it gets the response to the first request, however long ago that was.
   if (kind === "repeat") return [];
-  const known = outcome === "ok";
+  const isAcknowledged = outcome === "ok";
   if (kind === "read") {
-    return known && value !== null
+    return isAcknowledged && value !== null
       ? [{ id, kind, before: value, after: value, invoked, returned: completedNs }]
       : [];
   }
-  const after = known ? value : (applied.get(by ?? 0)?.value ?? null);
+  const after = isAcknowledged ? value : (applied.get(by ?? 0)?.value ?? null);
   if (after === null || by === null) return [];
-  const returned = known ? completedNs : Number.POSITIVE_INFINITY;
+  const returned = isAcknowledged ? completedNs : Number.POSITIVE_INFINITY;
   return [{ id, kind: "increment", before: after - by, after, invoked, returned }];
 }
 
-function describe({ earlier, later }: OrderViolation): string {
-  const one = ({ id, kind, after }: OrderedOperation) => `operation ${id} (${kind} to ${after})`;
-  return `${one(earlier)} ended before ${one(later)} began`;
+function describeViolation({ earlier, later }: OrderViolation): string {
+  const describeOperation = ({ id, kind, after }: OrderedOperation) =>
+    `operation ${id} (${kind} to ${after})`;
+  return `${describeOperation(earlier)} ended before ${describeOperation(later)} began`;
 }
 
 function checkOneLeaderPerTerm(elections: readonly Election[]): Findings {
   const leaders = new Map<number, Election>();
-  const twice = elections.flatMap((election) => {
+  const violations = elections.flatMap((election) => {
     const first = leaders.get(election.term);
     leaders.set(election.term, first ?? election);
     if (first === undefined || (first.node === election.node && first.boot === election.boot))
@@ -176,7 +181,7 @@ function checkOneLeaderPerTerm(elections: readonly Election[]): Findings {
       `term ${election.term}: ${first.node} (${first.boot}) and ${election.node} (${election.boot})`,
     ];
   });
-  return onlyViolations(twice);
+  return onlyViolations(violations);
 }
 
 function checkMandateOrder(mandates: Evidence["mandates"]): Findings {
@@ -184,8 +189,8 @@ function checkMandateOrder(mandates: Evidence["mandates"]): Findings {
     return { violations: [], unknown: [`the chain could not be asked (${mandates.unseen})`] };
   }
   return onlyViolations(
-    mandates.flatMap((mandate, at) =>
-      mandate === at + 1 ? [] : [`${at + 1} was to begin, not ${mandate}`],
+    mandates.flatMap((mandate, index) =>
+      mandate === index + 1 ? [] : [`${index + 1} was to begin, not ${mandate}`],
     ),
   );
 }

@@ -1,9 +1,9 @@
 /**
- * Checks whether a single copy could have shown a concurrent history.
+ * Checks whether a concurrent history is linearizable.
  *
- * Wing & Gong's search ("Testing and verifying concurrent objects", 1993) in Lowe's iterative form
- * with memoisation of (operations placed, state) ("Testing for linearizability", 2017), as
- * porcupine does it. It works for any model. It is exponential at worst, but quick where outputs determine the state.
+ * This is Wing & Gong's search ("Testing and verifying concurrent objects", 1993) in Lowe's iterative form, which
+ * memoises pairs of linearized operations and state ("Testing for linearizability", 2017), as porcupine does. It works
+ * for any model. It is exponential at worst, but fast if outputs determine the state.
  */
 
 export type Model<State, Input, Output> = {
@@ -14,18 +14,26 @@ export type Model<State, Input, Output> = {
   stateKey(state: State): string | number;
 };
 
-/** `output` is null and `returned` infinite if there was no response: it may have happened or not. */
+/**
+ * If there was no response, `output` is null and `returned` is infinite: the operation may or may not have taken
+ * effect.
+ */
 export type Operation<Input, Output> = {
   readonly input: Input;
   readonly output: Output | null;
-  /** Any measure of real time, common to the history; no two ends are equal. */
+  /**
+   * The time of invocation, on any clock that the whole history shares. No two invocation or return times are equal.
+   */
   readonly invoked: number;
   readonly returned: number;
 };
 
 export type Verdict =
   | { readonly linearizable: true }
-  /** The most operations that could be placed, and the one that then could not be. */
+  /**
+   * `placed` is the largest number of operations that could be linearized, and `stuckAt` is the operation that then
+   * could not be.
+   */
   | { readonly linearizable: false; readonly placed: number; readonly stuckAt: number };
 
 /** A call or a return, in a list ordered by time. */
@@ -46,28 +54,28 @@ export function checkLinearizable<State, Input, Output>(
   const placed: { readonly call: HistoryEvent; readonly state: State }[] = [];
   let remaining = operations.filter(({ returned }) => returned !== Number.POSITIVE_INFINITY).length;
   let state = model.initial;
-  let end = head.next;
+  let event = head.next;
   let best = { placed: 0, stuckAt: -1 };
 
   while (remaining > 0) {
-    if (end === null) return { linearizable: false, ...best };
-    if (end.match !== null) {
-      const operation = operations[end.operation] as Operation<Input, Output>;
+    if (event === null) return { linearizable: false, ...best };
+    if (event.match !== null) {
+      const operation = operations[event.operation] as Operation<Input, Output>;
       const after = model.apply(state, operation.input, operation.output);
-      if (after !== null && visited.isNew(end.operation, model.stateKey(after))) {
-        placed.push({ call: end, state });
+      if (after !== null && visited.isNew(event.operation, model.stateKey(after))) {
+        placed.push({ call: event, state });
         state = after;
         if (operation.returned !== Number.POSITIVE_INFINITY) remaining -= 1;
-        lift(end);
-        end = head.next;
+        lift(event);
+        event = head.next;
         continue;
       }
-      end = end.next;
+      event = event.next;
       continue;
     }
-    // This return comes before its call was placed, so the last placement was wrong.
+    // This operation returned before it could be linearized, so backtrack: the last choice was wrong.
     if (placed.length > best.placed || best.stuckAt < 0) {
-      best = { placed: placed.length, stuckAt: end.operation };
+      best = { placed: placed.length, stuckAt: event.operation };
     }
     const last = placed.pop();
     if (last === undefined) return { linearizable: false, ...best };
@@ -76,22 +84,22 @@ export function checkLinearizable<State, Input, Output>(
     const { returned } = operations[last.call.operation] as Operation<Input, Output>;
     if (returned !== Number.POSITIVE_INFINITY) remaining += 1;
     unlift(last.call);
-    end = last.call.next;
+    event = last.call.next;
   }
   return { linearizable: true };
 }
 
 function buildEventList(operations: readonly Operation<unknown, unknown>[]): HistoryEvent {
-  const ends: { readonly at: number; readonly end: HistoryEvent }[] = [];
+  const timedEvents: { readonly at: number; readonly end: HistoryEvent }[] = [];
   operations.forEach(({ invoked, returned }, operation) => {
-    const back: HistoryEvent = { operation, match: null, next: null, previous: null };
-    const call: HistoryEvent = { operation, match: back, next: null, previous: null };
-    ends.push({ at: invoked, end: call }, { at: returned, end: back });
+    const returnEvent: HistoryEvent = { operation, match: null, next: null, previous: null };
+    const call: HistoryEvent = { operation, match: returnEvent, next: null, previous: null };
+    timedEvents.push({ at: invoked, end: call }, { at: returned, end: returnEvent });
   });
-  ends.sort((a, b) => (a.at === b.at ? 0 : a.at - b.at));
+  timedEvents.sort((a, b) => (a.at === b.at ? 0 : a.at - b.at));
   const head: HistoryEvent = { operation: -1, match: null, next: null, previous: null };
   let last = head;
-  for (const { end } of ends) {
+  for (const { end } of timedEvents) {
     last.next = end;
     end.previous = last;
     last = end;
@@ -105,9 +113,9 @@ function lift(call: HistoryEvent): void {
   if (call.match !== null) detach(call.match);
 }
 
-function detach(end: HistoryEvent): void {
-  if (end.previous !== null) end.previous.next = end.next;
-  if (end.next !== null) end.next.previous = end.previous;
+function detach(event: HistoryEvent): void {
+  if (event.previous !== null) event.previous.next = event.next;
+  if (event.next !== null) event.next.previous = event.previous;
 }
 
 function unlift(call: HistoryEvent): void {
@@ -115,30 +123,33 @@ function unlift(call: HistoryEvent): void {
   attach(call);
 }
 
-function attach(end: HistoryEvent): void {
-  if (end.previous !== null) end.previous.next = end;
-  if (end.next !== null) end.next.previous = end;
+function attach(event: HistoryEvent): void {
+  if (event.previous !== null) event.previous.next = event;
+  if (event.next !== null) event.next.previous = event;
 }
 
-/** The pairs (set of operations placed, state) that were tried, by a hash of the set. */
+/** Remembers which pairs of (set of linearized operations, state) were tried, indexed by a hash of the set. */
 function createVisitedSet(operationCount: number) {
   const words = new Uint32Array(Math.ceil(operationCount / 32));
   const tried = new Map<string, Uint32Array[]>();
   let hash = 0;
 
   function flip(operation: number): void {
-    const at = operation >> 5;
-    words[at] = (words[at] ?? 0) ^ (1 << (operation & 31));
+    const wordIndex = operation >> 5;
+    words[wordIndex] = (words[wordIndex] ?? 0) ^ (1 << (operation & 31));
     hash ^= hashOperation(operation);
   }
 
   return {
-    /** Adds `operation` to the set. If that was tried before, undoes it and returns false. */
+    /**
+     * Adds `operation` to the set. If the resulting set and state were tried before, removes it again and returns
+     * false.
+     */
     isNew(operation: number, stateKey: string | number): boolean {
       flip(operation);
       const key = `${hash} ${stateKey}`;
       const sets = tried.get(key) ?? [];
-      if (sets.some((set) => set.every((word, at) => word === words[at]))) {
+      if (sets.some((set) => set.every((word, wordIndex) => word === words[wordIndex]))) {
         flip(operation);
         return false;
       }

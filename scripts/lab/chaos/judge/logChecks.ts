@@ -1,23 +1,26 @@
 /**
  * Compares the responses that clients got with the log.
  *
- * Nodes keep only the last part of their log, and may not answer. So a missing entry was lost only if the nodes showed
- * all there is.
+ * Nodes keep only the tail of their log, and may not respond. So a missing entry counts as lost only if the whole log
+ * could be read.
  */
 import { isWrite, type Operation } from "../history.ts";
 import type { Evidence } from "./evidence.ts";
 import type { Findings } from "./findings.ts";
 import type { Replay } from "./replay.ts";
 
-/** How far the log was seen. */
-type SeenLog = {
-  /** All entries below this index were seen. */
+/** How much of the log could be read. */
+type LogCoverage = {
+  /** All entries below this index were read. */
   readonly end: number;
-  /** Why there may be more entries after it; `null`: there are none. */
+  /** Why there may be more entries from `end` on, or `null` if there are none. */
   readonly why: string | null;
 };
 
-function findSeenLog({ unread, stuck }: Evidence, { firstGap, lastIndex }: Replay): SeenLog {
+function findLogCoverage(
+  { unread, stuck }: Evidence,
+  { firstGap, lastIndex }: Replay,
+): LogCoverage {
   if (firstGap !== null) return { end: firstGap, why: `no node showed entry ${firstGap}` };
   const end = lastIndex + 1;
   const [missing] = unread;
@@ -27,13 +30,13 @@ function findSeenLog({ unread, stuck }: Evidence, { firstGap, lastIndex }: Repla
 }
 
 export function checkAcknowledgedWrites(evidence: Evidence, replayed: Replay): Findings {
-  const seen = findSeenLog(evidence, replayed);
+  const coverage = findLogCoverage(evidence, replayed);
   const violations: string[] = [];
   let unseenCount = 0;
   for (const { id, by, outcome, value, index } of evidence.operations.filter(isWrite)) {
     if (outcome !== "ok" || by === null || index === null) continue;
     const entry = replayed.applied.get(by);
-    if (entry === undefined && index >= seen.end && seen.why !== null) unseenCount += 1;
+    if (entry === undefined && index >= coverage.end && coverage.why !== null) unseenCount += 1;
     else if (entry === undefined) {
       violations.push(`write ${id} (by ${by}, acknowledged at ${index}) is in no log`);
     } else if (entry.index !== index || entry.value !== value) {
@@ -43,13 +46,13 @@ export function checkAcknowledgedWrites(evidence: Evidence, replayed: Replay): F
       );
     }
   }
-  return { violations, unknown: describeUnseen(unseenCount, "acknowledged writes", seen) };
+  return { violations, unknown: describeUnseen(unseenCount, "acknowledged writes", coverage) };
 }
 
 export function checkAtMostOnce(evidence: Evidence, replayed: Replay): Findings {
   const writes = evidence.operations.filter(isWrite);
   const writesByAmount = new Map(writes.map((write) => [write.by, write]));
-  const denied = writes.flatMap(({ id, by, outcome, kind, error }) => {
+  const appliedDespiteFailure = writes.flatMap(({ id, by, outcome, kind, error }) => {
     const entry = replayed.applied.get(by ?? 0);
     if (outcome !== "failed" || kind !== "increment" || entry === undefined) return [];
     return [`write ${id} was refused for good (${error}), but stands at ${entry.index}`];
@@ -57,9 +60,9 @@ export function checkAtMostOnce(evidence: Evidence, replayed: Replay): Findings 
   const unrequested = [...replayed.applied.values()]
     .filter(({ by }) => !writesByAmount.has(by))
     .map(({ by, index }) => `entry ${index} adds ${by}, which nobody asked for`);
-  const { end, why } = findSeenLog(evidence, replayed);
+  const { end, why } = findLogCoverage(evidence, replayed);
   return {
-    violations: [...replayed.wrong, ...denied, ...unrequested],
+    violations: [...replayed.wrong, ...appliedDespiteFailure, ...unrequested],
     unknown: why === null ? [] : [`what entries from ${end} on did: ${why}`],
   };
 }
@@ -79,7 +82,7 @@ export function checkReads(evidence: Evidence, replayed: Replay): Findings {
   }
   return {
     violations,
-    unknown: describeUnseen(unseenCount, "reads", findSeenLog(evidence, replayed)),
+    unknown: describeUnseen(unseenCount, "reads", findLogCoverage(evidence, replayed)),
   };
 }
 
@@ -87,7 +90,7 @@ function isRead({ kind }: Operation): boolean {
   return kind === "read" || kind === "local-read";
 }
 
-function describeUnseen(count: number, what: string, { end, why }: SeenLog): readonly string[] {
+function describeUnseen(count: number, what: string, { end, why }: LogCoverage): readonly string[] {
   if (count === 0) return [];
   return [
     `${count} of the ${what}, as of entry ${end} or later: ${why ?? "no node showed so many entries"}`,
@@ -98,10 +101,10 @@ export function checkLogsEqual(
   { conflicts, entries, unread }: Evidence,
   { firstGap }: Replay,
 ): Findings {
-  const termDecreases = entries.flatMap(({ index, term }, at) => {
-    const before = entries[at - 1];
-    return before !== undefined && before.term > term
-      ? [`the term falls from ${before.term} to ${term} at ${index}`]
+  const termDecreases = entries.flatMap(({ index, term }, position) => {
+    const previousEntry = entries[position - 1];
+    return previousEntry !== undefined && previousEntry.term > term
+      ? [`the term falls from ${previousEntry.term} to ${term} at ${index}`]
       : [];
   });
   const differing = conflicts.map(

@@ -1,4 +1,4 @@
-/** Checks that a read at an old revision has all its keys or is refused, whatever is compacted meanwhile. */
+/** Checks that a read at an old revision either returns all its keys or fails, even during a compaction. */
 import { type Findings, onlyViolations } from "./findings.ts";
 
 export type LongRead = {
@@ -8,7 +8,7 @@ export type LongRead = {
   readonly keyCount: number;
 } & (
   | {
-      /** Each number of keys that the response counted or listed. */
+      /** The key counts in the response, whether reported as a count or as a list of keys. */
       readonly counts: readonly number[];
     }
   | { readonly error: string }
@@ -19,9 +19,9 @@ export function checkLongReads(reads: readonly LongRead[]): Findings {
     reads.flatMap((read) => {
       if ("error" in read) return [];
       const { node, revision, keyCount, counts } = read;
-      const wrong = counts.find((count) => count !== keyCount);
-      if (wrong === undefined) return [];
-      return [`${node} returned ${wrong} of the ${keyCount} keys at revision ${revision}`];
+      const wrongCount = counts.find((count) => count !== keyCount);
+      if (wrongCount === undefined) return [];
+      return [`${node} returned ${wrongCount} of the ${keyCount} keys at revision ${revision}`];
     }),
   );
 }

@@ -4,9 +4,9 @@ import type { LogEntry } from "../observe/logs.ts";
 export type Applied = {
   readonly index: number;
   readonly term: number;
-  /** Identifies the operation: no two add the same. */
+  /** The amount of the increment. It identifies the operation, because every increment has a different amount. */
   readonly by: number;
-  /** The counter after it. */
+  /** The counter's value after this entry. */
   readonly value: number;
 };
 
@@ -15,23 +15,23 @@ export type Replay = {
   readonly applied: ReadonlyMap<number, Applied>;
   /** The counter as of an index; `null` if the log has a gap before it. */
   valueAt(index: number): number | null;
-  /** The first index that no node showed; `null`: none is missing up to the last one seen. */
+  /** The first index that no node returned, or `null` if there is no gap up to the last entry that was read. */
   readonly firstGap: number | null;
   readonly lastIndex: number;
   /** Entries that repeat an earlier operation. */
   readonly wrong: readonly string[];
 };
 
-/** @param entries ascending by index, each once */
+/** @param entries in ascending order of index, without duplicates */
 export function replay(entries: readonly LogEntry[]): Replay {
   const applied = new Map<number, Applied>();
   const values: number[] = [0];
   const duplicates: string[] = [];
   let value = 0;
-  let next = 1;
+  let nextIndex = 1;
   for (const { index, term, count } of entries) {
-    if (index !== next) break;
-    next += 1;
+    if (index !== nextIndex) break;
+    nextIndex += 1;
     if (count !== null) {
       const by = count - value;
       const first = applied.get(by);
@@ -45,7 +45,7 @@ export function replay(entries: readonly LogEntry[]): Replay {
   return {
     applied,
     valueAt: (index) => values[index] ?? null,
-    firstGap: next > lastIndex ? null : next,
+    firstGap: nextIndex > lastIndex ? null : nextIndex,
     lastIndex,
     wrong: duplicates,
   };

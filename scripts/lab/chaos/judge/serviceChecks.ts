@@ -1,24 +1,32 @@
-/** Whether clients were served through the faults, and again after each. */
+/** Checks that writes continued during the faults, and that the cluster recovered after each fault. */
 import { isWrite } from "../history.ts";
 import type { FaultRecord } from "../nemesis.ts";
 import type { ProcessorSpan } from "../observe/processor.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Findings, mergeFindings, onlyViolations } from "./findings.ts";
 
-/** The longest pause that is not a violation: some calls were in flight, and machines are shared. */
+/**
+ * The longest gap between writes that is not a violation. It allows for calls that were in flight, and for a machine
+ * that is shared with other work.
+ */
 const pauseNsMax = 5e9;
 
-export function faultsThatAllowWrites(strikes: readonly FaultRecord[]): readonly FaultRecord[] {
-  return strikes.filter(({ writesGoOn, skipped }) => writesGoOn && skipped === null);
+export function faultsThatAllowWrites(
+  faultRecords: readonly FaultRecord[],
+): readonly FaultRecord[] {
+  return faultRecords.filter(({ writesGoOn, skipped }) => writesGoOn && skipped === null);
 }
 
-/** Faults are short, so a pause that begins during one counts in full. */
+/**
+ * Checks the gaps between acknowledged writes. Faults are short, so a gap that begins during a fault counts in full,
+ * even if it lasts longer than the fault.
+ */
 export function checkWriteAvailability({ operations, strikes, processor }: Evidence): Findings {
   const acknowledged = operations
     .filter((operation) => operation.outcome === "ok" && isWrite(operation))
     .sort((a, b) => a.completedNs - b.completedNs);
   const lastCompletedNs = operations.reduce(
-    (last, { completedNs }) => Math.max(last, completedNs),
+    (lastFault, { completedNs }) => Math.max(lastFault, completedNs),
     0,
   );
   return mergeFindings(
@@ -27,8 +35,8 @@ export function checkWriteAvailability({ operations, strikes, processor }: Evide
         .filter(({ node, completedNs }) => !affected.includes(node) && completedNs > startedNs)
         .map(({ completedNs }) => completedNs);
       const endNs = Math.max(healNs, lastCompletedNs);
-      const pauses = [startedNs, ...times.filter((atNs) => atNs < healNs)].map((fromNs, at) => {
-        return { fromNs, toNs: times[at] ?? endNs };
+      const pauses = [startedNs, ...times.filter((atNs) => atNs < healNs)].map((fromNs, index) => {
+        return { fromNs, toNs: times[index] ?? endNs };
       });
       const tooLong = pauses.filter(({ fromNs, toNs }) => toNs - fromNs > pauseNsMax);
       return mergeFindings(
@@ -47,32 +55,35 @@ export function checkWriteAvailability({ operations, strikes, processor }: Evide
 
 export function checkRecovery({ stuck, strikes, processor }: Evidence): Findings {
   if (stuck === null) return onlyViolations([]);
-  const last = strikes.at(-1);
+  const lastFault = strikes.at(-1);
   // A cluster cannot be expected to be healthy before its faults are healed.
-  if (typeof last?.unhealed === "string") {
-    return { violations: [], unknown: [`${last.name} could not be healed: ${last.unhealed}`] };
+  if (typeof lastFault?.unhealed === "string") {
+    return {
+      violations: [],
+      unknown: [`${lastFault.name} could not be healed: ${lastFault.unhealed}`],
+    };
   }
-  const fromNs = last?.healedNs ?? 0;
+  const fromNs = lastFault?.healedNs ?? 0;
   return classifyDelay(stuck, processor, { fromNs, toNs: Number.POSITIVE_INFINITY });
 }
 
 type TimeSpan = { readonly fromNs: number; readonly toNs: number };
 
 /**
- * Above this share of time spent waiting for a processor, lateness proves nothing.
- * Measured on two cores: nodes tolerate 0.3, with 20 busy processes.
+ * If this process spent more than this share of the time waiting for a CPU, a delay is inconclusive. Measured on two
+ * cores: with 20 busy processes the share is 0.3, which the nodes tolerate.
  */
 const waitShareMax = 0.5;
 
-/** Something was late, or missing: a violation, unless the machine had no time for it. */
+/** Classifies a late or missing result: as a violation, or as inconclusive if the machine was overloaded. */
 function classifyDelay(
   text: string,
   spans: readonly ProcessorSpan[],
   { fromNs, toNs }: TimeSpan,
 ): Findings {
-  const within = spans.filter((span) => span.toNs > fromNs && span.fromNs < toNs);
-  const total = within.reduce((sum, span) => sum + span.toNs - span.fromNs, 0);
-  const waited = within.reduce((sum, { waitedNs }) => sum + waitedNs, 0);
+  const overlappingSpans = spans.filter((span) => span.toNs > fromNs && span.fromNs < toNs);
+  const total = overlappingSpans.reduce((sum, span) => sum + span.toNs - span.fromNs, 0);
+  const waited = overlappingSpans.reduce((sum, { waitedNs }) => sum + waitedNs, 0);
   if (waited <= waitShareMax * total) return { violations: [text], unknown: [] };
   const share = Math.round((100 * waited) / total);
   const why = `the machine was too busy to tell: meanwhile chaos itself waited ${share} % of the time for a processor`;

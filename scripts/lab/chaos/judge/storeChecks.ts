@@ -1,7 +1,7 @@
 /**
- * Checks of the store. Its revisions are known from the watches.
+ * Checks of the store, based on the revisions that the watches reported.
  *
- * If a watch had not seen everything when the run ended, the missing revisions may have happened all the same.
+ * If a watch was still behind when the run ended, the revisions that it did not report may exist all the same.
  */
 import type { StoreEvidence } from "../clients/storeClients.ts";
 import { type Findings, onlyViolations } from "./findings.ts";
@@ -11,16 +11,18 @@ import { findStoreViolations } from "./storeHistory.ts";
 export function checkTransactions(store: StoreEvidence): Findings {
   const { watchGap, observed, operations } = store;
   if (watchGap === null) return onlyViolations(findStoreViolations(store));
-  const last = Math.max(0, ...observed.keys());
-  const seen = operations.filter(({ output }) => (output?.revision ?? 0) <= last);
-  const unseenCount = operations.length - seen.length;
+  const lastRevision = Math.max(0, ...observed.keys());
+  const checkableOperations = operations.filter(
+    ({ output }) => (output?.revision ?? 0) <= lastRevision,
+  );
+  const unseenCount = operations.length - checkableOperations.length;
   return {
-    violations: findStoreViolations({ ...store, operations: seen }),
+    violations: findStoreViolations({ ...store, operations: checkableOperations }),
     unknown:
       unseenCount === 0
         ? []
         : [
-            `${unseenCount} of the transactions, after revision ${last}, which no watch reported: ${watchGap}`,
+            `${unseenCount} of the transactions, after revision ${lastRevision}, which no watch reported: ${watchGap}`,
           ],
   };
 }
@@ -31,16 +33,17 @@ export function checkWatches({ wrong, watchGap }: StoreEvidence): Findings {
 
 export function checkLeases(store: StoreEvidence): Findings {
   const { leases, watchGap } = store;
-  const broken = findLeaseViolations(leases, store, Number.POSITIVE_INFINITY);
-  if (watchGap === null) return onlyViolations(broken);
-  // The other broken leases ended late, or never: the watches may have missed the end.
-  const ended = findLeaseViolations(leases, store, Number.NEGATIVE_INFINITY);
-  const openCount = broken.length - ended.length;
+  const possibleViolations = findLeaseViolations(leases, store, Number.POSITIVE_INFINITY);
+  if (watchGap === null) return onlyViolations(possibleViolations);
+  // Count only the violations that are certain. A lease that seems never to expire may have expired after the watches'
+  // last event.
+  const certainViolations = findLeaseViolations(leases, store, Number.NEGATIVE_INFINITY);
+  const inconclusiveCount = possibleViolations.length - certainViolations.length;
   return {
-    violations: ended,
+    violations: certainViolations,
     unknown:
-      openCount === 0
+      inconclusiveCount === 0
         ? []
-        : [`the end of ${openCount} of the leases, which no watch reported: ${watchGap}`],
+        : [`the end of ${inconclusiveCount} of the leases, which no watch reported: ${watchGap}`],
   };
 }

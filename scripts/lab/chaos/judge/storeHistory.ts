@@ -9,11 +9,11 @@ import type { Changes } from "./changes.ts";
 import { findOrderViolations, findOverlaps, type OrderedOperation } from "./counterHistory.ts";
 import type { Operation } from "./linearizability.ts";
 
-/** At its end it reads all keys below `prefix`, whether it wrote or not. */
+/** Every transaction ends by reading all keys below `prefix`, whether or not it wrote. */
 export type Transaction = {
-  /** The value of its puts: no two transactions write the same. */
+  /** The value that its puts write. No two transactions write the same value. */
   readonly id: string;
-  /** It writes only if this revision was the last to change the key; 0: if there is no such key. */
+  /** The transaction writes only if the key has this mod revision. 0 means that the key must not exist. */
   readonly guard: { readonly key: string; readonly modRevision: number };
   /** Without puts and deletes, it only reads. */
   readonly puts: readonly string[];
@@ -27,6 +27,7 @@ export type StoredKey = {
 export type TransactionResult = {
   readonly revision: number;
   readonly succeeded: boolean;
+  /** The keys that the transaction's final range read returned. */
   readonly held: readonly StoredKey[];
 };
 export type StoreOperation = Operation<Transaction, TransactionResult>;
@@ -35,14 +36,14 @@ export type StoreHistory = {
   readonly prefix: string;
   /** An operation without a response may have happened or not. */
   readonly operations: readonly StoreOperation[];
-  /** Ids of the transactions that were refused for good. */
+  /** Ids of the transactions that definitely failed. */
   readonly refused: ReadonlySet<string>;
   readonly observed: Changes["observed"];
 };
 
 type State = Map<string, StoredKey>;
 
-/** @returns contradictions to a single copy of the store */
+/** @returns descriptions of the linearizability violations */
 export function findStoreViolations({
   prefix,
   operations,
@@ -67,11 +68,12 @@ export function findStoreViolations({
     const id = changes.find(({ value }) => value !== null)?.value ?? null;
     if (id !== null) {
       const operation = operationsById.get(id);
-      const first = wroteAt.get(id);
+      const firstRevision = wroteAt.get(id);
       if (refused.has(id))
         violations.push(`${id} was refused for good, but wrote revision ${revision}`);
       else if (operation === undefined) violations.push(`nobody asked for ${id} at ${revision}`);
-      else if (first !== undefined) violations.push(`${id} wrote ${first}, and ${revision} again`);
+      else if (firstRevision !== undefined)
+        violations.push(`${id} wrote ${firstRevision}, and ${revision} again`);
       else if (!isAppliedAtomically(operation.input, before, state)) {
         violations.push(
           `${id} left ${formatState(state)} at ${revision}, after ${formatState(before)}`,
@@ -85,12 +87,14 @@ export function findStoreViolations({
     }
   }
 
-  const last = revisions.at(-1) ?? 0;
-  const beyond = operations.filter(({ output }) => (output?.revision ?? 0) > last);
+  const lastRevision = revisions.at(-1) ?? 0;
+  const afterLastRevision = operations.filter(
+    ({ output }) => (output?.revision ?? 0) > lastRevision,
+  );
   const ordered = operations.flatMap((operation, id) => toOrderedOperation(id, operation, wroteAt));
   return [
     ...violations,
-    ...beyond.map(
+    ...afterLastRevision.map(
       ({ input }) => `no watch reported the revision that ${input.id} was answered with`,
     ),
     ...[...findOverlaps(ordered), ...findOrderViolations(ordered)].map(
@@ -101,7 +105,7 @@ export function findStoreViolations({
   ];
 }
 
-/** Whether it wrote everything that it was to write, and only if its guard held. */
+/** Whether the transaction's guard held, and all of its writes and nothing else were applied. */
 function isAppliedAtomically(transaction: Transaction, before: State, after: State): boolean {
   const { id, guard, puts, deletes } = transaction;
   if (!guardHolds(guard, before)) return false;
@@ -152,9 +156,18 @@ function toOrderedOperation(
   { input, output, invoked, returned }: StoreOperation,
   wroteAt: ReadonlyMap<string, number>,
 ): readonly OrderedOperation[] {
-  const written = wroteAt.get(input.id);
-  if (written !== undefined) {
-    return [{ id, kind: "increment", before: written - 1, after: written, invoked, returned }];
+  const writtenRevision = wroteAt.get(input.id);
+  if (writtenRevision !== undefined) {
+    return [
+      {
+        id,
+        kind: "increment",
+        before: writtenRevision - 1,
+        after: writtenRevision,
+        invoked,
+        returned,
+      },
+    ];
   }
   if (output === null) return [];
   const { revision } = output;

@@ -1,4 +1,4 @@
-/** Checks whether the cluster is healthy: every node serves, and a write goes through. */
+/** Checks whether the cluster is healthy: every node serves, and a write is acknowledged. */
 
 import { pollUntil } from "../../../lib/wait.ts";
 import { serves, whyNotServing } from "../../../local/node.ts";
@@ -22,16 +22,16 @@ export function createHealthCheck(
       return pollUntil(async () => {
         if (recorder.counts().writes <= writes) return false;
         const serving = await Promise.all(nodes.map(({ url }) => serves(url)));
-        return serving.every((each) => each);
+        return serving.every((isServing) => isServing);
       }, withinMs);
     },
     async why() {
-      const each = await Promise.all(
+      const reasonPerNode = await Promise.all(
         nodes.map(async ({ name, url }) =>
           (await serves(url)) ? null : `${name}: ${await whyNotServing(url)}`,
         ),
       );
-      const reasons = each.filter((reason) => reason !== null);
+      const reasons = reasonPerNode.filter((reason) => reason !== null);
       return reasons.length > 0 ? reasons.join("; ") : "all serve, but no write was acknowledged";
     },
   };

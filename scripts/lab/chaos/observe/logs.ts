@@ -1,6 +1,6 @@
 /**
- * Reads the log of every node while it grows, since nodes keep only its last part. Finds indexes
- * for which nodes show different entries, or one node shows another entry than before.
+ * Reads every node's log as it grows, because nodes keep only its tail. Finds the indexes at which two nodes return
+ * different entries, or one node returns a different entry than before.
  */
 import { z } from "zod";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
@@ -12,7 +12,7 @@ export type LogEntry = {
   readonly term: number;
   readonly kind: string;
   readonly hash: string;
-  /** The value to which it sets the counter; null: it leaves the counter as it is. */
+  /** The value to which the entry sets the counter, or null if the entry does not change the counter. */
   readonly count: number | null;
 };
 
@@ -26,12 +26,16 @@ export type LogConflict = {
 export type UnreadLog = { readonly node: number } & Unobserved;
 
 export type Logs = {
-  /** By index, ascending. Gaps are entries that no node could show in time. */
+  /** The entries in ascending order of index. Gaps are entries that could not be read from any node in time. */
   entries(): readonly LogEntry[];
   readonly conflicts: readonly LogConflict[];
-  /** Reads the log of each node to its end. @returns the nodes where that failed */
-  readAll(again: boolean): Promise<readonly UnreadLog[]>;
-  /** The last entry that each node was seen to hold as committed. */
+  /**
+   * Reads the log of each node to its end.
+   * @param fromStart whether to reread each log from index 1
+   * @returns the nodes whose log could not be read
+   */
+  readAll(fromStart: boolean): Promise<readonly UnreadLog[]>;
+  /** The highest committed index that was read from each node. */
   heads(): ReadonlyMap<number, number>;
 };
 
@@ -56,14 +60,14 @@ const contentSchema = z.object({
 type Page = z.infer<typeof pageSchema>;
 
 export function createLogs(nodes: readonly NodeUnderTest[]): Logs {
-  const known = new Map<number, { readonly entry: LogEntry; readonly from: number }>();
+  const entriesByIndex = new Map<number, { readonly entry: LogEntry; readonly from: number }>();
   const conflicts: LogConflict[] = [];
   const heads = new Map<number, number>();
 
   function record(node: number, entry: LogEntry): void {
-    const before = known.get(entry.index);
+    const before = entriesByIndex.get(entry.index);
     if (before === undefined) {
-      known.set(entry.index, { entry, from: node });
+      entriesByIndex.set(entry.index, { entry, from: node });
       return;
     }
     if (before.entry.hash === entry.hash) return;
@@ -71,7 +75,11 @@ export function createLogs(nodes: readonly NodeUnderTest[]): Logs {
     conflicts.push({ index: entry.index, nodes: [before.from, node], what });
   }
 
-  async function readOne(node: number, url: string, from: number): Promise<readonly UnreadLog[]> {
+  async function readNodeLog(
+    node: number,
+    url: string,
+    from: number,
+  ): Promise<readonly UnreadLog[]> {
     for (let next = from; ; ) {
       const page = await fetchPage(url, next);
       if ("unseen" in page) return [{ node, ...page }];
@@ -84,12 +92,13 @@ export function createLogs(nodes: readonly NodeUnderTest[]): Logs {
   }
 
   return {
-    entries: () => [...known.values()].map(({ entry }) => entry).sort((a, b) => a.index - b.index),
+    entries: () =>
+      [...entriesByIndex.values()].map(({ entry }) => entry).sort((a, b) => a.index - b.index),
     conflicts,
     heads: () => heads,
-    async readAll(again) {
-      const from = (node: number) => (again ? 1 : (heads.get(node) ?? 0) + 1);
-      const unread = nodes.map(({ url }, node) => readOne(node, url, from(node)));
+    async readAll(fromStart) {
+      const from = (node: number) => (fromStart ? 1 : (heads.get(node) ?? 0) + 1);
+      const unread = nodes.map(({ url }, node) => readNodeLog(node, url, from(node)));
       return (await Promise.all(unread)).flat();
     },
   };

@@ -1,14 +1,14 @@
 /**
- * Measures how long this process waited for a processor.
+ * Measures how long this process waited for a CPU.
  *
- * If it waited most of the time, so did the nodes beside it. A delay is then not their fault.
+ * If it waited most of the time, the nodes on the same machine did too, and a delay is not their fault.
  */
 import { readFileSync } from "node:fs";
 
 export type ProcessorSpan = {
   readonly fromNs: number;
   readonly toNs: number;
-  /** Time in the span in which the process was ready, but had no processor. */
+  /** The time within the span during which the process was runnable, but not running. */
   readonly waitedNs: number;
 };
 
@@ -17,11 +17,14 @@ export type ProcessorWatch = {
   stop(): void;
 };
 
-/** Linux only (proc(5), /proc/pid/schedstat): time run, time waited, time slices. */
-const file = "/proc/self/schedstat";
+/**
+ * Linux only (proc(5), /proc/pid/schedstat). Its fields are the CPU time, the time spent waiting on a run queue, and
+ * the number of time slices.
+ */
+const schedstatPath = "/proc/self/schedstat";
 const sampleIntervalMs = 1_000;
 
-/** @returns a watch without spans if the system does not report it */
+/** @returns a watch whose `spans` stay empty if the system does not report CPU wait time */
 export function watchProcessor(nowNs: () => number): ProcessorWatch {
   const spans: ProcessorSpan[] = [];
   let last = { atNs: nowNs(), waitedNs: readWaitedNs() };
@@ -41,7 +44,7 @@ export function watchProcessor(nowNs: () => number): ProcessorWatch {
 
 function readWaitedNs(): number | null {
   try {
-    return Number(readFileSync(file, "utf8").split(" ")[1]);
+    return Number(readFileSync(schedstatPath, "utf8").split(" ")[1]);
   } catch {
     return null;
   }

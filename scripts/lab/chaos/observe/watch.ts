@@ -1,4 +1,4 @@
-/** Watches the nodes while a run goes on: who leads, who serves. */
+/** Polls the nodes' status during a run, to track their roles and the leader. */
 
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
@@ -17,7 +17,9 @@ export type Sample = {
 export type Watch = {
   /** Only the samples in which something changed. */
   readonly samples: readonly Sample[];
-  /** Position of the newest term's leader, by its own account; `null`: nobody leads now. */
+  /**
+   * The position of the node that reports itself as leader with the highest term, or `null` if there is no leader now.
+   */
   leader(): number | null;
   /** Position of the last known leader; 0 if there was none. */
   lastLeader(): number;

@@ -1,4 +1,4 @@
-/** Writes the files of a run: `report.json`, and the observations, one JSON object a line. */
+/** Writes the files of a run: `report.json`, and the observations as JSON Lines. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeLines } from "../history.ts";
@@ -27,7 +27,10 @@ export function writeReport(folder: string, report: Report): object {
     notes,
   };
   writeFileSync(join(folder, "report.json"), `${JSON.stringify(content, null, 2)}\n`);
-  const changes = [...store.observed].map(([revision, seen]) => ({ revision, ...seen }));
+  const changes = [...store.observed].map(([revision, revisionChanges]) => ({
+    revision,
+    ...revisionChanges,
+  }));
   const lines = {
     history: operations,
     transactions: store.operations,
@@ -40,7 +43,8 @@ export function writeReport(folder: string, report: Report): object {
     deployment: deployment?.requests ?? [],
     log: entries,
   };
-  for (const [name, each] of Object.entries(lines)) writeLines(join(folder, `${name}.jsonl`), each);
+  for (const [name, records] of Object.entries(lines))
+    writeLines(join(folder, `${name}.jsonl`), records);
   return content;
 }
 

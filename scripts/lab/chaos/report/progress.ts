@@ -9,7 +9,7 @@ export type ProgressLine = {
 
 type Output = Pick<NodeJS.WriteStream, "write"> & { readonly isTTY?: boolean };
 
-/** Without a terminal, prints only one line a fault. */
+/** If the output is not a terminal, prints only one line per fault. */
 export function createProgressLine(output: Output): ProgressLine {
   let [lastWrites, lastMs, perSecond] = [0, 0, 0];
   let reportedCount = 0;
@@ -36,10 +36,10 @@ function formatLine(
   { elapsedMs, counts, leader, term, fault }: Progress,
   perSecond: number,
 ): string {
-  const at = `[${(elapsedMs / 1_000).toFixed(0).padStart(4)} s]`;
-  const done = `${counts.writes} writes (${perSecond}/s), ${counts.reads} reads, ${counts.errors} errors`;
+  const timestamp = `[${(elapsedMs / 1_000).toFixed(0).padStart(4)} s]`;
+  const countsText = `${counts.writes} writes (${perSecond}/s), ${counts.reads} reads, ${counts.errors} errors`;
   const leadership = leader === null ? "no leader" : `node${leader + 1} leads term ${term}`;
-  const now =
+  const faultText =
     fault === null ? "quiet" : `${fault.number}. ${fault.fault.name}, ${describeTarget(fault)}`;
-  return `${at} ${done} | ${leadership} | ${now}`;
+  return `${timestamp} ${countsText} | ${leadership} | ${faultText}`;
 }

@@ -1,4 +1,4 @@
-/** Formats the results of a run for people. */
+/** Formats the results of a run as text. */
 import { columns } from "../../../lib/columns.ts";
 import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import { describeAvailability } from "../judge/deploymentHistory.ts";
@@ -38,8 +38,8 @@ export function formatSummary(report: Report, width: number): string {
 }
 
 function formatAvailability({ evidence, lengthNs }: Report): string {
-  const service = measureAvailability(evidence.operations, lengthNs);
-  const { writesAcknowledged, runSeconds, servedSeconds, longestSilenceMs } = service;
+  const availability = measureAvailability(evidence.operations, lengthNs);
+  const { writesAcknowledged, runSeconds, servedSeconds, longestSilenceMs } = availability;
   const share = ((100 * servedSeconds) / Math.max(1, runSeconds)).toFixed(1);
   return (
     `${writesAcknowledged} writes acknowledged, in ${servedSeconds} of ${runSeconds} seconds ` +
@@ -62,19 +62,19 @@ export function decideVerdict({ findings, unknown }: Judgement): "passed" | "fai
 /** Lists every check, and then all violations and unknown results. */
 export function describeJudgement(judgement: Judgement): readonly string[] {
   const { checks, findings, unknown } = judgement;
-  const isIn = (found: readonly Finding[], name: string) =>
-    found.some(({ check }) => check === name);
+  const hasFinding = (findingList: readonly Finding[], name: string) =>
+    findingList.some(({ check }) => check === name);
   const rows = checks.map(({ check, on }) => {
-    if (isIn(findings, check)) return ["  VIOLATED", check, on];
-    return [isIn(unknown, check) ? "  NOT KNOWN" : "  ok", check, on];
+    if (hasFinding(findings, check)) return ["  VIOLATED", check, on];
+    return [hasFinding(unknown, check) ? "  NOT KNOWN" : "  ok", check, on];
   });
-  const lines = (found: readonly Finding[]) =>
-    found.map(({ check, text }) => `  ${check}: ${text}`);
-  const unknownLines = ["Not everything could be checked:", ...lines(unknown)];
+  const formatFindings = (findingList: readonly Finding[]) =>
+    findingList.map(({ check, text }) => `  ${check}: ${text}`);
+  const unknownLines = ["Not everything could be checked:", ...formatFindings(unknown)];
   return [
     ...columns(rows),
     "",
-    ...(findings.length > 0 ? ["FAILED:", ...lines(findings)] : []),
+    ...(findings.length > 0 ? ["FAILED:", ...formatFindings(findings)] : []),
     ...(unknown.length > 0 ? unknownLines : []),
     ...(findings.length + unknown.length === 0 ? ["PASSED"] : []),
   ];

@@ -3,10 +3,10 @@ import { isWrite, type Operation } from "../history.ts";
 import type { FaultRecord } from "../nemesis.ts";
 
 export type Second = {
-  /** Acknowledged in this second. */
+  /** Writes that were acknowledged in this second. `reads` counts reads in the same way. */
   readonly writes: number;
   readonly reads: number;
-  /** Ended in this second without being acknowledged. */
+  /** Operations that definitely failed in this second. `unknown` counts those with an unknown outcome. */
   readonly failed: number;
   readonly unknown: number;
 };
@@ -18,8 +18,10 @@ export function countPerSecond(
   operations: readonly Operation[],
   lengthNs: number,
 ): readonly Second[] {
-  const none: Second = { writes: 0, reads: 0, failed: 0, unknown: 0 };
-  const seconds = Array.from({ length: Math.ceil(lengthNs / nsPerSecond) }, () => ({ ...none }));
+  const emptySecond: Second = { writes: 0, reads: 0, failed: 0, unknown: 0 };
+  const seconds = Array.from({ length: Math.ceil(lengthNs / nsPerSecond) }, () => ({
+    ...emptySecond,
+  }));
   for (const operation of operations) {
     const second = seconds[Math.floor(operation.completedNs / nsPerSecond)];
     if (second === undefined) continue;
@@ -44,15 +46,15 @@ export function measureAvailability(
   lengthNs: number,
 ): Availability {
   const seconds = countPerSecond(operations, lengthNs);
-  const ends = operations
+  const completionTimes = operations
     .filter((operation) => operation.outcome === "ok" && isWrite(operation))
     .map(({ completedNs }) => completedNs)
     .sort((a, b) => a - b);
   return {
-    writesAcknowledged: ends.length,
+    writesAcknowledged: completionTimes.length,
     runSeconds: seconds.length,
     servedSeconds: seconds.filter(({ writes }) => writes > 0).length,
-    longestSilenceMs: longestGap([0, ...ends]) / 1e6,
+    longestSilenceMs: longestGap([0, ...completionTimes]) / 1e6,
   };
 }
 
@@ -70,32 +72,35 @@ export type Recovery = {
 
 export function measureRecoveries(
   operations: readonly Operation[],
-  strikes: readonly FaultRecord[],
+  faultRecords: readonly FaultRecord[],
 ): readonly Recovery[] {
   const writes = operations
     .filter((operation) => operation.outcome === "ok" && isWrite(operation))
     .sort((a, b) => a.completedNs - b.completedNs);
-  return strikes
+  return faultRecords
     .filter(({ skipped }) => skipped === null)
     .map((fault) => measureRecovery(writes, fault));
 }
 
-/** @param writes acknowledged ones, in the order in which they ended */
+/** @param writes the acknowledged writes, in order of completion */
 function measureRecovery(writes: readonly Operation[], fault: FaultRecord): Recovery {
   const { name, startedNs, healNs, healedNs, wellNs, affected } = fault;
-  const firstAfter = (ns: number, elsewhere: boolean) =>
-    writes.find(({ askedNs, node }) => askedNs >= ns && !(elsewhere && affected.includes(node)));
+  const findFirstWriteAfter = (ns: number, onlyUnaffectedNodes: boolean) =>
+    writes.find(
+      ({ askedNs, node }) => askedNs >= ns && !(onlyUnaffectedNodes && affected.includes(node)),
+    );
   const sinceMs = (ns: number, first: Operation | undefined) =>
     first === undefined ? null : (first.completedNs - ns) / 1e6;
-  const everywhere = affected.length > 0 && writes.every(({ node }) => affected.includes(node));
+  const areAllWritersAffected =
+    affected.length > 0 && writes.every(({ node }) => affected.includes(node));
   const endNs = wellNs ?? healedNs;
   const times = writes
     .map(({ completedNs }) => completedNs)
     .filter((ns) => ns > startedNs && ns < endNs);
   return {
     name,
-    fromStartMs: sinceMs(startedNs, firstAfter(startedNs, !everywhere)),
-    fromHealMs: sinceMs(healNs, firstAfter(healNs, false)),
+    fromStartMs: sinceMs(startedNs, findFirstWriteAfter(startedNs, !areAllWritersAffected)),
+    fromHealMs: sinceMs(healNs, findFirstWriteAfter(healNs, false)),
     silentMs: longestGap([startedNs, ...times, endNs]) / 1e6,
     wellMs: wellNs === null ? null : (wellNs - healedNs) / 1e6,
   };
@@ -103,8 +108,8 @@ function measureRecovery(writes: readonly Operation[], fault: FaultRecord): Reco
 
 export function longestGap(ascending: readonly number[]): number {
   let longest = 0;
-  for (let at = 1; at < ascending.length; at += 1) {
-    longest = Math.max(longest, (ascending[at] ?? 0) - (ascending[at - 1] ?? 0));
+  for (let index = 1; index < ascending.length; index += 1) {
+    longest = Math.max(longest, (ascending[index] ?? 0) - (ascending[index - 1] ?? 0));
   }
   return longest;
 }

@@ -1,4 +1,4 @@
-/** Draws the run as a picture of characters, and its figures as a table. */
+/** Draws the run as a text chart, and its figures as a table. */
 import { columns } from "../../../lib/columns.ts";
 import type { FaultRecord } from "../nemesis.ts";
 import type { Sample } from "../observe/watch.ts";
@@ -16,35 +16,37 @@ const bars = [..." ▁▂▃▄▅▆▇█"];
 /** @param width the terminal's width in characters */
 export function drawTimeline({ seconds, strikes, samples }: TimelineData, width: number): string {
   const availableWidth = Math.max(20, width - labelWidth - 8);
-  const perCell = Math.max(1, Math.ceil(seconds.length / availableWidth));
-  const cells = Math.ceil(seconds.length / perCell);
-  const toCell = (ns: number) => Math.min(cells - 1, Math.floor(ns / 1e9 / perCell));
+  const secondsPerCell = Math.max(1, Math.ceil(seconds.length / availableWidth));
+  const cells = Math.ceil(seconds.length / secondsPerCell);
+  const toCell = (ns: number) => Math.min(cells - 1, Math.floor(ns / 1e9 / secondsPerCell));
   const row = (label: string, text: string, note = "") =>
     `${label.padEnd(labelWidth)}${text}${note === "" ? "" : `  ${note}`}`.trimEnd();
-  const level = (getFigure: (second: Second) => number) => {
+  const drawBars = (getFigure: (second: Second) => number) => {
     const values = Array.from({ length: cells }, (_, cell) =>
-      mean(seconds.slice(cell * perCell, (cell + 1) * perCell).map(getFigure)),
+      mean(seconds.slice(cell * secondsPerCell, (cell + 1) * secondsPerCell).map(getFigure)),
     );
-    const top = Math.max(1, ...values);
+    const maxValue = Math.max(1, ...values);
     return {
-      text: values.map((value) => toBar(value / top)).join(""),
-      note: `≤ ${top.toFixed(0)}`,
+      text: values.map((value) => toBar(value / maxValue)).join(""),
+      note: `≤ ${maxValue.toFixed(0)}`,
     };
   };
-  const [writes, reads] = [level((second) => second.writes), level((second) => second.reads)];
-  const errors = level((second) => second.failed + second.unknown);
+  const [writes, reads] = [drawBars((second) => second.writes), drawBars((second) => second.reads)];
+  const errors = drawBars((second) => second.failed + second.unknown);
   return [
     row("writes/s", writes.text, writes.note),
     row("reads/s", reads.text, reads.note),
     row("errors/s", errors.text, errors.note),
     row("leader", leaderRow(samples, cells, toCell)),
-    ...faultRows(strikes, cells, toCell).map((text, at) => row(at === 0 ? "faults" : "", text)),
-    row("", axis(cells, perCell)),
+    ...faultRows(strikes, cells, toCell).map((text, index) =>
+      row(index === 0 ? "faults" : "", text),
+    ),
+    row("", axis(cells, secondsPerCell)),
   ].join("\n");
 }
 
 function toBar(share: number): string {
-  // Any share above zero is visible.
+  // Any share above zero gets at least the smallest bar.
   return bars[share <= 0 ? 0 : Math.max(1, Math.round(share * (bars.length - 1)))] ?? " ";
 }
 
@@ -54,7 +56,7 @@ function mean(values: readonly number[]): number {
 
 type ToCell = (ns: number) => number;
 
-/** The number of the node that led last in each cell, or a dot. */
+/** For each cell of the chart, shows the number of the last leader in that interval, or a dot if there was none. */
 function leaderRow(samples: readonly Sample[], cells: number, toCell: ToCell): string {
   const row = Array.from({ length: cells }, () => "");
   const leading = new Map<number, number>();
@@ -72,15 +74,15 @@ function leaderRow(samples: readonly Sample[], cells: number, toCell: ToCell): s
   return row.fill(symbol, filled).join("");
 }
 
-/** The faults in order, alternating between two rows so that neighbours stay apart. */
+/** Draws the faults in order, alternating between two rows so that adjacent faults do not run together. */
 function faultRows(
-  strikes: readonly FaultRecord[],
+  faultRecords: readonly FaultRecord[],
   cells: number,
   toCell: ToCell,
 ): readonly string[] {
   const rows = [0, 1].map(() => Array.from({ length: cells }, () => " "));
-  strikes.forEach(({ number, startedNs, healedNs, skipped }, at) => {
-    const row = rows[at % rows.length];
+  faultRecords.forEach(({ number, startedNs, healedNs, skipped }, index) => {
+    const row = rows[index % rows.length];
     if (row === undefined || skipped !== null) return;
     const [from, to] = [toCell(startedNs), toCell(healedNs)];
     row.fill("━", from, to + 1);
@@ -91,15 +93,15 @@ function faultRows(
   return rows.map((row) => row.join("").trimEnd());
 }
 
-function axis(cells: number, perCell: number): string {
-  const every = 10;
-  const marks = Array.from({ length: Math.ceil(cells / every) }, (_, at) =>
-    `${at * every * perCell}`.padEnd(every),
+function axis(cells: number, secondsPerCell: number): string {
+  const cellsPerLabel = 10;
+  const marks = Array.from({ length: Math.ceil(cells / cellsPerLabel) }, (_, index) =>
+    `${index * cellsPerLabel * secondsPerCell}`.padEnd(cellsPerLabel),
   );
   return `${marks.join("").trimEnd()} s`;
 }
 
-/** For each kind of fault: how long until writes went through again, and until the cluster was healthy. */
+/** For each kind of fault, shows how long it took until writes succeeded again, and until the cluster was healthy. */
 export function formatRecoveryTable(recoveries: readonly Recovery[]): string {
   const names = [...new Set(recoveries.map(({ name }) => name))].sort();
   const rows = names.map((name) => {

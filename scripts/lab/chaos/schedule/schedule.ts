@@ -1,10 +1,10 @@
 /**
- * Draws which faults are injected, when, on which nodes and for how long: from a seed alone, before anything
- * runs.
+ * Generates a random schedule: which faults are injected, when, on which nodes and for how long. It depends only on the
+ * seed, and is fixed before the run starts.
  *
- * Invariant: one fault at a time, and the next one only after the members of the last have come
- * back. So never more than one member at once is rolled back, emptied or cloned. The fault model
- * (node/src/consensus/protocol.md, section 1) allows that in clusters of three and more.
+ * Invariant: only one fault is active at a time, and the next one starts only after the members affected by the
+ * previous one have recovered. So at most one member at a time is rolled back, wiped or cloned. The fault model
+ * (node/src/consensus/protocol.md, section 1) allows that in clusters of three or more.
  */
 import { type Random, randomOf } from "../../../lib/random.ts";
 import type { Fault, TargetKind } from "../faults/fault.ts";
@@ -12,7 +12,10 @@ import type { Fault, TargetKind } from "../faults/fault.ts";
 export type PlannedFault = {
   readonly number: number;
   readonly fault: Fault;
-  /** Time since the clients started. It becomes later if the cluster needs longer to recover. */
+  /**
+   * The planned start, counted from when the clients started. The fault is delayed if the cluster needs longer to
+   * recover.
+   */
   readonly atMs: number;
   readonly holdMs: number;
   readonly target: TargetKind;
@@ -26,38 +29,46 @@ export type ScheduleOptions = {
   readonly faults: readonly Fault[];
   readonly nodeCount: number;
   readonly durationMs: number;
-  /** Has each fault once, as short as it may be, however long that takes. */
+  /** Whether to run each fault exactly once, for its minimum duration, regardless of `durationMs`. */
   readonly each: boolean;
 };
 
-/** Time without faults at the beginning and the end, with which a run's figures are compared. */
-const calmMs = 2_000;
+/** A period without faults at the beginning and the end of a run, which is the baseline for its figures. */
+const baselineMs = 2_000;
 const quietMs = { min: 500, max: 1_500 } as const;
-/** The usual time of a recovery. The next fault waits for it anyway. */
+/** The typical recovery time, used only for planning. The next fault always waits for the actual recovery. */
 const recoveryMs = 700;
-/** Maximum share of a run for one fault: a longer one would leave no room for others. */
+/** The maximum share of a run that one fault may take, so that there is time for other faults. */
 const shareMax = 1 / 6;
 
 export function drawSchedule(options: ScheduleOptions): readonly PlannedFault[] {
   const { seed, nodeCount, durationMs, each } = options;
-  const possible = options.faults.filter(
+  const eligibleFaults = options.faults.filter(
     ({ nodesMin, holdMs: [min] }) =>
       nodesMin <= nodeCount && (each || min <= durationMs * shareMax),
   );
   const random = randomOf(seed);
   const planned: PlannedFault[] = [];
-  let bag: Fault[] = [];
-  let atMs = calmMs;
-  while (each ? planned.length < possible.length : atMs < durationMs - calmMs) {
-    if (bag.length === 0) bag = shuffle(possible, random);
-    const fault = bag.pop();
+  let remainingFaults: Fault[] = [];
+  let atMs = baselineMs;
+  while (each ? planned.length < eligibleFaults.length : atMs < durationMs - baselineMs) {
+    if (remainingFaults.length === 0) remainingFaults = shuffle(eligibleFaults, random);
+    const fault = remainingFaults.pop();
     if (fault === undefined) break;
-    const next = drawOne(fault, { random, nodeCount, atMs, each, number: planned.length + 1 });
+    const next = drawPlannedFault(fault, {
+      random,
+      nodeCount,
+      atMs,
+      each,
+      number: planned.length + 1,
+    });
     planned.push(next);
     const quiet = each ? 0 : random.integer(quietMs.min, quietMs.max);
     atMs += next.holdMs + recoveryMs + quiet;
   }
-  return planned.filter((one) => each || one.atMs + one.holdMs < durationMs);
+  return planned.filter(
+    (plannedFault) => each || plannedFault.atMs + plannedFault.holdMs < durationMs,
+  );
 }
 
 type DrawOptions = {
@@ -68,7 +79,7 @@ type DrawOptions = {
   readonly number: number;
 };
 
-function drawOne(
+function drawPlannedFault(
   fault: Fault,
   { random, nodeCount, atMs, each, number }: DrawOptions,
 ): PlannedFault {
@@ -80,7 +91,7 @@ function drawOne(
   return { number, fault, atMs, holdMs: each ? min : drawnMs, target, offset, seed };
 }
 
-/** Fisher and Yates. */
+/** The Fisher-Yates shuffle. */
 function shuffle<T>(from: readonly T[], random: Random): T[] {
   const list = [...from];
   for (let last = list.length - 1; last > 0; last -= 1) {

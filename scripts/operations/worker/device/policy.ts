@@ -1,13 +1,15 @@
 /**
- * Decides when a machine that somebody else needs may work for the cluster: a pure function of its readings.
+ * Decides when a machine that its owner also uses may work for the cluster. This is a pure function of the machine's
+ * readings.
  *
- * One reading is enough to stop. Resuming takes a minute without any objection, under tighter limits, so that a machine near a limit does not flap.
+ * One reading outside the limits is enough to stop. Resuming takes a minute of readings within tighter limits, so that
+ * a machine near a limit does not flap.
  */
 
 export type Policy = {
-  /** Maximum share of the processors for its owner's programs, 0 to 1. */
+  /** Jobs run only while the owner's programs use at most this share of the processors, from 0 to 1. */
   readonly busyMax: number;
-  /** Works on battery down to this charge, 0 to 100; null: never. */
+  /** The minimum charge for working on battery, from 0 to 100; null to never work on battery. */
   readonly batteryMin: number | null;
   readonly celsiusMax: number;
   /** Hours of the day. If `to` is before `from`, they span midnight. null: all day. */
@@ -16,7 +18,7 @@ export type Policy = {
 
 /** null: the value can't be read here, and counts as fine. */
 export type Readings = {
-  /** Without the share of the jobs. */
+  /** The share of the processors that is in use, not counting the jobs. */
   readonly busy: number | null;
   readonly isOnMains: boolean | null;
   readonly battery: number | null;
@@ -31,17 +33,17 @@ export type State =
       readonly isFree: false;
       readonly why: string;
       readonly sinceMs: number;
-      /** When there was last an objection to working. */
+      /** The time of the last reading that was outside the limits. */
       readonly objectedMs: number;
     };
 
-export const calmMs = 60_000;
-/** Jobs stay suspended for this long, and then are given back. The worker keeps its lease meanwhile. */
+export const resumeDelayMs = 60_000;
+/** Jobs stay suspended for at most this long, and are then released. The worker keeps its lease meanwhile. */
 export const suspendMsMax = 300_000;
 
-/** The machine is free as soon as one reading gives no objection. */
+/** In the initial state, one reading within the limits is enough to make the machine free. */
 export function initialState(nowMs: number): State {
-  const objectedMs = nowMs - calmMs;
+  const objectedMs = nowMs - resumeDelayMs;
   return { isFree: false, why: "it has just begun", sinceMs: nowMs, objectedMs };
 }
 
@@ -52,7 +54,7 @@ export function nextState(state: State, readings: Readings, policy: Policy, mome
     const sinceMs = state.isFree ? nowMs : state.sinceMs;
     return { isFree: false, why, sinceMs, objectedMs: nowMs };
   }
-  if (state.isFree || nowMs - state.objectedMs >= calmMs) return { isFree: true };
+  if (state.isFree || nowMs - state.objectedMs >= resumeDelayMs) return { isFree: true };
   return state;
 }
 
@@ -72,7 +74,7 @@ function tightenLimits({ busyMax, batteryMin, celsiusMax, hours }: Policy): Poli
   };
 }
 
-/** @returns the objection to working now, for people; null: there is none */
+/** @returns a human-readable reason not to work now, or null if there is none */
 function findObjection(
   { busy, isOnMains, battery, celsius }: Readings,
   { busyMax, batteryMin, celsiusMax, hours }: Policy,

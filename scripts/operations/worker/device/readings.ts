@@ -14,7 +14,7 @@ export function createReadings(): (jobsCpu: number) => Promise<Readings> {
   let jobsCpuBefore = 0;
   return async (jobsCpu) => {
     const now = cpus();
-    // A job that began or ended in between had its share all the same.
+    // Use the larger value, because a job that started or ended between the readings also used processors.
     const busy = busyBetween(before, now, Math.max(jobsCpuBefore, jobsCpu));
     [before, jobsCpuBefore] = [now, jobsCpu];
     const isMac = process.platform === "darwin";
@@ -25,7 +25,10 @@ export function createReadings(): (jobsCpu: number) => Promise<Readings> {
 
 type Times = Pick<CpuInfo, "times">;
 
-/** @param jobsCpu processors that jobs may have used @returns the share of all that others used */
+/**
+ * @param jobsCpu the number of processors that jobs may have used
+ * @returns the share of all processors that other programs used
+ */
 export function busyBetween(
   before: readonly Times[],
   now: readonly Times[],
@@ -38,8 +41,8 @@ export function busyBetween(
   return Math.max(0, busy - jobsCpu / now.length);
 }
 
-function sumTimes(each: readonly Times[]): { readonly all: number; readonly idle: number } {
-  const times = each.map((cpu) => cpu.times);
+function sumTimes(cores: readonly Times[]): { readonly all: number; readonly idle: number } {
+  const times = cores.map((cpu) => cpu.times);
   const sum = (numbers: readonly number[]) => numbers.reduce((total, number) => total + number, 0);
   return {
     all: sum(times.flatMap((core) => Object.values(core))),
@@ -57,13 +60,15 @@ export async function readPower(folder: string): Promise<Power> {
     }),
   );
   // Leaves out the batteries of mice and headphones, whose scope is "Device".
-  const own = supplies.filter(({ scope }) => scope !== "Device");
-  const batteries = own.filter(({ type }) => type === "Battery");
+  const systemSupplies = supplies.filter(({ scope }) => scope !== "Device");
+  const batteries = systemSupplies.filter(({ type }) => type === "Battery");
   const charges = batteries.flatMap(({ charge }) => (charge === null ? [] : [Number(charge)]));
-  const isPluggedIn = own.some(({ type, online }) => type !== "Battery" && online === "1");
-  const isDrained = batteries.some(({ status }) => status === "Discharging");
+  const isPluggedIn = systemSupplies.some(
+    ({ type, online }) => type !== "Battery" && online === "1",
+  );
+  const isDischarging = batteries.some(({ status }) => status === "Discharging");
   return {
-    isOnMains: isPluggedIn ? true : isDrained ? false : null,
+    isOnMains: isPluggedIn ? true : isDischarging ? false : null,
     battery: charges.length === 0 ? null : Math.min(...charges),
   };
 }
@@ -72,8 +77,8 @@ export async function readPower(folder: string): Promise<Power> {
 export async function readCelsius(folder: string): Promise<number | null> {
   const zones = (await listFolder(folder)).filter((name) => name.startsWith("thermal_zone"));
   const texts = await Promise.all(zones.map((zone) => readTrimmed(join(folder, zone, "temp"))));
-  const milli = texts.flatMap((text) => (text === null ? [] : [Number(text)]));
-  return milli.length === 0 ? null : Math.max(...milli) / 1_000;
+  const millidegrees = texts.flatMap((text) => (text === null ? [] : [Number(text)]));
+  return millidegrees.length === 0 ? null : Math.max(...millidegrees) / 1_000;
 }
 
 async function readPowerByPmset(): Promise<Power> {

@@ -1,4 +1,4 @@
-/** Watches a machine that somebody else needs, and runs, suspends or gives back its jobs. */
+/** Watches a machine that its owner also uses, and runs, suspends or releases its jobs. */
 import type { Attempt } from "../attempt.ts";
 import { chooseJobAction, initialState, nextState, type Policy, type Readings } from "./policy.ts";
 import { createReadings } from "./readings.ts";
@@ -24,16 +24,16 @@ export function watchDevice({ policy, say, attempts, onChange }: WatchDeviceOpti
   let hasPolled = false;
 
   async function poll(): Promise<void> {
-    const readings = await read([...attempts()].reduce((sum, each) => sum + each.cpu(), 0));
+    const readings = await read([...attempts()].reduce((sum, attempt) => sum + attempt.cpu(), 0));
     if (!hasPolled) logMissingReadings(readings, say);
-    const [before, nowMs] = [state, performance.now()];
-    state = nextState(before, readings, policy, { nowMs, hour: new Date().getHours() });
+    const [previousState, nowMs] = [state, performance.now()];
+    state = nextState(previousState, readings, policy, { nowMs, hour: new Date().getHours() });
     const action = chooseJobAction(state, nowMs);
-    for (const each of attempts()) {
-      if (action === "giveBack") each.giveBack();
-      else each.suspend(action === "suspend");
+    for (const attempt of attempts()) {
+      if (action === "giveBack") attempt.giveBack();
+      else attempt.suspend(action === "suspend");
     }
-    if (hasPolled && state.isFree === before.isFree) return;
+    if (hasPolled && state.isFree === previousState.isFree) return;
     hasPolled = true;
     say(state.isFree ? "this machine is free for jobs" : `jobs wait: ${state.why}`);
     onChange();
@@ -47,8 +47,8 @@ function logMissingReadings(
   { busy, isOnMains, celsius }: Readings,
   say: WatchDeviceOptions["say"],
 ): void {
-  const all = { "the processors' load": busy, power: isOnMains, temperature: celsius };
-  const missing = Object.entries(all).flatMap(([name, reading]) =>
+  const readingsByName = { "the processors' load": busy, power: isOnMains, temperature: celsius };
+  const missing = Object.entries(readingsByName).flatMap(([name, reading]) =>
     reading === null ? [name] : [],
   );
   if (missing.length > 0)

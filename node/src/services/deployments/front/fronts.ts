@@ -1,4 +1,7 @@
-/** Ports in front of a deployment: each member listens there, and passes connections to healthy replicas. */
+/**
+ * A front is a load-balanced port of a deployment: every member listens on it, and forwards connections to healthy
+ * replicas.
+ */
 import type { Route } from "../../../framework/streams.ts";
 import type { Rows } from "../../../framework/tables.ts";
 import { isServing } from "../silence.ts";
@@ -17,6 +20,7 @@ import {
 export type PortRange = { readonly first: number; readonly last: number };
 
 export type Front = {
+  /** The port on which every member listens. */
   readonly at: number;
   /** Whether replicas of some deployment connect to it. */
   readonly isUsed: boolean;
@@ -31,55 +35,73 @@ type Tables = {
   readonly members: Rows<Member>;
 };
 
-/** The fronts by their ports. A contract can give two deployments one port: the older one keeps it. */
-export function listFronts(c: Tables, range: PortRange): ReadonlyMap<number, Front> {
-  const all = [...c.deployments.entries()].map(([, deployment]) => deployment);
-  const specs = [...all, ...all.flatMap(({ name }) => c.formers.get(name) ?? [])];
-  const used = new Set(specs.flatMap(({ spec }) => spec.uses ?? []));
+/**
+ * Returns the fronts, keyed by port. A contract can assign the same port to two deployments, in which case the older
+ * deployment keeps it.
+ */
+export function listFronts(context: Tables, range: PortRange): ReadonlyMap<number, Front> {
+  const deployments = [...context.deployments.entries()].map(([, deployment]) => deployment);
+  const specs = [
+    ...deployments,
+    ...deployments.flatMap(({ name }) => context.formers.get(name) ?? []),
+  ];
+  const usedNames = new Set(specs.flatMap(({ spec }) => spec.uses ?? []));
   const fronts = new Map<number, Front>();
-  for (const { name, spec } of all.sort((a, b) => a.createdMs - b.createdMs)) {
+  for (const { name, spec } of deployments.sort((a, b) => a.createdMs - b.createdMs)) {
     for (const { at, port } of spec.front ?? []) {
       if (fronts.has(at) || !isWithin(range, at)) continue;
-      const serving = listReplicas(c, name).filter((each) => each.wanted && isServing(c, each));
+      const serving = listReplicas(context, name).filter(
+        (each) => each.wanted && isServing(context, each),
+      );
       // During an update, the old replicas may serve this front on another port.
       const backends = serving.map((replica) => ({
         replica,
         port:
-          findReplicaVersion(c, replica)?.spec.front?.find((candidate) => candidate.at === at)
+          findReplicaVersion(context, replica)?.spec.front?.find((candidate) => candidate.at === at)
             ?.port ?? port,
       }));
-      fronts.set(at, { at, isUsed: used.has(name), backends });
+      fronts.set(at, { at, isUsed: usedNames.has(name), backends });
     }
   }
   return fronts;
 }
 
-/** Replicas take turns. If one cannot be reached, the next ones are tried. @param nth counts the connections */
-export function roundRobinRoutes({ backends }: Front, nth: number): readonly Route[] {
+/**
+ * Orders the replicas round-robin. If the first replica is unreachable, the following ones are tried.
+ * @param connectionCount how many connections this front has accepted so far
+ */
+export function roundRobinRoutes({ backends }: Front, connectionCount: number): readonly Route[] {
   const routes = backends.map(({ replica }) => ({ member: replica.member, target: replica.id }));
-  const first = nth % Math.max(1, routes.length);
-  return [...routes.slice(first), ...routes.slice(0, first)];
+  const startIndex = connectionCount % Math.max(1, routes.length);
+  return [...routes.slice(startIndex), ...routes.slice(0, startIndex)];
 }
 
 /**
- * The fronts after a rollback. Clients rely on those that were added since, so they stay.
+ * Returns the fronts after a rollback. Fronts that were added after the target version are kept, because clients rely
+ * on them.
  *
- * @returns `closed`: those that cannot stay, because the former version lacks their port
+ * @returns `closed` lists the fronts that cannot be kept, because the target version lacks their container port
  */
 export function frontsAfterRollback(
-  present: DeploymentSpec,
+  currentSpec: DeploymentSpec,
   { front = [], ports }: DeploymentSpec,
 ) {
-  const added = (present.front ?? []).filter(
+  const added = (currentSpec.front ?? []).filter(
     ({ at }) => !front.some((candidate) => candidate.at === at),
   );
-  const served = added.filter(({ port }) => ports.some((candidate) => candidate.port === port));
-  return { front: [...front, ...served], closed: added.filter((each) => !served.includes(each)) };
+  const keptFronts = added.filter(({ port }) => ports.some((candidate) => candidate.port === port));
+  return {
+    front: [...front, ...keptFronts],
+    closed: added.filter((each) => !keptFronts.includes(each)),
+  };
 }
 
-/** Refuses a specification whose ports the members cannot give it. @param range null without FRONT_PORTS */
+/**
+ * Refuses a spec that asks for ports that the members cannot provide.
+ * @param range null if FRONT_PORTS is not set
+ */
 export function requireFreeFronts(
-  c: Pick<DeploymentCall, "deployments" | "refuse">,
+  context: Pick<DeploymentCall, "deployments" | "refuse">,
   name: string,
   { front = [], ports, uses = [] }: DeploymentSpec,
   range: PortRange | null,
@@ -88,23 +110,25 @@ export function requireFreeFronts(
     if (front.length + uses.length === 0) return;
     const detail =
       "front and uses need members with FRONT_PORTS, such as FRONT_PORTS=9000-9009, or compose/fronts.yaml";
-    c.refuse(409, "front.off", { detail });
+    context.refuse(409, "front.off", { detail });
   }
   const allowed = `the members' FRONT_PORTS, ${range.first} to ${range.last}`;
   for (const { at } of front) {
     if (!isWithin(range, at)) {
-      c.refuse(409, "front.outside", { detail: `front: expected one of ${allowed}, got ${at}` });
+      context.refuse(409, "front.outside", {
+        detail: `front: expected one of ${allowed}, got ${at}`,
+      });
     }
-    for (const [other, { spec }] of c.deployments.entries()) {
-      if (other === name || !spec.front?.some((candidate) => candidate.at === at)) continue;
-      const detail = `port ${at} is in front of ${other}: expected another one of ${allowed}`;
-      c.refuse(409, "front.taken", { detail });
+    for (const [otherName, { spec }] of context.deployments.entries()) {
+      if (otherName === name || !spec.front?.some((candidate) => candidate.at === at)) continue;
+      const detail = `port ${at} is in front of ${otherName}: expected another one of ${allowed}`;
+      context.refuse(409, "front.taken", { detail });
     }
   }
   for (const { published } of ports) {
     if (published === null || !isWithin(range, published)) continue;
     const detail = `ports.published: expected a port outside of ${allowed}, got ${published}`;
-    c.refuse(409, "front.taken", { detail });
+    context.refuse(409, "front.taken", { detail });
   }
 }
 

@@ -1,8 +1,10 @@
 /**
- * One run of a member's process. Others may be alive: a clone has the same wallet, is taken for the same member, and
- * sees none of its containers. So a boot starts no replica that must be unique if another boot may have started it.
+ * One run of a member's process. Other boots of the same member may be running: a cloned machine has the same wallet
+ * and is treated as the same member, but sees none of the original's containers. So a boot never starts an at-most-once
+ * replica that another boot may have started.
  *
- * Safety assumes: whatever a boot runs without being heard ends within `certainlyStoppedAfterMs`, by itself or by its guard.
+ * Safety assumes: if the cluster receives no heartbeats from a boot, that boot's replicas stop within
+ * `certainlyStoppedAfterMs`. Either the boot or its guard stops them.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
@@ -16,12 +18,13 @@ export type Boot = {
   /** Called on each poll with the cluster's current record of this member. */
   observe(self: Member | undefined): void;
   /**
-   * Resolves once the log says which boot has started a replica: the first one that reports anything about it.
+   * Resolves to whether this boot may start the replica. An at-most-once replica belongs to the first boot that reports
+   * anything about it, so this waits until the log records that boot.
    *
-   * @param readReplica returns the replica's present row; undefined if it is gone
+   * @param readReplica returns the replica's current row; undefined if the row was deleted
    */
   begins(readReplica: () => Replica | undefined, signal: AbortSignal): Promise<boolean>;
-  /** Whether another boot may still run a replica that is not here. */
+  /** Whether another boot may still be running a replica that has no container on this machine. */
   mayRunElsewhere(replica: Replica): boolean;
 };
 
@@ -33,8 +36,8 @@ export function createBoot(nowMs: () => number = now): Boot {
   return {
     id,
     observe(self) {
-      const since = self?.heardSince ?? null;
-      if (since !== heardSince) [heardSince, sinceMs] = [since, nowMs()];
+      const latestHeardSince = self?.heardSince ?? null;
+      if (latestHeardSince !== heardSince) [heardSince, sinceMs] = [latestHeardSince, nowMs()];
     },
     async begins(readReplica, signal) {
       for (;;) {

@@ -1,9 +1,9 @@
 /**
  * The engine's configuration for a replica's container.
  *
- * Safety assumes: engine and kernel enforce a container's limits. It gets no network unless it has ports, no disk but its
- * volumes, only the capabilities that it asks for, and limited memory, processors and processes. All that it sees of
- * the member is the folder with its own workload socket.
+ * Safety assumes: the engine and the kernel enforce a container's limits. A container has no network unless it has
+ * ports, no disk except its volumes, only the capabilities that it asks for, and limits on memory, CPUs and processes.
+ * The only part of the member that it can see is the folder with its own workload socket.
  */
 import { hash } from "node:crypto";
 import { posix } from "node:path";
@@ -49,10 +49,10 @@ export function buildContainerConfig(replica: ContainerOptions): object {
   const memory = resources.memoryMb * 2 ** 20;
   const published = ports.map(({ port, published }) => [
     `${port}/tcp`,
-    publishedAt.map((HostIp, at) => ({
+    publishedAt.map((HostIp, index) => ({
       HostIp,
-      // A free port for each further address, so that it never takes the first one's.
-      HostPort: published === null || at > 0 ? "" : String(published),
+      // Additional addresses get a random free port, so that they never conflict with the first address's port.
+      HostPort: published === null || index > 0 ? "" : String(published),
     })),
   ]);
   return {
@@ -62,7 +62,7 @@ export function buildContainerConfig(replica: ContainerOptions): object {
     Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
     Labels: labels,
     ExposedPorts: Object.fromEntries(ports.map(({ port }) => [`${port}/tcp`, {}])),
-    // The image's own check would run inside the container, but restart nothing.
+    // Disable the image's own health check, which would run inside the container but never trigger a restart.
     Healthcheck: { Test: ["NONE"] },
     HostConfig: {
       Init: true,
@@ -95,29 +95,31 @@ export function buildContainerConfig(replica: ContainerOptions): object {
         })),
       ],
       LogConfig: { Type: "json-file", Config: logBytes },
-      // The member restarts it. The engine would do so even while the member is cut off.
+      // The member restarts the container itself. The engine would restart it even while the member is cut off.
       RestartPolicy: { Name: "no" },
     },
   };
 }
 
 /**
- * In-memory folders: `/tmp`, and all others that the container may write to.
+ * Returns the tmpfs mounts: `/tmp`, and every other folder that the container may write to.
  *
- * @throws Error if one of the image's would hide a part of a volume, so that each restart loses its data
+ * @throws Error if a volume that the image declares would hide part of a persistent volume, so that data there would be
+ * lost on each restart
  */
 function buildTmpfsMounts(
   { template, volumes, mounts }: ContainerOptions,
   memoryMb: number,
 ): Record<string, string> {
-  const resolved = (paths: readonly string[]) => paths.map((path) => posix.resolve("/", path));
-  const executable = resolved(template.executable ?? []);
-  const folders = ["/tmp", ...resolved([...template.writable, ...volumes]), ...executable];
-  const onDisk = resolved(mounts.map(({ path }) => path));
-  const mounted = [socketMount, ...onDisk];
-  const declared = [...mounted, ...resolved(template.writable), ...executable];
-  for (const path of resolved(volumes).filter((each) => !declared.includes(each))) {
-    const parentMount = onDisk.find((each) => path.startsWith(`${each}/`));
+  const toAbsolutePaths = (paths: readonly string[]) =>
+    paths.map((path) => posix.resolve("/", path));
+  const executable = toAbsolutePaths(template.executable ?? []);
+  const folders = ["/tmp", ...toAbsolutePaths([...template.writable, ...volumes]), ...executable];
+  const volumePaths = toAbsolutePaths(mounts.map(({ path }) => path));
+  const mounted = [socketMount, ...volumePaths];
+  const declared = [...mounted, ...toAbsolutePaths(template.writable), ...executable];
+  for (const path of toAbsolutePaths(volumes).filter((each) => !declared.includes(each))) {
+    const parentMount = volumePaths.find((each) => path.startsWith(`${each}/`));
     if (parentMount === undefined) continue;
     throw new Error(
       `its image declares ${path} as a volume, so data there would be in memory, not on the volume at ${parentMount}: expected a volume at ${path}, or that folder in writable`,

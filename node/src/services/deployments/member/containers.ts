@@ -1,4 +1,7 @@
-/** The containers of a member's workloads. They are found by their labels, and no others are ever touched. */
+/**
+ * Manages the containers of a member's workloads. They are found by their labels, and other containers are never
+ * touched.
+ */
 import { stat } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Template } from "../spec.ts";
@@ -26,7 +29,7 @@ export type Container = {
   /** false if it was created, but never started. */
   readonly hasRun: boolean;
   readonly exitCode: number;
-  /** Why it ended, in words, if the engine knows; else "". */
+  /** The reason why the container exited, if the engine reports one; otherwise "". */
   readonly why: string;
   readonly ports: Readonly<Record<string, readonly Binding[] | null>>;
   /** The inode of the folder in which it sees its workload socket; null if it has no such label. */
@@ -44,12 +47,15 @@ export const aloneLabel = "dstack-cluster.alone-ms-max";
 /** Label with the `templateHash` of its template. */
 const templateLabel = "dstack-cluster.template";
 const folderLabel = "dstack-cluster.folder";
-/** Compose writes these on the images that it builds. Containers inherit them, and would pass for its services. */
+/**
+ * Overrides the labels that Compose puts on the images that it builds. Containers would otherwise inherit the labels,
+ * and be mistaken for Compose services.
+ */
 export const outsideCompose = {
   "com.docker.compose.project": "",
   "com.docker.compose.service": "",
 };
-/** Part of a container's name, to tell apart members that share an engine. */
+/** How many digits of the node's id go into a container's name, to distinguish members that share an engine. */
 const nodeDigits = 6;
 const retryMs = 1_000;
 const ignoreMissing = ignoreStatus(404, 409);
@@ -66,18 +72,18 @@ export type ContainerSummary = {
   /** The `templateHash` of its template; "" if it has no such label. */
   readonly template: string;
   readonly isRunning: boolean;
-  /** null for no limit. */
+  /** How long the container may keep running while its member is disconnected; null for no limit. */
   readonly aloneMsMax: number | null;
 };
 
 /**
  * Lists this member's containers by `NAME/ID`.
  *
- * @param only a second label to filter by: the full list contains every container's command, and may be too long
+ * @param extraLabel a second label to filter by. The full list contains every container's command, and may be too long
  */
 export async function listContainers(
   { engine, label }: Pick<WorkloadHost, "engine" | "label">,
-  only = replicaKeyLabel,
+  extraLabel = replicaKeyLabel,
 ): Promise<ReadonlyMap<string, ContainerSummary>> {
   type ListedContainer = {
     readonly Id: string;
@@ -85,12 +91,16 @@ export async function listContainers(
     readonly State: string;
     readonly Labels: Readonly<Record<string, string>>;
   };
-  const query = labelledWith(label, only);
-  const all = await engine.json<readonly ListedContainer[]>("GET", "/containers/json", { query });
+  const query = labelledWith(label, extraLabel);
+  const listedContainers = await engine.json<readonly ListedContainer[]>(
+    "GET",
+    "/containers/json",
+    { query },
+  );
   return new Map(
-    all.map(({ Id, ImageID, State, Labels }) => {
-      const alone = Labels[aloneLabel];
-      const aloneMsMax = alone === undefined ? null : Number(alone);
+    listedContainers.map(({ Id, ImageID, State, Labels }) => {
+      const disconnectLimit = Labels[aloneLabel];
+      const aloneMsMax = disconnectLimit === undefined ? null : Number(disconnectLimit);
       const template = Labels[templateLabel] ?? "";
       const isRunning = State === "running";
       const container = { id: Id, image: ImageID, template, isRunning, aloneMsMax };
@@ -137,8 +147,8 @@ export async function inspectContainer(
 }
 
 /**
- * Whether a running container still sees a folder of this node's. A folder that was removed and created again has the
- * same path, but another inode, and the container still sees the old one.
+ * Whether a running container's bind mount still refers to this folder of the node. A folder that was removed and
+ * recreated has the same path but a new inode, and the container still sees the old folder.
  */
 export const seesFolder = async ({ folder }: Container, path: string): Promise<boolean> =>
   folder === null || folder === (await readInode(path));
@@ -146,6 +156,7 @@ export const seesFolder = async ({ folder }: Container, path: string): Promise<b
 const readInode = async (path: string) => String((await stat(path)).ino);
 
 export type CreateContainerOptions = {
+  /** The replica's key: `NAME/ID`. */
   readonly place: string;
   readonly aloneMsMax: number | null;
   readonly template: Template;
@@ -187,7 +198,10 @@ export async function createContainer(
   );
 }
 
-/** The name is only for people: if it is taken, the engine chooses another one. @returns the container's id */
+/**
+ * Creates a container with a readable name. The name is only for display, so if it is taken, the engine generates one.
+ * @returns the container's id
+ */
 export async function createNamed(
   { engine, label }: Pick<WorkloadHost, "engine" | "label">,
   prefix: string,
@@ -204,7 +218,10 @@ function rethrow(error: unknown): never {
   throw error;
 }
 
-/** Engines quote invalid values in their errors, and anybody can read the reasons. */
+/**
+ * Removes the engine's message, because engines quote invalid values in their errors, and anybody can read a replica's
+ * failure reason.
+ */
 function rethrowRedacted(error: unknown): never {
   if (!(error instanceof EngineError) || error.status === 0) throw error;
   const why = `its engine refused to make a container, with status ${error.status}`;
@@ -218,14 +235,14 @@ export async function startContainer({ engine }: WorkloadHost, id: string): Prom
   await engine.bytes("POST", `/containers/${id}/start`);
 }
 
-/** Resolves once it no longer runs, or the engine is unreachable. */
+/** Resolves once the container has exited, or the engine is unreachable. */
 export async function waitForExit({ engine }: WorkloadHost, id: string): Promise<void> {
   await engine
     .bytes("POST", `/containers/${id}/wait`, { silenceMsMax: 0 })
     .catch(() => pause(retryMs));
 }
 
-/** @param seconds time for it to end by itself */
+/** @param seconds the grace period before the container is killed */
 export async function stopContainer(
   { engine }: Pick<WorkloadHost, "engine">,
   id: string,
@@ -236,7 +253,7 @@ export async function stopContainer(
   await engine.bytes("POST", `/containers/${id}/stop`, options).catch(ignoreMissing);
 }
 
-/** @param seconds time for it to end by itself; 0 to end it at once */
+/** @param seconds the grace period before the container is killed; 0 to kill it immediately */
 export async function removeContainer(
   { engine, networks }: Pick<WorkloadHost, "engine" | "networks">,
   id: string,
@@ -249,7 +266,10 @@ export async function removeContainer(
   await networks.removeUnused();
 }
 
-/** The last lines of its output. @param tail how many lines */
+/**
+ * Returns the last lines of the container's output.
+ * @param tail how many lines
+ */
 export async function fetchLogs(
   { engine }: WorkloadHost,
   id: string,
@@ -259,19 +279,24 @@ export async function fetchLogs(
   return decodeOutput(await engine.bytes("GET", `/containers/${id}/logs`, { query }));
 }
 
-/** The URLs for clients, by the container's own ports. */
+/** Returns the URL for clients of each published container port. */
 export function listContainerUrls(
   { machine, endpoint }: WorkloadHost,
   { ports }: Container,
 ): Replica["urls"] {
   return Object.entries(ports).flatMap(([name, bindings]) => {
-    const own = bindings?.find(({ HostIp }) => HostIp === machine.publishedAt[0]);
-    if (own === undefined) return [];
-    return [{ port: Number.parseInt(name, 10), url: publishedUrl(endpoint, Number(own.HostPort)) }];
+    const binding = bindings?.find(({ HostIp }) => HostIp === machine.publishedAt[0]);
+    if (binding === undefined) return [];
+    return [
+      { port: Number.parseInt(name, 10), url: publishedUrl(endpoint, Number(binding.HostPort)) },
+    ];
   });
 }
 
-/** The address at which this node reaches one of its ports. @throws Error if the port is not published */
+/**
+ * Returns the address at which this node reaches a container port.
+ * @throws Error if the port is not published
+ */
 export function findPortAddress({ machine }: WorkloadHost, { ports }: Container, port: number) {
   const { at, host } = machine.reached;
   const binding = ports[`${port}/tcp`]?.find(({ HostIp }) => HostIp === machine.publishedAt[at]);

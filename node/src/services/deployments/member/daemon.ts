@@ -1,9 +1,9 @@
 /**
- * What each member does for its workloads: it runs the replicas that it was assigned, and reports their state.
+ * The daemon that runs the replicas assigned to this member, and reports their state.
  *
- * Safety assumes: this machine's monotonic clock neither stops nor runs slower than the others' while containers run.
- * By this clock, a member that is cut off stops its unique replicas before others start them. If this process fails to,
- * its guard does.
+ * Safety assumes: while containers run, this machine's monotonic clock neither stops nor runs slower than the other
+ * members' clocks. A member that is cut off uses this clock to stop its at-most-once replicas before other members
+ * start replacements. If this process fails to stop them, its guard does.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../../errors.ts";
@@ -44,9 +44,9 @@ const retryMs = 10_000;
 export type OwnMachine = {
   /** The socket of the container engine, such as /var/run/docker.sock; null if this member runs nothing. */
   readonly socket: string | null;
-  /** Whether it publishes its capacity only sealed. */
+  /** Whether the member publishes its capacity only in sealed (encrypted) form. */
   readonly isSealed: boolean;
-  /** The memory that it lends; null for most of the machine's. */
+  /** The memory that the member offers to workloads; null to offer most of the machine's memory. */
   readonly memoryMb: number | null;
 };
 type EngineState = { readonly workloadHost: WorkloadHost } & Pick<Heartbeat, "capacity" | "sealed">;
@@ -80,13 +80,13 @@ export async function runWorkloads(
     const disconnectedMs = nowMs() - heartbeats.heardAtMs();
     const isCurrent = heartbeats.isHeardIn(self);
     boot.observe(self);
-    // If this member was cut off itself, it could not hear the others either.
+    // Do not count other members as silent while this member is itself cut off.
     if (isBusy && disconnectedMs < lostMs) silence.observe(others);
     else silence.reset();
     const { engineState, reason } = engine();
     if (engineState !== null) {
       const { workloadHost } = engineState;
-      const keeping = {
+      const supervision = {
         workloadHost,
         at,
         addresses: at.addresses,
@@ -97,7 +97,7 @@ export async function runWorkloads(
         readVolumes: ({ deployment, volumes = [] }: Replica) =>
           at.read((c) => volumes.flatMap((id) => c.volumes.get(`${deployment}/${id}`) ?? [])),
         loadEnv: (deployment: Deployment) => decryptEnv(at, deployment),
-        // Reads the present version, because a wrong login gets replaced while the replica keeps trying.
+        // Read the current version, because an invalid registry login can be replaced while the replica keeps retrying.
         loadRegistryAuth: (deployment: Deployment) =>
           buildRegistryAuth(
             at,
@@ -113,7 +113,7 @@ export async function runWorkloads(
       syncSupervisors(supervisors, { own, isCurrent, disconnectedMs, hasLeft }, (replica) => {
         const version = at.read((c) => findReplicaVersion(c, replica));
         return superviseReplica(
-          keeping,
+          supervision,
           replica,
           version ?? deployments.get(replica.deployment) ?? null,
         );
@@ -146,8 +146,8 @@ export async function runWorkloads(
 }
 
 /** Sends heartbeats, and tracks which one the cluster has received. */
-function createHeartbeatSender(at: MemberContext, report: HeartbeatReport, boot: Boot) {
-  const runSend = oneAtATime(at, "reporting this member's containers to the cluster failed");
+function createHeartbeatSender(context: MemberContext, report: HeartbeatReport, boot: Boot) {
+  const runSend = oneAtATime(context, "reporting this member's containers to the cluster failed");
   let [sentNth, sentMs] = [0, Number.NEGATIVE_INFINITY];
   /**
    * The last heartbeat that the cluster accepted, and when it was sent. The member may have been disconnected since
@@ -188,9 +188,9 @@ function createHeartbeatSender(at: MemberContext, report: HeartbeatReport, boot:
       runSend(async () => {
         const sent = { nth: sentNth + 1, atMs: nowMs() };
         [sentNth, sentMs] = [sent.nth, sent.atMs];
-        await at.report(report, {
+        await context.report(report, {
           ...heartbeat,
-          endpoint: at.endpoint,
+          endpoint: context.endpoint,
           beat: `${boot.id}/${sent.nth}`,
         });
         lastAccepted = sent;
@@ -199,16 +199,23 @@ function createHeartbeatSender(at: MemberContext, report: HeartbeatReport, boot:
   };
 }
 
-/** Connects to the engine, and checks whether it is still there. */
-function createEngineMonitor(at: MemberContext, { socket, isSealed, memoryMb }: OwnMachine) {
-  const runEngineCheck = oneAtATime(at, "this member's container engine is unreachable", retryMs);
-  const reportProblem = at.dependsOn(
+/** Connects to the container engine, and periodically checks that it is still reachable. */
+function createEngineMonitor(context: MemberContext, { socket, isSealed, memoryMb }: OwnMachine) {
+  const runEngineCheck = oneAtATime(
+    context,
+    "this member's container engine is unreachable",
+    retryMs,
+  );
+  const reportProblem = context.dependsOn(
     "container engine",
     "this member starts and stops no containers",
   );
-  /** The capacity as first found: sealing it again would look like a change each time. */
-  let known: EngineState | null = null;
-  let found: { readonly engineState: EngineState | null; readonly reason: string | null } = {
+  /**
+   * The state from the first successful check. It is reused, because sealing the capacity again would look like a
+   * change each time.
+   */
+  let initialState: EngineState | null = null;
+  let latestStatus: { readonly engineState: EngineState | null; readonly reason: string | null } = {
     engineState: null,
     reason:
       socket === null
@@ -219,42 +226,45 @@ function createEngineMonitor(at: MemberContext, { socket, isSealed, memoryMb }: 
     if (socket !== null) {
       runEngineCheck(async () => {
         try {
-          const { workloadHost, capacity } = await findWorkloadHost(socket, at, memoryMb);
-          known ??= isSealed
+          const { workloadHost, capacity } = await findWorkloadHost(socket, context, memoryMb);
+          initialState ??= isSealed
             ? {
                 workloadHost,
                 capacity: null,
-                sealed: sealCapacity(await at.secret(capacityKey), capacity),
+                sealed: sealCapacity(await context.secret(capacityKey), capacity),
               }
             : { workloadHost, capacity, sealed: null };
-          found = { engineState: known, reason: null };
+          latestStatus = { engineState: initialState, reason: null };
           reportProblem(null);
         } catch (error) {
-          const engineState = known && { ...known, capacity: null, sealed: null };
-          found = { engineState, reason: truncateReason(getErrorMessage(error)) };
-          reportProblem(found.reason);
+          const engineState = initialState && { ...initialState, capacity: null, sealed: null };
+          latestStatus = { engineState, reason: truncateReason(getErrorMessage(error)) };
+          reportProblem(latestStatus.reason);
           throw error;
         }
       });
     }
-    return found;
+    return latestStatus;
   };
 }
 
-/** Resolves tags to images: new ones at once, the others periodically. */
-export function createImageResolver(at: MemberContext) {
-  const resolving = oneAtATime(at, "resolving image tags failed");
+/** Resolves image tags to digests. New tags are resolved immediately, and unresolved tags are retried periodically. */
+export function createImageResolver(context: MemberContext) {
+  const runResolution = oneAtATime(context, "resolving image tags failed");
   let [images, lastResolvedMs]: [Heartbeat["images"], number] = [{}, Number.NEGATIVE_INFINITY];
-  let handled: ReadonlySet<number> = new Set();
+  let attemptedGenerations: ReadonlySet<number> = new Set();
   type Deployments = View["deployments"];
   return {
     update(workloadHost: WorkloadHost, deployments: Deployments): void {
-      const unknown = [...deployments.values()].filter(({ image }) => image === null);
-      const isNew = unknown.some(({ generation }) => !handled.has(generation));
-      if (!isNew && (unknown.length === 0 || nowMs() - lastResolvedMs < retryMs)) return;
-      resolving(async () => {
-        [lastResolvedMs, handled] = [nowMs(), new Set(unknown.map(({ generation }) => generation))];
-        images = await resolveAll(at, workloadHost, unknown);
+      const unresolved = [...deployments.values()].filter(({ image }) => image === null);
+      const isNew = unresolved.some(({ generation }) => !attemptedGenerations.has(generation));
+      if (!isNew && (unresolved.length === 0 || nowMs() - lastResolvedMs < retryMs)) return;
+      runResolution(async () => {
+        [lastResolvedMs, attemptedGenerations] = [
+          nowMs(),
+          new Set(unresolved.map(({ generation }) => generation)),
+        ];
+        images = await resolveImages(context, workloadHost, unresolved);
       });
     },
     /** The results that the cluster does not have yet. */
@@ -270,19 +280,19 @@ export function createImageResolver(at: MemberContext) {
 }
 
 /** Deletes the volumes that their owners have removed. */
-function createVolumeDeleter(at: MemberContext) {
-  const deleting = oneAtATime(at, "removed volumes are not deleted", pollIntervalMs.idle);
+function createVolumeDeleter(context: MemberContext) {
+  const runDeletion = oneAtATime(context, "removed volumes are not deleted", pollIntervalMs.idle);
   let deleted: readonly string[] = [];
   type Unwanted = ReadonlyMap<string, Volume>;
   return {
     update(workloadHost: WorkloadHost, unwanted: Unwanted): void {
       if (unwanted.size === 0) return;
-      deleting(async () => {
-        const gone: string[] = [];
+      runDeletion(async () => {
+        const deletedKeys: string[] = [];
         for (const [key, volume] of unwanted) {
-          if (await deleteVolume(workloadHost, volume)) gone.push(key);
+          if (await deleteVolume(workloadHost, volume)) deletedKeys.push(key);
         }
-        deleted = gone;
+        deleted = deletedKeys;
       });
     },
     /** The deletions that the cluster does not know of yet. */
@@ -292,18 +302,22 @@ function createVolumeDeleter(at: MemberContext) {
 
 type View = ReturnType<typeof readView>;
 
-function readView(at: MemberContext) {
-  return at.read(({ deployments, waiting, replicas, members, volumes }) => {
-    const all = [...members.entries()].map(([, member]) => member);
+function readView(context: MemberContext) {
+  return context.read(({ deployments, waiting, replicas, members, volumes }) => {
+    const allMembers = [...members.entries()].map(([, member]) => member);
     return {
       deployments: new Map(deployments.entries()) as ReadonlyMap<string, Deployment>,
       waiting: new Map(waiting.entries()) as ReadonlyMap<string, string>,
-      own: new Map([...replicas.entries()].filter(([, replica]) => replica.member === at.member)),
-      unwanted: new Map(
-        [...volumes.entries()].filter(([, { member, wanted }]) => member === at.member && !wanted),
+      own: new Map(
+        [...replicas.entries()].filter(([, replica]) => replica.member === context.member),
       ),
-      self: all.find(({ member }) => member === at.member),
-      others: all.filter(({ member }) => member !== at.member),
+      unwanted: new Map(
+        [...volumes.entries()].filter(
+          ([, { member, wanted }]) => member === context.member && !wanted,
+        ),
+      ),
+      self: allMembers.find(({ member }) => member === context.member),
+      others: allMembers.filter(({ member }) => member !== context.member),
       isBusy: deployments.size > 0 || replicas.size > 0,
     };
   });
@@ -327,7 +341,7 @@ function syncSupervisors(
   for (const [replicaKey, supervisor] of supervisors) {
     const replica = own.get(replicaKey);
     if (isCurrent && replica === undefined && supervisor.isGone()) supervisors.delete(replicaKey);
-    // Others were started in place of a lost replica.
+    // A lost replica has already been replaced, so it must stop immediately.
     const isUrgent = replica === undefined || replica.state === "lost";
     if (isCurrent && replica?.wanted !== true) supervisor.stop(isUrgent);
   }
@@ -349,14 +363,14 @@ async function removeOrphans(
   }
 }
 
-async function resolveAll(
-  at: MemberContext,
+async function resolveImages(
+  context: MemberContext,
   { engine }: WorkloadHost,
-  all: readonly Deployment[],
+  deployments: readonly Deployment[],
 ): Promise<Heartbeat["images"]> {
-  const found = all.map(async (deployment) => {
+  const resolutions = deployments.map(async (deployment) => {
     const { name, generation, spec } = deployment;
-    const resolving = buildRegistryAuth(at, deployment).then((login) =>
+    const resolving = buildRegistryAuth(context, deployment).then((login) =>
       resolveImage(engine, spec.image, login),
     );
     const resolved = await resolving.then(
@@ -368,5 +382,5 @@ async function resolveAll(
     );
     return [name, { generation, ...resolved }] as const;
   });
-  return Object.fromEntries(await Promise.all(found));
+  return Object.fromEntries(await Promise.all(resolutions));
 }

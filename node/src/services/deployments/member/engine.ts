@@ -1,15 +1,16 @@
 /**
- * A client for the machine's container engine, over its socket: the few calls of Docker's Engine API that a member
- * needs. Docker's own client packages would bring a hundred others into a node that is measured.
+ * A client for the machine's container engine, over its socket. It covers only the few calls of Docker's Engine API
+ * that a member needs. Docker's own client packages would add a hundred dependencies to the node's attested code.
  *
- * Without a version in the path, an engine uses its newest API, even after it has dropped the old ones.
+ * Paths contain no API version, so an engine uses its newest API. This keeps working after the engine drops old
+ * versions.
  *
  * @see https://docs.docker.com/reference/api/engine/
  */
 import { request } from "node:http";
 
 export class EngineError extends Error {
-  /** The HTTP status; 0 if nobody answered. */
+  /** The HTTP status; 0 if the engine did not respond. */
   readonly status: number;
 
   constructor(status: number, message: string, options?: ErrorOptions) {
@@ -23,7 +24,7 @@ type RequestOptions = {
   /** Bytes are sent as they are, anything else as JSON. */
   readonly body?: object | Buffer;
   readonly headers?: Readonly<Record<string, string>>;
-  /** The call fails after this time without a byte. */
+  /** Idle timeout: the call fails if no data arrives for this long. */
   readonly silenceMsMax?: number;
   readonly signal?: AbortSignal;
 };
@@ -31,7 +32,10 @@ type RequestOptions = {
 export type Engine = {
   /** Returns the response as JSON. @throws EngineError with the engine's own message */
   json<Body>(method: string, path: string, options?: RequestOptions): Promise<Body>;
-  /** Returns the response as bytes. @param bytesMax the rest is dropped */
+  /**
+   * Returns the response as bytes.
+   * @param bytesMax the response is truncated to this length
+   */
   bytes(method: string, path: string, options?: RequestOptions, bytesMax?: number): Promise<Buffer>;
 };
 
@@ -133,11 +137,11 @@ export function decodeOutput(framed: Buffer): string {
 
 /** The frames' contents. In a log, each is one line, or one part of a long line. */
 export function splitFrames(framed: Buffer): readonly Buffer[] {
-  const texts: Buffer[] = [];
-  for (let at = 0; at + 8 <= framed.length; ) {
-    const end = at + 8 + framed.readUInt32BE(at + 4);
-    texts.push(framed.subarray(at + 8, end));
-    at = end;
+  const payloads: Buffer[] = [];
+  for (let offset = 0; offset + 8 <= framed.length; ) {
+    const end = offset + 8 + framed.readUInt32BE(offset + 4);
+    payloads.push(framed.subarray(offset + 8, end));
+    offset = end;
   }
-  return texts;
+  return payloads;
 }

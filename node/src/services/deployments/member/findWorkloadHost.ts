@@ -19,13 +19,14 @@ type MemberIdentity = {
 };
 
 /**
- * @param socket the engine's @param lentMb the memory for workloads, if the operator has said how much
- * @throws EngineError while it does not answer, or if it is Podman
+ * @param socket the path of the engine's socket
+ * @param configuredMemoryMb the memory for workloads, if the operator has configured it
+ * @throws EngineError if the engine does not respond, or if it is Podman
  */
 export async function findWorkloadHost(
   socket: string,
   { endpoint, folder }: MemberIdentity,
-  lentMb: number | null = null,
+  configuredMemoryMb: number | null = null,
 ): Promise<{ readonly workloadHost: WorkloadHost; readonly capacity: Capacity }> {
   const engine = createEngineClient(socket);
   const info = infoSchema.safeParse(await engine.json("GET", "/info"));
@@ -33,12 +34,15 @@ export async function findWorkloadHost(
   await refusePodman(engine, socket);
   const { NCPU, MemTotal } = info.data;
   const machine = await inspectMachine(engine, endpoint);
-  // Nodes may share an engine, and local clusters even their wallets and contract. But no two nodes share a folder.
+  // Identify the node by its folder. Nodes may share an engine, and local clusters may even share wallets and a
+  // contract, but no two nodes share a folder.
   const node = createHash("sha256").update(machine.toEnginePath(folder)).digest("hex").slice(0, 16);
   const label = `dstack-cluster.node=${node}`;
   const networks = createNetworks(engine, node, label);
   const totalMb = MemTotal / 2 ** 20;
-  const memoryMb = Math.floor(Math.min(lentMb ?? totalMb * workloadMemoryShare, totalMb));
+  const memoryMb = Math.floor(
+    Math.min(configuredMemoryMb ?? totalMb * workloadMemoryShare, totalMb),
+  );
   return {
     workloadHost: { engine, machine, networks, label, endpoint },
     capacity: { cpu: NCPU, memoryMb },

@@ -1,9 +1,11 @@
 /**
- * A process in its own container beside the node. It stops the containers that must not keep running while their member is disconnected, whatever happens
- * to the node: that may be killed, hang, or wait for the chain while its workloads run.
+ * The guard is a watchdog process in its own container next to the node. It stops the containers that must not keep
+ * running while their member is disconnected. It does so even if the node is killed, hangs, or is waiting for the chain
+ * while its workloads run.
  *
- * Safety assumes: the engine restarts this container if its process is killed, and ends a container within `endingMs`
- * of `silence.ts`, less the time that this process waits. If somebody stops or kills it by the engine's API, it stays down until its node starts another.
+ * Safety assumes: the engine restarts the guard's container if its process is killed. The engine also stops a container
+ * within `endingMs` (see `silence.ts`), minus the time that this process waits. If somebody stops or kills the guard
+ * through the engine's API, it stays down until its node starts a new guard.
  */
 import { rm } from "node:fs/promises";
 import { createServer } from "node:net";
@@ -14,33 +16,39 @@ import { aloneLabel, listContainers, removeContainer, type WorkloadHost } from "
 import { createEngineClient, type Engine } from "./engine.ts";
 import { createNetworks, ignoreStatus } from "./networks.ts";
 
-/** This file, with whatever extension it has where it is installed. */
+/** The path of this file, with the extension that it has in this installation. */
 export const program = fileURLToPath(import.meta.url);
 /** The argument that starts the guard. Without it, importing this file runs nothing. */
 export const role = "guard";
 /** Label of the guard's container. Its value is the label of this member's other containers. */
 export const guardLabel = "dstack-cluster.guard";
 const ignoreMissing = ignoreStatus(404, 409);
-/** A socket in its working folder, on which the node says when it was last heard. */
+/** A socket in the guard's working folder. The node sends the time of its last accepted heartbeat to it. */
 export const guardSocket = "guard.sock";
 
-/** Read from a clock that all processes of a machine share, and that nobody can set. */
+/** Reads the monotonic clock, which all processes of a machine share and nobody can set. */
 export const nowMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 
-/** Added to the time at which the node itself should have ended them. */
+/** How long the guard waits after the time at which the node itself should have stopped the containers. */
 const graceMs = 5_000;
 const pollIntervalMs = 500;
-/** Time for the node to say when it was last heard, because it may know better than the start argument. */
+/**
+ * Delays the first check, so that the node can send a more recent heartbeat time than the one in the start argument.
+ */
 const startDelayMs = 2_000;
-/** A guard ends itself if nobody has contacted it for so long, and there is nothing to guard. */
+/** A guard exits if nobody has contacted it for this long, and there are no containers to guard. */
 export const unusedMs = 10_000;
 const engineSilenceMsMax = 5_000;
 
-/** @param socket the engine's @param label on this member's containers @param heardAtText by `nowMs` */
-async function guard(socket: string, label: string, heardAtText: string): Promise<void> {
+/**
+ * @param socket the path of the engine's socket
+ * @param label the label on this member's containers
+ * @param heardAtText the time of the last accepted heartbeat, on the clock of `nowMs`
+ */
+async function runGuard(socket: string, label: string, heardAtText: string): Promise<void> {
   let heardAtMs = Math.min(Number(heardAtText), nowMs());
   let contactedAtMs = nowMs();
-  /** Why it may miss containers; null if it sees all of them. */
+  /** Why the guard may be missing some containers; null if it can list all of them. */
   let problem: string | null = null;
   const server = createServer((node) => {
     node.on("error", () => node.destroy());
@@ -50,29 +58,29 @@ async function guard(socket: string, label: string, heardAtText: string): Promis
       node.end(problem ?? role);
     });
   });
-  // An earlier guard may have left the socket, or hang.
+  // An earlier guard may have left its socket behind, or may be hanging.
   await rm(guardSocket, { force: true });
   server.listen(guardSocket);
   const engine = createEngineClient(socket, engineSilenceMsMax);
   const workloadHost = { engine, networks: createNetworks(engine, "", label), label };
   for (let waitMs = startDelayMs; ; waitMs = pollIntervalMs) {
     await pause(waitMs);
-    const left = await removeDisconnectedContainers(
+    const countOrError = await removeDisconnectedContainers(
       workloadHost,
       nowMs() - heardAtMs - graceMs,
     ).catch(getErrorMessage);
-    problem = typeof left === "string" ? left : null;
-    if (left === 0 && nowMs() - contactedAtMs > unusedMs) {
+    problem = typeof countOrError === "string" ? countOrError : null;
+    if (countOrError === 0 && nowMs() - contactedAtMs > unusedMs) {
       await removeGuards(engine, label).catch(() => undefined);
     }
   }
 }
 
-/** Removes a member's guards. There is one, and if the caller runs in it, this call ends the caller. */
+/** Removes a member's guard containers. There is normally one. If the caller runs in it, this call kills the caller. */
 export async function removeGuards(engine: Engine, label: string): Promise<void> {
   const query = { all: "1", filters: JSON.stringify({ label: [`${guardLabel}=${label}`] }) };
-  const all = await engine.json<{ Id: string }[]>("GET", "/containers/json", { query });
-  for (const { Id } of all) {
+  const guardContainers = await engine.json<{ Id: string }[]>("GET", "/containers/json", { query });
+  for (const { Id } of guardContainers) {
     await engine
       .bytes("DELETE", `/containers/${Id}`, { query: { force: "1" } })
       .catch(ignoreMissing);
@@ -91,4 +99,4 @@ async function removeDisconnectedContainers(
 }
 
 const [, , roleArgument, socket = "", label = "", heardAtText = ""] = process.argv;
-if (roleArgument === role) await guard(socket, label, heardAtText);
+if (roleArgument === role) await runGuard(socket, label, heardAtText);

@@ -4,7 +4,9 @@ import { connect } from "node:net";
 import type { Health } from "../spec.ts";
 import { decodeOutput, type Engine } from "./engine.ts";
 
-/** A connection that stays open for so long is healthy: the service waits for the client to speak first. */
+/**
+ * A connection that stays open for this long counts as healthy: the service is waiting for the client to send first.
+ */
 const openMsMax = 250;
 
 export type CheckTarget = {
@@ -14,7 +16,10 @@ export type CheckTarget = {
   readonly addressOf: (port: number) => { readonly host: string; readonly port: number };
 };
 
-/** @param signal aborted when the replica is to end Rejects with an Error that describes the failure */
+/**
+ * Rejects with an Error that describes the failure.
+ * @param signal aborted when the replica should stop
+ */
 export type Check = (signal: AbortSignal) => Promise<void>;
 
 export function createHealthCheck(health: Health, checkTarget: CheckTarget): Check {
@@ -24,12 +29,13 @@ export function createHealthCheck(health: Health, checkTarget: CheckTarget): Che
       : (signal) => checkPort(health, checkTarget.addressOf(health.port), signal);
   return async (signal) => {
     // The timeout covers the whole check. A response that trickles in would never hit an idle timeout.
-    const ending = AbortSignal.any([signal, AbortSignal.timeout(health.timeoutMs)]);
+    const checkSignal = AbortSignal.any([signal, AbortSignal.timeout(health.timeoutMs)]);
     try {
-      await runCheck(ending);
+      await runCheck(checkSignal);
     } catch (error) {
       signal.throwIfAborted();
-      if (ending.aborted) throw new Error(`no answer in ${health.timeoutMs} ms`, { cause: error });
+      if (checkSignal.aborted)
+        throw new Error(`no answer in ${health.timeoutMs} ms`, { cause: error });
       throw error;
     }
   };
@@ -41,24 +47,25 @@ function checkPort(
   signal: AbortSignal,
 ): Promise<void> {
   return new Promise<void>((resolve, reject) => {
-    const closed = `no answer; expected the container to listen at 0.0.0.0:${health.port}`;
-    const fail = (why: string) => reject(new Error(`port ${health.port}: ${why}`));
+    const notListeningMessage = `no answer; expected the container to listen at 0.0.0.0:${health.port}`;
+    const fail = (reason: string) => reject(new Error(`port ${health.port}: ${reason}`));
     const failWithError = ({ code = "", message }: NodeJS.ErrnoException) =>
-      fail(["ECONNREFUSED", "ECONNRESET"].includes(code) ? closed : message);
+      fail(["ECONNREFUSED", "ECONNRESET"].includes(code) ? notListeningMessage : message);
     if (health.kind === "tcp") {
       const socket = connect({ ...address, signal });
-      const end = (isHealthy: boolean) => {
+      const finishCheck = (isHealthy: boolean) => {
         socket.destroy();
         if (isHealthy) resolve();
-        else fail(closed);
+        else fail(notListeningMessage);
       };
       // An engine's proxy accepts every connection, and closes it at once if the container does not accept it.
       const openMs = Math.min(openMsMax, health.timeoutMs / 2);
-      // If this process was held up meanwhile, the timer fires before that close is read. So the verdict waits a turn.
-      socket.on("connect", () => socket.setTimeout(openMs, () => setImmediate(end, true)));
+      // If the event loop was blocked, the timer fires before the pending close is read. So wait one more turn before
+      // reporting success.
+      socket.on("connect", () => socket.setTimeout(openMs, () => setImmediate(finishCheck, true)));
       socket
-        .on("data", () => end(true))
-        .on("end", () => end(false))
+        .on("data", () => finishCheck(true))
+        .on("end", () => finishCheck(false))
         .on("error", failWithError);
       return;
     }
@@ -74,17 +81,20 @@ function checkPort(
   });
 }
 
-type Command = { readonly Running: boolean; readonly ExitCode: number | null };
+type ExecState = { readonly Running: boolean; readonly ExitCode: number | null };
 
-/** Engines never end a command in a container. So only one runs at a time, or they would fill it. */
+/**
+ * Engines cannot kill an exec command. So only one check runs at a time, or hanging checks would pile up in the
+ * container.
+ */
 function createExecCheck(
   { command }: Extract<Health, { kind: "exec" }>,
   { engine, container }: CheckTarget,
 ): Check {
-  const inspectExec = (id: string) => engine.json<Command>("GET", `/exec/${id}/json`);
-  let last: string | null = null;
+  const inspectExec = (id: string) => engine.json<ExecState>("GET", `/exec/${id}/json`);
+  let lastExecId: string | null = null;
   return async (signal) => {
-    if (last !== null && (await inspectExec(last)).Running) {
+    if (lastExecId !== null && (await inspectExec(lastExecId)).Running) {
       throw new Error(`${command[0]} has not ended since an earlier check`);
     }
     const body = { Cmd: command, AttachStdout: true, AttachStderr: true };
@@ -94,13 +104,13 @@ function createExecCheck(
       `/containers/${container}/exec`,
       createOptions,
     );
-    last = Id;
-    // It answers once the command has ended.
+    lastExecId = Id;
+    // The engine responds once the command has exited.
     const startOptions = { body: { Detach: false, Tty: false }, signal };
     const output = await engine.bytes("POST", `/exec/${Id}/start`, startOptions, 4_096);
     const { ExitCode } = await inspectExec(Id);
     if (ExitCode === 0) return;
-    const printed = decodeOutput(output).trim();
-    throw new Error(`${command[0]} ended with ${ExitCode}${printed && `: ${printed}`}`);
+    const outputText = decodeOutput(output).trim();
+    throw new Error(`${command[0]} ended with ${ExitCode}${outputText && `: ${outputText}`}`);
   };
 }

@@ -14,10 +14,11 @@ type Login = Readonly<Record<string, string>>;
 const pullSilenceMsMax = 300_000;
 
 /**
- * Resolves a tag to a fixed image: by its registry, or if that is unreachable, by this machine's images.
+ * Resolves a tag to an immutable image reference. It queries the registry, and falls back to this machine's local
+ * images if that fails.
  *
- * @returns `name@sha256:…`, or the id of an image without a digest, such as one that was built here
- * @throws Error if nobody knows it
+ * @returns `name@sha256:…`, or the id of an image without a digest, such as a locally built image
+ * @throws Error if neither the registry nor this machine has the image
  */
 export async function resolveImage(engine: Engine, image: string, login: Login): Promise<string> {
   type Distribution = { readonly Descriptor: { readonly digest: string } };
@@ -26,20 +27,22 @@ export async function resolveImage(engine: Engine, image: string, login: Login):
     const { Descriptor } = await engine.json<Distribution>("GET", path, { headers: login });
     return `${image.replace(/:[^/:]+$/, "")}@${Descriptor.digest}`;
   } catch (error) {
-    const known = await inspectImage(engine, image);
-    if (known === null) throw error;
+    const localImage = await inspectImage(engine, image);
+    if (localImage === null) throw error;
     // The same image may also have come from another registry, which other members cannot use.
-    const own = `${image.replace(/:[^/:]+$/, "")}@`;
-    return known.RepoDigests?.find((each) => each.startsWith(own)) ?? known.Id;
+    const repositoryPrefix = `${image.replace(/:[^/:]+$/, "")}@`;
+    return (
+      localImage.RepoDigests?.find((digest) => digest.startsWith(repositoryPrefix)) ?? localImage.Id
+    );
   }
 }
 
 /**
- * Makes sure that the image is on this machine.
+ * Pulls the image if this machine does not have it.
  *
- * @param onPulling called if it has to be pulled
- * @returns the folders for which it declares volumes
- * @throws Error if it cannot be pulled
+ * @param onPulling called if the image has to be pulled
+ * @returns the folders that the image declares as volumes
+ * @throws Error if the image cannot be pulled
  */
 export async function ensureImage(
   engine: Engine,
@@ -47,14 +50,14 @@ export async function ensureImage(
   onPulling: () => Promise<Login>,
 ): Promise<readonly string[]> {
   const listVolumes = ({ Config }: Image) => Object.keys(Config?.Volumes ?? {});
-  const known = await inspectImage(engine, image);
-  if (known !== null) return listVolumes(known);
+  const localImage = await inspectImage(engine, image);
+  if (localImage !== null) return listVolumes(localImage);
   if (image.startsWith("sha256:")) throw new Error(`this member's machine has no image ${image}`);
   const headers = await onPulling();
   const query = { fromImage: image };
   const options = { query, headers, silenceMsMax: pullSilenceMsMax };
   const progress = (await engine.bytes("POST", "/images/create", options)).toString("utf8");
-  // The engine answers 200 before it knows the outcome.
+  // The engine responds with 200 before it knows the outcome, so errors appear only in the progress stream.
   const errors = progress.split("\n").flatMap((line) => {
     const { error } = line.trim() === "" ? {} : (JSON.parse(line) as { readonly error?: string });
     return error ?? [];
@@ -64,7 +67,10 @@ export async function ensureImage(
   throw new Error(errors[0] ?? `${image} was pulled, and is not there`);
 }
 
-/** The digests by which registries know a local image. @param id the engine's id for it */
+/**
+ * Returns the registry digests of a local image.
+ * @param id the engine's image id
+ */
 export async function fetchDigests(engine: Engine, id: string): Promise<readonly string[]> {
   return (await inspectImage(engine, id))?.RepoDigests ?? [];
 }

@@ -1,34 +1,40 @@
-/** Measures by this member's monotonic clock how long others have been silent, since it saw their last heartbeat. */
+/** Measures, on this member's monotonic clock, how long ago it saw each other member's last heartbeat. */
 import { lostMs } from "../silence.ts";
 import type { Heartbeat, Member } from "../tables.ts";
 
 export type LastHeard = {
-  observe(others: readonly Member[]): void;
-  /** Members whose silence is long enough to report, or has grown by enough. */
-  listReportable(others: readonly Member[]): Heartbeat["silent"];
-  /** Call it if this member was cut off itself, or nobody had anything to report. */
+  observe(otherMembers: readonly Member[]): void;
+  /**
+   * Returns the members that have been silent long enough to report, and for `reportStepMs` longer than the cluster has
+   * recorded.
+   */
+  listReportable(otherMembers: readonly Member[]): Heartbeat["silent"];
+  /**
+   * Call this while this member is itself cut off, or while the cluster has no workloads and so sends no heartbeats.
+   */
   reset(): void;
 };
 
-/** A silence is reported again after it has grown by this much. */
-const stepMs = 5_000;
+/** A silent member is reported again each time its silence has grown by this much. */
+const reportStepMs = 5_000;
 
 export function createLastHeard(nowMs: () => number = () => performance.now()): LastHeard {
-  const since = new Map<string, { readonly beat: string; readonly atMs: number }>();
+  const lastHeartbeats = new Map<string, { readonly beat: string; readonly atMs: number }>();
   return {
-    observe(others) {
-      for (const { member, beat } of others) {
-        if (since.get(member)?.beat !== beat) since.set(member, { beat, atMs: nowMs() });
+    observe(otherMembers) {
+      for (const { member, beat } of otherMembers) {
+        if (lastHeartbeats.get(member)?.beat !== beat)
+          lastHeartbeats.set(member, { beat, atMs: nowMs() });
       }
     },
-    listReportable: (others) =>
+    listReportable: (otherMembers) =>
       Object.fromEntries(
-        others.flatMap(({ member, beat, silentMs }) => {
-          const ms = nowMs() - (since.get(member)?.atMs ?? nowMs());
-          const shouldReport = ms >= lostMs && ms >= silentMs + stepMs;
+        otherMembers.flatMap(({ member, beat, silentMs }) => {
+          const ms = nowMs() - (lastHeartbeats.get(member)?.atMs ?? nowMs());
+          const shouldReport = ms >= lostMs && ms >= silentMs + reportStepMs;
           return shouldReport ? [[member, { beat, ms }]] : [];
         }),
       ),
-    reset: () => since.clear(),
+    reset: () => lastHeartbeats.clear(),
   };
 }

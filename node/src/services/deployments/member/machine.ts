@@ -1,6 +1,6 @@
 /**
- * Where this node runs, relative to its engine: in one of the engine's containers, or outside. This decides which
- * folders a workload can get, and at which address the node reaches published ports.
+ * Detects whether this node runs in one of its engine's containers, or outside the engine. This determines which
+ * folders can be mounted into a workload, and at which address the node reaches published ports.
  */
 import { readFile } from "node:fs/promises";
 import { isAbsolute, join, relative, resolve } from "node:path";
@@ -9,13 +9,19 @@ import type { Engine } from "./engine.ts";
 import { ignoreStatus } from "./networks.ts";
 
 export type Machine = {
-  /** The addresses on which ports are published: the first is for clients, and one of them is for this node. */
+  /**
+   * The addresses on which ports are published. Clients use the first address. This node uses the address that
+   * `reached` selects.
+   */
   readonly publishedAt: readonly string[];
   /** The address that this node uses: its index in `publishedAt`, and the host. */
   readonly reached: { readonly at: number; readonly host: string };
-  /** Converts a path of this node's to the engine's. @throws Error if the engine does not see it */
+  /**
+   * Converts a path as this node sees it to the path on the engine's host.
+   * @throws Error if the engine cannot access the path
+   */
   toEnginePath(path: string): string;
-  /** This node's own container; null if it runs in none. */
+  /** This node's own container; null if the node does not run in a container. */
   readonly own: OwnContainer | null;
 };
 /** The settings with which another container runs the same program with the same rights. */
@@ -26,7 +32,7 @@ export type OwnContainer = {
   readonly groups: readonly string[];
 };
 
-type Inspected = {
+type ContainerDetails = {
   readonly Image: string;
   readonly Config: {
     readonly User: string;
@@ -46,14 +52,17 @@ type Inspected = {
 const loopback = "127.0.0.1";
 const projectLabel = "com.docker.compose.project";
 
-/** @param endpoint this member's URL for clients. If only this machine reaches it, the same holds for its workloads */
+/**
+ * @param endpoint this member's URL for clients. If it is a loopback URL, workloads are not published outside this
+ * machine either
+ */
 export async function inspectMachine(engine: Engine, endpoint: string): Promise<Machine> {
   const isLocal = isThisMachine(endpoint);
   const publishAddress = isLocal ? loopback : "0.0.0.0";
   const id = await readOwnContainerId();
-  // null if the container belongs to another engine, and this one runs inside it.
-  const holder = id === null ? null : await inspect(engine, id);
-  if (id === null || holder === null) {
+  // null if this node's container belongs to an outer engine, and the given engine runs inside that container.
+  const namespaceOwner = id === null ? null : await inspect(engine, id);
+  if (id === null || namespaceOwner === null) {
     return {
       publishedAt: [publishAddress],
       reached: { at: 0, host: loopback },
@@ -61,15 +70,15 @@ export async function inspectMachine(engine: Engine, endpoint: string): Promise<
       toEnginePath: resolve,
     };
   }
-  const own = await findNodeContainer(engine, id, holder);
-  const gateway = Object.values(holder.NetworkSettings.Networks).find(
+  const own = await findNodeContainer(engine, id, namespaceOwner);
+  const gateway = Object.values(namespaceOwner.NetworkSettings.Networks).find(
     ({ Gateway }) => Gateway !== "",
   );
   const host = gateway?.Gateway ?? loopback;
-  const isReached = !isLocal || host === loopback;
+  const canReachPublishAddress = !isLocal || host === loopback;
   return {
-    publishedAt: isReached ? [publishAddress] : [publishAddress, host],
-    reached: { at: isReached ? 0 : 1, host },
+    publishedAt: canReachPublishAddress ? [publishAddress] : [publishAddress, host],
+    reached: { at: canReachPublishAddress ? 0 : 1, host },
     own: {
       image: own.Image,
       user: own.Config.User,
@@ -80,28 +89,37 @@ export async function inspectMachine(engine: Engine, endpoint: string): Promise<
   };
 }
 
-function inspect(engine: Engine, id: string): Promise<Inspected | null> {
-  return engine.json<Inspected>("GET", `/containers/${id}/json`).catch(ignoreStatus(404));
+function inspect(engine: Engine, id: string): Promise<ContainerDetails | null> {
+  return engine.json<ContainerDetails>("GET", `/containers/${id}/json`).catch(ignoreStatus(404));
 }
 
-/** Containers that share a network namespace all see its holder's id. The node is the one with DOCKER_SOCKET. */
+/**
+ * Containers that share a network namespace all see the id of the container that owns it. Among them, the node is the
+ * container that has DOCKER_SOCKET set.
+ */
 export async function findNodeContainer(
   engine: Engine,
-  holderId: string,
-  holder: Inspected,
-): Promise<Inspected> {
-  const isNode = ({ Config }: Inspected) => Config.Env?.some((one) => /^DOCKER_SOCKET=./.test(one));
-  const project = holder.Config.Labels?.[projectLabel];
-  if (isNode(holder) || project === undefined) return holder;
-  type Listed = { readonly Id: string; readonly HostConfig: { readonly NetworkMode: string } };
+  namespaceOwnerId: string,
+  namespaceOwner: ContainerDetails,
+): Promise<ContainerDetails> {
+  const isNode = ({ Config }: ContainerDetails) =>
+    Config.Env?.some((variable) => /^DOCKER_SOCKET=./.test(variable));
+  const project = namespaceOwner.Config.Labels?.[projectLabel];
+  if (isNode(namespaceOwner) || project === undefined) return namespaceOwner;
+  type ListedContainer = {
+    readonly Id: string;
+    readonly HostConfig: { readonly NetworkMode: string };
+  };
   const query = { filters: JSON.stringify({ label: [`${projectLabel}=${project}`] }) };
-  const listed = await engine.json<readonly Listed[]>("GET", "/containers/json", { query });
+  const listed = await engine.json<readonly ListedContainer[]>("GET", "/containers/json", {
+    query,
+  });
   for (const { Id, HostConfig } of listed) {
-    if (HostConfig.NetworkMode !== `container:${holderId}`) continue;
-    const joined = await inspect(engine, Id);
-    if (joined !== null && isNode(joined)) return joined;
+    if (HostConfig.NetworkMode !== `container:${namespaceOwnerId}`) continue;
+    const sharingContainer = await inspect(engine, Id);
+    if (sharingContainer !== null && isNode(sharingContainer)) return sharingContainer;
   }
-  return holder;
+  return namespaceOwner;
 }
 
 /** An engine mounts its own files into each container, from a folder that is named after the container's id. */
@@ -111,8 +129,8 @@ async function readOwnContainerId(): Promise<string | null> {
   return id;
 }
 
-function resolveThroughMounts(mounts: Inspected["Mounts"], path: string): string {
-  // The innermost mount counts, because others may be mounted below it.
+function resolveThroughMounts(mounts: ContainerDetails["Mounts"], path: string): string {
+  // Mounts can be nested, so use the innermost mount that contains the path.
   const innermost = mounts
     .filter(({ Destination }) => isWithin(Destination, path))
     .sort((a, b) => b.Destination.length - a.Destination.length)[0];

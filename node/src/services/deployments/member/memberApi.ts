@@ -31,19 +31,19 @@ const question = z.union([
 type PeerQuery = z.output<typeof question>;
 
 async function queryMember(
-  at: MemberContext,
+  context: MemberContext,
   member: string,
   question: PeerQuery,
 ): Promise<string> {
-  const response = await at.ask(member, Buffer.from(JSON.stringify(question)));
+  const response = await context.ask(member, Buffer.from(JSON.stringify(question)));
   return Buffer.from(response).toString("utf8");
 }
 
 function listLiveReplicas(
-  at: MemberContext,
+  context: MemberContext,
   { params, refuse }: Pick<NamedRequest, "params" | "refuse">,
 ) {
-  return at.read(({ deployments, replicas }) => {
+  return context.read(({ deployments, replicas }) => {
     const { name } = requireDeployment({ params, deployments, refuse });
     return listReplicas({ replicas }, name).filter(({ state }) => state !== "lost");
   });
@@ -51,49 +51,55 @@ function listLiveReplicas(
 
 export async function serveContainers(
   { request }: Served<unknown>,
-  at: MemberContext,
+  context: MemberContext,
 ): Promise<Response> {
-  const all = new URL(request.url).searchParams.get("all");
-  const isWanted = (member: string) => member === at.member || (all !== null && all !== "0");
-  const replicas = at.read((c) =>
-    [...c.replicas.entries()].map(([, replica]) => toReplicaView(c, replica)),
+  const allParam = new URL(request.url).searchParams.get("all");
+  const isWanted = (member: string) =>
+    member === context.member || (allParam !== null && allParam !== "0");
+  const replicas = context.read((tables) =>
+    [...tables.replicas.entries()].map(([, replica]) => toReplicaView(tables, replica)),
   );
   return Response.json(replicas.filter(({ member }) => isWanted(member)));
 }
 
-/** Reads `tail` and `replica` of the query. */
-function parseLogQuery({ params, request, refuse }: NamedRequest, at: MemberContext) {
+/** Parses the `tail` and `replica` query parameters. */
+function parseLogQuery({ params, request, refuse }: NamedRequest, context: MemberContext) {
   const { searchParams } = new URL(request.url);
   const tail = Number(searchParams.get("tail") ?? 100);
   if (!Number.isInteger(tail) || tail < 1 || tail > tailMax) {
     refuse(400, "request.invalid", { detail: `tail: expected a number from 1 to ${tailMax}` });
   }
-  const one = searchParams.get("replica");
-  const replicas = listLiveReplicas(at, { params, refuse }).filter(({ id }) => id === (one ?? id));
-  if (one !== null && replicas.length === 0) {
+  const replicaId = searchParams.get("replica");
+  const replicas = listLiveReplicas(context, { params, refuse }).filter(
+    ({ id }) => id === (replicaId ?? id),
+  );
+  if (replicaId !== null && replicas.length === 0) {
     const detail = `replica: expected one that GET /api/v1/deployments/${params.name} lists`;
-    refuse(404, "replica.unknown", { detail, replica: one });
+    refuse(404, "replica.unknown", { detail, replica: replicaId });
   }
   return { tail, replicas };
 }
 
 /** Returns the output of all replicas as one text, each below a header with its name. */
-export async function serveLogs(call: NamedRequest, at: MemberContext): Promise<Response> {
-  const { tail, replicas } = parseLogQuery(call, at);
+export async function serveLogs(call: NamedRequest, context: MemberContext): Promise<Response> {
+  const { tail, replicas } = parseLogQuery(call, context);
   const texts = replicas.map(async ({ id, member, deployment }) => {
     const question = { logs: `${deployment}/${id}`, tail };
-    const text = await queryMember(at, member, question).catch(
+    const text = await queryMember(context, member, question).catch(
       (error) => `(no logs: ${getErrorMessage(error)})\n`,
     );
-    return `==> ${id} at ${at.read((c) => memberName(c, member))} <==\n${escapeHeaders(text)}`;
+    return `==> ${id} at ${context.read((tables) => memberName(tables, member))} <==\n${escapeHeaders(text)}`;
   });
   const headers = { "content-type": "text/plain; charset=utf-8" };
   return new Response((await Promise.all(texts)).join("\n"), { headers });
 }
 
-/** Returns what one replica has printed since the client's last call. So a node keeps nothing for a follower. */
-export async function serveOutput(call: NamedRequest, at: MemberContext): Promise<Response> {
-  const { tail, replicas } = parseLogQuery(call, at);
+/**
+ * Returns what one replica has printed since the client's last call. The client keeps the position, so a node stores no
+ * state for clients that follow the output.
+ */
+export async function serveOutput(call: NamedRequest, context: MemberContext): Promise<Response> {
+  const { tail, replicas } = parseLogQuery(call, context);
   const { searchParams } = new URL(call.request.url);
   const [replica] = replicas;
   if (replica === undefined || !searchParams.has("replica")) {
@@ -104,7 +110,7 @@ export async function serveOutput(call: NamedRequest, at: MemberContext): Promis
     call.refuse(400, "request.invalid", { detail: "after: expected `until` of the last response" });
   }
   const question = { output: `${replica.deployment}/${replica.id}`, tail, after };
-  const response = await queryMember(at, replica.member, question).catch((error: unknown) =>
+  const response = await queryMember(context, replica.member, question).catch((error: unknown) =>
     JSON.stringify({ text: "", until: after, problem: getErrorMessage(error) }),
   );
   return new Response(response, { headers: { "content-type": "application/json" } });
@@ -114,21 +120,21 @@ export type ReplicaUsage = Pick<
   ReturnType<typeof toReplicaView>,
   "id" | "slot" | "member" | "endpoint" | "resources"
 > & {
-  /** null if it was not measured, and then `problem` says why. */
+  /** null if the usage was not measured. `problem` then gives the reason. */
   readonly used: Usage | null;
   readonly problem: string | null;
 };
 
-export async function serveUsage(call: NamedRequest, at: MemberContext): Promise<Response> {
-  const byMember = Map.groupBy(listLiveReplicas(at, call), ({ member }) => member);
+export async function serveUsage(call: NamedRequest, context: MemberContext): Promise<Response> {
+  const byMember = Map.groupBy(listLiveReplicas(context, call), ({ member }) => member);
   const responses = [...byMember].map(async ([member, replicas]) => {
-    const measured = await queryMember(at, member, { usage: call.params.name }).then(
+    const measured = await queryMember(context, member, { usage: call.params.name }).then(
       (text) => JSON.parse(text) as Record<string, Usage>,
       getErrorMessage,
     );
     return replicas.map((replica): ReplicaUsage => {
-      const { deployment, id, slot, endpoint, resources } = at.read((c) =>
-        toReplicaView(c, replica),
+      const { deployment, id, slot, endpoint, resources } = context.read((tables) =>
+        toReplicaView(tables, replica),
       );
       const identity = { id, slot, member, endpoint, resources };
       if (typeof measured === "string") return { ...identity, used: null, problem: measured };
@@ -139,16 +145,17 @@ export async function serveUsage(call: NamedRequest, at: MemberContext): Promise
   return Response.json((await Promise.all(responses)).flat());
 }
 
-/** A replica can print what looks like another one's header. Such lines are indented. */
+/** Indents lines that look like headers, so that a replica cannot forge another replica's header. */
 export const escapeHeaders = (text: string): string => text.replace(/^(?===>)/gm, " ");
 
 /**
- * Proves what should run, and what does run. The first is a proof of the replicated state. The second comes from each
- * member that runs replicas, in a quote of its machine. So a client can compare both without trusting any host.
+ * Proves both the desired and the actual state of a deployment. The desired state comes with a proof of the replicated
+ * state. The actual state comes from each member that runs replicas, in a quote of its machine. So a client can compare
+ * the two without trusting any host.
  */
 export async function serveEvidence(
   { params, request, refuse }: NamedRequest,
-  at: MemberContext,
+  context: MemberContext,
 ): Promise<Response> {
   const nonce = new URL(request.url).searchParams.get("nonce") ?? "";
   if (!noncePattern.test(nonce)) {
@@ -156,38 +163,39 @@ export async function serveEvidence(
       detail: "nonce: expected at most 32 bytes, in lower-case hex digits",
     });
   }
-  const replicas = listLiveReplicas(at, { params, refuse });
-  // Even without replicas, a member's quote says that none are wanted now.
-  const members = replicas.length === 0 ? [at.member] : replicas.map(({ member }) => member);
+  const replicas = listLiveReplicas(context, { params, refuse });
+  // If there are no replicas, this member's quote still attests the current desired state.
+  const members = replicas.length === 0 ? [context.member] : replicas.map(({ member }) => member);
   const responses = [...new Set(members)].map(async (member) => {
-    const evidence = await queryMember(at, member, { name: params.name, nonce }).then(
+    const evidence = await queryMember(context, member, { name: params.name, nonce }).then(
       (text) => JSON.parse(text) as object,
       (error: unknown) => ({ problem: getErrorMessage(error) }),
     );
     return { member, ...evidence };
   });
-  const desired = await at.prove("deployments", params.name);
+  const desired = await context.prove("deployments", params.name);
   return Response.json({ desired, members: await Promise.all(responses) });
 }
 
 /** Answers another member. */
 export async function handlePeerQuery(
   request: Uint8Array,
-  at: MemberContext,
+  context: MemberContext,
   socket: string | null,
 ): Promise<Uint8Array> {
   const query = question.parse(JSON.parse(Buffer.from(request).toString("utf8")));
-  const workloadHost = socket === null ? null : (await findWorkloadHost(socket, at)).workloadHost;
+  const workloadHost =
+    socket === null ? null : (await findWorkloadHost(socket, context)).workloadHost;
   if (!("nonce" in query)) {
     if (workloadHost === null) throw new Error("this member has no container engine");
     return Buffer.from(await queryEngine(workloadHost, query));
   }
   const runs = workloadHost === null ? [] : await listRunningReplicas(workloadHost);
-  const { member, chain } = at;
+  const { member, chain } = context;
   const { chainId, contract } = chain;
-  const deployment = await readDesiredState(at, query.name);
+  const deployment = await readDesiredState(context, query.name);
   const text = sortedJson({ chainId, contract, member, nonce: query.nonce, deployment, runs });
-  return Buffer.from(JSON.stringify({ ...(await at.quote(text)), text }));
+  return Buffer.from(JSON.stringify({ ...(await context.quote(text)), text }));
 }
 
 async function queryEngine(host: WorkloadHost, query: Exclude<PeerQuery, { nonce: string }>) {
@@ -209,13 +217,16 @@ async function listRunningReplicas(workloadHost: WorkloadHost): Promise<readonly
   );
 }
 
-/** An old proof of the wanted state stays valid for ever. The quote covers a nonce, so it says what is wanted now. */
+/**
+ * Reads the desired state for inclusion in the quote. An old proof of the desired state stays valid forever, but the
+ * quote covers a nonce, so it shows that the state is current.
+ */
 async function readDesiredState(
-  at: Pick<MemberContext, "catchUp" | "read">,
+  context: Pick<MemberContext, "catchUp" | "read">,
   name: string,
 ): Promise<object | null> {
-  await at.catchUp();
-  const deployment = at.read(({ deployments }) => deployments.get(name));
+  await context.catchUp();
+  const deployment = context.read(({ deployments }) => deployments.get(name));
   if (deployment === undefined) return null;
   const { image, spec } = deployment;
   return { name, image, replicas: spec.replicas, template: templateHash(spec) };

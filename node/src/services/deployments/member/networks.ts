@@ -1,17 +1,23 @@
 /**
- * The networks of a member's workloads. Containers on them cannot reach each other. On the closed network they cannot
- * reach the outside either, because replies would not find their way back. But packets do get out, to a host that may
- * read and answer them. This is necessary, because an engine publishes no ports on a fully internal network.
+ * The networks of a member's workloads. Containers on these networks cannot reach each other.
  *
- * From the closed network, an engine drops connections to ports that other containers publish, and so to the fronts of
- * a node in a container. It lets them pass only on networks whose addresses it translates. So replicas that use others
- * are on a third network, whose packets leave with an address that is not the machine's: again no reply comes back.
+ * On the closed network, containers cannot connect to the outside either, because their packets are not masqueraded, so
+ * replies cannot be routed back. The packets do leave the machine, however, and the host may read and answer them. This
+ * is unavoidable, because an engine publishes no ports on a fully internal network.
+ *
+ * From the closed network, an engine drops connections to ports that other containers publish, which includes the
+ * fronts of a node that runs in a container. It allows such connections only from networks with NAT. So replicas that
+ * use other deployments are on a third, "linked" network. Its packets are translated to a dummy source address, so
+ * again no reply comes back.
  */
 import type { Template } from "../spec.ts";
 import { type Engine, EngineError } from "./engine.ts";
 
 export type Networks = {
-  /** @returns the network's name, once it exists @throws EngineError if it would not isolate */
+  /**
+   * @returns the network's name, once the network exists
+   * @throws EngineError if the network would not isolate workloads
+   */
   forWorkload(needs: Pick<Template, "egress" | "uses">): Promise<string>;
   /** Removes the networks that no container uses any more. */
   removeUnused(): Promise<void>;
@@ -24,15 +30,21 @@ type Network = {
 
 const bridge = "com.docker.network.bridge";
 const conflictStatus = 409;
-/** IPv4's dummy address (RFC 7600), which is never a destination. Sandboxes do use the ranges for examples. */
+/**
+ * The IPv4 dummy address (RFC 7600), which is never a destination. The documentation ranges are unsuitable, because
+ * some sandboxes use them.
+ */
 const dummyAddress = "192.0.0.8";
 
-/** @param node part of the networks' names @param label by which this member finds its own */
+/**
+ * @param node the node's id, which becomes part of the networks' names
+ * @param label the label by which this member finds its own networks
+ */
 export function createNetworks(engine: Engine, node: string, label: string): Networks {
   return {
     async forWorkload({ egress, uses = [] }) {
-      const closed = uses.length > 0 ? "linked" : "closed";
-      const kind = egress ? "open" : closed;
+      const isolatedKind = uses.length > 0 ? "linked" : "closed";
+      const kind = egress ? "open" : isolatedKind;
       const Name = `dstack-cluster-${node}-${kind}`;
       const Options = {
         [`${bridge}.enable_icc`]: "false",
@@ -40,18 +52,18 @@ export function createNetworks(engine: Engine, node: string, label: string): Net
         ...(kind === "linked" && { "com.docker.network.host_ipv4": dummyAddress }),
       };
       const [key = "", value = ""] = label.split("=");
-      // An engine may turn IPv6 on by default, and would give those packets the machine's own address.
-      const families = kind === "linked" && { EnableIPv6: false };
-      const body = { Name, Driver: "bridge", Options, Labels: { [key]: value }, ...families };
+      // An engine may enable IPv6 by default, and would give IPv6 packets the machine's real address.
+      const ipv6Options = kind === "linked" && { EnableIPv6: false };
+      const body = { Name, Driver: "bridge", Options, Labels: { [key]: value }, ...ipv6Options };
       const query = { filters: JSON.stringify({ label: [label] }) };
-      const find = async () => {
-        const all = await engine.json<readonly Network[]>("GET", "/networks", { query });
-        return all.find((network) => network.Name === Name);
+      const findNetwork = async () => {
+        const networks = await engine.json<readonly Network[]>("GET", "/networks", { query });
+        return networks.find((network) => network.Name === Name);
       };
-      let network = await find();
+      let network = await findNetwork();
       if (network === undefined) {
         await engine.json("POST", "/networks/create", { body }).catch(ignoreStatus(conflictStatus));
-        network = await find();
+        network = await findNetwork();
       }
       // An engine may leave out options that it does not know.
       for (const [option, expected] of Object.entries(Options)) {

@@ -2,16 +2,19 @@
 import { getErrorMessage } from "../../../errors.ts";
 import type { At } from "../../../framework/service.ts";
 
-/** @param everyMs shortest interval between starts @returns a function that starts a task, unless one still runs */
+/**
+ * @param intervalMsMin the minimum time between two starts
+ * @returns a function that starts a task, unless the previous task is still running
+ */
 export function oneAtATime(
   { signal, warn }: Pick<At<never>, "signal" | "warn">,
   failureMessage: string,
-  everyMs = 0,
+  intervalMsMin = 0,
 ) {
   let isBusy = false;
   let startedMs = Number.NEGATIVE_INFINITY;
   return (task: () => Promise<void>): void => {
-    if (isBusy || performance.now() - startedMs < everyMs) return;
+    if (isBusy || performance.now() - startedMs < intervalMsMin) return;
     [isBusy, startedMs] = [true, performance.now()];
     task()
       .catch((error: unknown) => {

@@ -8,41 +8,48 @@ import type { Deployment } from "../tables.ts";
 type MemberContext = Pick<At<never>, "secret" | "chain">;
 
 /** Checked here, because an engine would quote an invalid variable in its error, which anybody can read. */
-const variables = templateSchema.shape.env;
+const envSchema = templateSchema.shape.env;
 
-/** All variables of a replica. @throws Error if they were sealed to another key, or are invalid */
-export async function decryptEnv(at: MemberContext, { name, spec }: Deployment): Promise<Env> {
+/**
+ * Returns a replica's plain and decrypted environment variables.
+ * @throws Error if the variables were sealed to another key, or are invalid
+ */
+export async function decryptEnv(context: MemberContext, { name, spec }: Deployment): Promise<Env> {
   if (spec.sealedEnv === null) return spec.env;
-  const sealed = await tryDecrypt(at, spec.sealedEnv, name);
+  const sealed = await tryDecrypt(context, spec.sealedEnv, name);
   if (sealed === null) {
     throw new Error(`expected variables that were sealed to this cluster's key, for ${name}`);
   }
-  if (variables.safeParse(sealed).success) return { ...spec.env, ...sealed };
+  if (envSchema.safeParse(sealed).success) return { ...spec.env, ...sealed };
   throw new Error(
     "expected sealed variables that a program can have: at most 500, named without = and NUL, with values without NUL of at most 65536 characters",
   );
 }
 
 /**
- * The header by which an engine authenticates at a registry.
+ * Builds the header with which an engine authenticates at a registry.
  *
- * @returns no header for a login at another registry, as the image may have changed since
+ * @returns no header if the login was sealed for a different registry, which happens if the image has changed since
  * @see https://docs.docker.com/reference/api/engine/ on `X-Registry-Auth`
  */
 export async function buildRegistryAuth(
-  at: MemberContext,
+  context: MemberContext,
   { name, spec }: Deployment,
 ): Promise<Readonly<Record<string, string>>> {
   if (spec.registryAuth === null) return {};
-  const login = await tryDecrypt(at, spec.registryAuth, loginOwner(name, spec.image));
+  const login = await tryDecrypt(context, spec.registryAuth, loginOwner(name, spec.image));
   if (login === null) return {};
   const credentials = JSON.stringify({ ...login, serveraddress: parseRegistry(spec.image) });
   return { "x-registry-auth": Buffer.from(credentials).toString("base64url") };
 }
 
 /** null if it was sealed to another key, or for another owner. */
-async function tryDecrypt(at: MemberContext, sealed: string, owner: string): Promise<Env | null> {
-  const binding = { ...at.chain, service: "deployments", owner } as const;
-  const key = await deriveEnvKey(at);
+async function tryDecrypt(
+  context: MemberContext,
+  sealed: string,
+  owner: string,
+): Promise<Env | null> {
+  const binding = { ...context.chain, service: "deployments", owner } as const;
+  const key = await deriveEnvKey(context);
   return openEnv(sealed, key, binding).catch(() => null);
 }

@@ -5,17 +5,22 @@ import { ignoreStatus } from "./networks.ts";
 
 export type Output = {
   readonly text: string;
-  /** The time of its last line, by the engine's clock: `after` for the next piece. null if there was no line yet. */
+  /**
+   * The timestamp of the last line, on the engine's clock. Pass it as `after` to get the next chunk. null if there has
+   * been no line yet.
+   */
   readonly until: string | null;
 };
 
-/** An engine's times have nine decimals, so they can be compared as texts. */
+/** An engine's timestamps always have nine decimals, so they can be compared as strings. */
 export const timestampPattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z$/;
 
 /**
- * A container that is not made yet, or is being removed, has no new lines. That is not a fault: each update has both.
+ * Returns no lines for a container that is not created yet, or is being removed. That is not an error, because both
+ * happen during every update.
  *
- * @param tail at most so many lines, the last ones @param after only lines that were printed later
+ * @param tail the maximum number of lines, counted from the end
+ * @param after return only lines that were printed after this timestamp
  */
 export async function fetchOutput(
   { engine }: Pick<WorkloadHost, "engine">,
@@ -24,17 +29,17 @@ export async function fetchOutput(
 ): Promise<Output> {
   const since = after === null ? "0" : `${Math.floor(Date.parse(after) / 1_000)}`;
   const query = { stdout: "1", stderr: "1", timestamps: "1", tail: String(tail), since };
-  const logs = (id: string) => engine.bytes("GET", `/containers/${id}/logs`, { query });
-  const bytes = container && (await logs(container.id).catch(ignoreStatus(404, 409)));
+  const requestLogs = (id: string) => engine.bytes("GET", `/containers/${id}/logs`, { query });
+  const bytes = container && (await requestLogs(container.id).catch(ignoreStatus(404, 409)));
   const frames = bytes === null ? [] : splitFrames(bytes);
-  const texts: Buffer[] = [];
+  const lines: Buffer[] = [];
   let until = after;
   for (const frame of frames) {
-    const blank = frame.indexOf(" ");
-    const time = frame.toString("latin1", 0, blank);
+    const spaceIndex = frame.indexOf(" ");
+    const time = frame.toString("latin1", 0, spaceIndex);
     if (after !== null && time <= after) continue;
-    texts.push(frame.subarray(blank + 1));
+    lines.push(frame.subarray(spaceIndex + 1));
     if (until === null || time > until) until = time;
   }
-  return { text: Buffer.concat(texts).toString("utf8"), until };
+  return { text: Buffer.concat(lines).toString("utf8"), until };
 }

@@ -1,4 +1,4 @@
-/** Keeps one replica running on this member, from pulling its image to removing its last trace. */
+/** Supervises one replica on this member, from pulling its image to removing its container and socket. */
 import { createHash } from "node:crypto";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,29 +29,33 @@ import { openWorkloadSocket, type SocketContext, type WorkloadSocket } from "./w
 
 export type SupervisorDependencies = {
   readonly workloadHost: WorkloadHost;
+  /** The member's context, for the replica's workload socket. */
   readonly at: SocketContext;
   readonly addresses: () => readonly string[];
-  /** For the replicas' workload sockets, on this member's disk. */
+  /** The folder for the replicas' workload sockets, on this member's disk. */
   readonly folder: string;
   readonly loadEnv: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
   /** The headers that authenticate the engine at a registry. */
   readonly loadRegistryAuth: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
   readonly guard: Pick<GuardClient, "waitUntilSafeToStart">;
   readonly boot: Pick<Boot, "begins">;
-  /** Returns the replica's present row. */
+  /** Returns the replica's current row. */
   readonly readReplica: (replicaKey: string) => Replica | undefined;
-  /** Returns the present rows of its volumes. */
+  /** Returns the current rows of the replica's volumes. */
   readonly readVolumes: (replica: Replica) => readonly Volume[];
 };
 
 export type ReplicaSupervisor = {
-  /** Its present state. */
+  /** Returns the replica's current state. */
   report(): ReplicaReport;
-  /** @param isUrgent this member may be cut off, so there is no time for clients to go elsewhere */
+  /** @param isUrgent stop without draining clients, because this member may be cut off */
   stop(isUrgent: boolean): void;
-  /** Whether nothing is left of it here. */
+  /** Whether the replica has been completely removed from this member. */
   isGone(): boolean;
-  /** Whether it ran here, and so nowhere else; or this boot was the one to start it. */
+  /**
+   * Whether the replica is known not to run elsewhere: either its container was found running here, or this boot
+   * claimed it.
+   */
   wasHere(): boolean;
 };
 
@@ -60,32 +64,35 @@ type ReplicaContext = SupervisorDependencies & {
   /** `NAME/ID`. */
   readonly replicaKey: string;
   readonly replica: Replica;
-  /** Aborted when the replica is to end. */
+  /** Aborted when the replica should stop. */
   readonly signal: AbortSignal;
   setState(state: State, details?: Partial<ReplicaReport>): void;
-  /** null if it has no container here. */
+  /** Returns the replica's container; null if this member has none. */
   find(): Promise<Container | null>;
-  /** Call it before creating a container. @throws the reason of `signal` if another boot has started the replica */
+  /**
+   * Claims the replica for this boot. Call it before creating a container.
+   * @throws the reason of `signal` if another boot has started the replica
+   */
   claim(): Promise<void>;
 };
 
-/** Time for clients to notice that it stops. */
+/** How long clients get to notice that the replica is stopping. */
 const drainMs = 2_000;
-/** Time for a container to end by itself. */
+/** The grace period before a container is killed. */
 const stopGraceSeconds = ({ stopGraceMs = 10_000 }: Replica): number =>
   Math.ceil(stopGraceMs / 1_000);
 /** Interval between attempts while the engine does not answer. */
 const engineRetryMs = 2_000;
 const backoff = { firstMs: 1_000, mostMs: 60_000 } as const;
-/** The pause before a restart, after that many earlier failures in a row. */
+/** The backoff before a restart, given the number of consecutive earlier failures. */
 export const restartDelayMs = (failures: number): number =>
   Math.min(backoff.firstMs * 2 ** failures, backoff.mostMs);
-/** If it ran for this long before it ended, the next pause is the shortest again. */
+/** The backoff is reset if the container ran for this long before it exited. */
 const backoffResetMs = 60_000;
-const reasonMax = 1_000;
+const reasonLengthMax = 1_000;
 const tailLines = 5;
 
-/** @param deployment null if it no longer exists, and the rest of the replica has to be removed */
+/** @param deployment null if the deployment no longer exists, so that the replica only has to be cleaned up */
 export function superviseReplica(
   dependencies: SupervisorDependencies,
   replica: Replica,
@@ -95,7 +102,7 @@ export function superviseReplica(
   const { signal } = stopping;
   let reported: ReplicaReport = { ...replica };
   let [isGone, isUrgent, wasHere] = [false, false, false];
-  let why: string | null = null;
+  let stopReason: string | null = null;
   const replicaKey = `${replica.deployment}/${replica.id}`;
   const context: ReplicaContext = {
     ...dependencies,
@@ -104,8 +111,15 @@ export function superviseReplica(
     replicaKey,
     folder: join(dependencies.folder, socketFolderName(replicaKey)),
     setState(state, { reason = null, ...details } = {}) {
-      const short = reason && truncateReason(reason);
-      reported = { ...reported, exitCode: null, urls: [], ...details, reason: short, state };
+      const truncatedReason = reason && truncateReason(reason);
+      reported = {
+        ...reported,
+        exitCode: null,
+        urls: [],
+        ...details,
+        reason: truncatedReason,
+        state,
+      };
     },
     async find() {
       const container = await findContainer(dependencies.workloadHost, replicaKey);
@@ -118,17 +132,17 @@ export function superviseReplica(
       if (replica.atMostOnce && reported.state === "pending") context.setState("pulling");
       wasHere = await dependencies.boot.begins(() => dependencies.readReplica(replicaKey), signal);
       if (wasHere) return;
-      why = "its container is not here, and may run on where this member ran before";
+      stopReason = "its container is not here, and may run on where this member ran before";
       stopping.abort();
       signal.throwIfAborted();
     },
   };
 
   async function runLifecycle(): Promise<void> {
-    const isToRun = deployment !== null && replica.wanted;
-    const socket = isToRun ? await runWithSocket(context, deployment, () => reported) : null;
+    const shouldRun = deployment !== null && replica.wanted;
+    const socket = shouldRun ? await runWithSocket(context, deployment, () => reported) : null;
     const hasClients = reported.state === "healthy" && reported.urls.length > 0;
-    context.setState("stopping", { reason: why });
+    context.setState("stopping", { reason: stopReason });
     if (hasClients && !isUrgent) await pause(drainMs);
     await removeReplica(context, socket, () => (isUrgent ? 0 : stopGraceSeconds(replica)));
     isGone = true;
@@ -146,15 +160,18 @@ export function superviseReplica(
   };
 }
 
-/** Short, because the length of the socket's path is limited. No two replicas have the same. */
+/** A short name that is unique to the replica. It has to be short, because the length of a socket's path is limited. */
 export const socketFolderName = (replicaKey: string): string =>
   createHash("sha256").update(replicaKey).digest("hex").slice(0, 16);
 
-/** Shortens a reason for the state, without leaving half a character. */
+/** Truncates a reason so that it can be stored, without leaving half of a surrogate pair. */
 export const truncateReason = (reason: string): string =>
-  reason.slice(0, reasonMax).toWellFormed().replaceAll("\0", "");
+  reason.slice(0, reasonLengthMax).toWellFormed().replaceAll("\0", "");
 
-/** Runs the replica until it is to end. @returns its socket, which it may use to the last; null if it never had one */
+/**
+ * Runs the replica until it should stop.
+ * @returns the replica's socket, which stays open until the container is removed; null if it was never opened
+ */
 async function runWithSocket(
   context: ReplicaContext,
   deployment: Deployment,
@@ -174,7 +191,10 @@ async function runWithSocket(
   return socket;
 }
 
-/** Retries until the socket is open. @returns null once the replica is to end */
+/**
+ * Retries until the socket is open.
+ * @returns null if the replica should stop first
+ */
 async function openWithRetries(
   { signal, setState }: ReplicaContext,
   open: () => Promise<WorkloadSocket>,
@@ -198,23 +218,25 @@ async function runWithRestarts(
   const { signal, setState } = context;
   // A finished task stays finished, even if its container was lost.
   if (isDone(context.replica, deployment.spec)) return;
-  let isFirst = true;
+  let isFirstAttempt = true;
   for (let failures = 0; ; ) {
     const startedMs = performance.now();
-    const ended = await runOnce(context, deployment, isFirst).catch((error: unknown) => ({
-      exitCode: null,
-      reason: getErrorMessage(error),
-      isKnown: !(error instanceof EngineError && error.status === 0),
-    }));
+    const runResult = await runOnce(context, deployment, isFirstAttempt).catch(
+      (error: unknown) => ({
+        exitCode: null,
+        reason: getErrorMessage(error),
+        isKnown: !(error instanceof EngineError && error.status === 0),
+      }),
+    );
     signal.throwIfAborted();
-    const { reason, exitCode } = ended;
-    if (!ended.isKnown) {
-      // The container may still run, and is then found again.
+    const { reason, exitCode } = runResult;
+    if (!runResult.isKnown) {
+      // The engine is unreachable. The container may still be running, in which case the next attempt finds it again.
       setState("unhealthy", { reason });
       await pause(engineRetryMs, undefined, { signal });
       continue;
     }
-    isFirst = false;
+    isFirstAttempt = false;
     setState("exited", { reason, exitCode });
     const { restart } = deployment.spec.policy;
     if (restart === "never" || isDone({ state: "exited", exitCode }, deployment.spec)) return;
@@ -225,36 +247,45 @@ async function runWithRestarts(
   }
 }
 
-/** @param isFirst whether it is this process's first attempt @returns how it ended */
-async function runOnce(context: ReplicaContext, deployment: Deployment, isFirst: boolean) {
+/**
+ * @param isFirstAttempt whether this is the first attempt of this process
+ * @returns how the container exited
+ */
+async function runOnce(context: ReplicaContext, deployment: Deployment, isFirstAttempt: boolean) {
   const { workloadHost, folder } = context;
   let container = await context.find();
-  const isOld = isOutdated(context, deployment);
-  // A container of an earlier process keeps running, or keeps its result.
+  const isOldGeneration = isOutdated(context, deployment);
+  // Adopt a container from an earlier process: a running container keeps running, and an exited container keeps its
+  // result.
   const isReusable = container?.isRunning
-    ? isOld || (await seesFolder(container, folder))
-    : isFirst && container?.hasRun === true;
+    ? isOldGeneration || (await seesFolder(container, folder))
+    : isFirstAttempt && container?.hasRun === true;
   if (!isReusable) {
     await context.claim();
     container = await startNewContainer(context, deployment, container);
   }
   if (container === null) throw new Error("somebody else removed its container");
   const { id } = container;
-  const health = isOld ? null : deployment.spec.health;
+  const health = isOldGeneration ? null : deployment.spec.health;
   const problem = container.isRunning ? await watch(context, health, container) : null;
   if (problem !== null) await stopContainer(workloadHost, id, stopGraceSeconds(context.replica));
-  const last = (await fetchLogs(workloadHost, id, tailLines).catch(() => "")).trim();
-  const ended = await inspectContainer(workloadHost, id);
-  const how = problem ?? ended?.why ?? "";
-  const why = how === "" ? `it ended with ${ended?.exitCode ?? "its container"}` : how;
-  const reason = last === "" ? why : `${why}: ${last}`;
-  return { exitCode: problem === null ? (ended?.exitCode ?? null) : null, reason, isKnown: true };
+  const lastLogLines = (await fetchLogs(workloadHost, id, tailLines).catch(() => "")).trim();
+  const exitedContainer = await inspectContainer(workloadHost, id);
+  const exitCause = problem ?? exitedContainer?.why ?? "";
+  const exitDescription =
+    exitCause === "" ? `it ended with ${exitedContainer?.exitCode ?? "its container"}` : exitCause;
+  const reason = lastLogLines === "" ? exitDescription : `${exitDescription}: ${lastLogLines}`;
+  return {
+    exitCode: problem === null ? (exitedContainer?.exitCode ?? null) : null,
+    reason,
+    isKnown: true,
+  };
 }
 
 async function startNewContainer(
   context: ReplicaContext,
   deployment: Deployment,
-  old: Container | null,
+  previousContainer: Container | null,
 ): Promise<Container | null> {
   const {
     workloadHost,
@@ -269,8 +300,12 @@ async function startNewContainer(
   } = context;
   if (isOutdated(context, deployment)) throw new Error("its deployment has changed meanwhile");
   requireNotMemberPort(workloadHost.endpoint, replica.published, context.addresses());
-  if (old !== null)
-    await removeContainer(workloadHost, old.id, old.isRunning ? stopGraceSeconds(replica) : 0);
+  if (previousContainer !== null)
+    await removeContainer(
+      workloadHost,
+      previousContainer.id,
+      previousContainer.isRunning ? stopGraceSeconds(replica) : 0,
+    );
   const { spec: template, image: known } = deployment;
   const image = known ?? template.image;
   const volumes = await ensureImage(workloadHost.engine, image, () => {
@@ -297,7 +332,10 @@ async function startNewContainer(
   return inspectContainer(workloadHost, id);
 }
 
-/** Its template is no longer stored: it counts as healthy while it runs, and cannot be created again. */
+/**
+ * Whether the replica's template is no longer stored. Such a replica counts as healthy while it runs, and cannot be
+ * recreated.
+ */
 const isOutdated = ({ replica }: ReplicaContext, { generation }: Deployment): boolean =>
   generation !== replica.generation;
 
@@ -305,12 +343,12 @@ const isOutdated = ({ replica }: ReplicaContext, { generation }: Deployment): bo
 async function removeReplica(
   { workloadHost, folder, setState, find }: ReplicaContext,
   socket: WorkloadSocket | null,
-  seconds: () => number,
+  getGraceSeconds: () => number,
 ): Promise<void> {
   for (let failures = 0; ; failures += 1) {
     try {
       const container = await find();
-      if (container !== null) await removeContainer(workloadHost, container.id, seconds());
+      if (container !== null) await removeContainer(workloadHost, container.id, getGraceSeconds());
       await socket?.close();
       await rm(folder, { recursive: true, force: true });
       return;

@@ -1,4 +1,7 @@
-/** Runs a guard beside this node. Without one, no replica starts that must stop when its member is disconnected. */
+/**
+ * Runs a guard next to this node. A replica that must stop when its member is disconnected does not start until the
+ * guard is running.
+ */
 import { existsSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { connect } from "node:net";
@@ -14,16 +17,16 @@ import { ignoreStatus } from "./networks.ts";
 
 export type GuardClient = {
   /**
-   * Tells the guard when this member was last heard. Starts one, unless an earlier process has.
+   * Sends the guard the time of this member's last accepted heartbeat. Starts a guard if none is running.
    *
    * @throws Error with the reason why the guard cannot work
    */
   update(workloadHost: WorkloadHost): Promise<void>;
   /**
-   * Resolves once there is a guard, and the member is heard. Create the container before this call, and start it after:
-   * then the guard removes it if this process hangs in between.
+   * Resolves once the guard is running and the cluster has accepted a recent heartbeat. Create the container before
+   * this call, and start it afterwards: the guard then removes the container if this process hangs in between.
    *
-   * @throws Error with what is missing
+   * @throws Error that names the unmet condition
    */
   waitUntilSafeToStart(replica: Replica): Promise<void>;
 };
@@ -31,16 +34,18 @@ export type GuardClient = {
 const responseTimeoutMs = 2_000;
 const startMsMax = 30_000;
 const pollIntervalMs = 100;
-/** Enough for the engine's longest list of containers, as text and parsed, beside what is left of the last one. */
+/**
+ * The heap fits the engine's longest container list, both as text and parsed, plus the garbage from the previous list.
+ */
 export const flags = ["--max-old-space-size=80", "--max-semi-space-size=1"];
-const libraries = ["/lib", "/lib64", "/usr"];
+const libraryFolders = ["/lib", "/lib64", "/usr"];
 
 type GuardOptions = {
   /** The engine's socket. */
   readonly socket: string;
   /** On this member's disk. */
   readonly folder: string;
-  /** When the cluster last heard this member, by `nowMs`. */
+  /** The time of the last heartbeat that the cluster accepted, on the clock of `nowMs`. */
   readonly heardAtMs: () => number;
 };
 
@@ -61,7 +66,11 @@ export function createGuardClient({ socket, folder, heardAtMs }: GuardOptions): 
     async update(workloadHost) {
       if (await pingGuard()) return;
       await makeFolder(folder);
-      await start(workloadHost, { socket: resolve(socket), folder: resolve(folder), heardAtMs });
+      await startGuardContainer(workloadHost, {
+        socket: resolve(socket),
+        folder: resolve(folder),
+        heardAtMs,
+      });
       for (const startedMs = nowMs(); !(await pingGuard()); await pause(pollIntervalMs)) {
         if (nowMs() - startedMs > startMsMax)
           throw new Error("the guard was started, but does not respond");
@@ -93,7 +102,7 @@ function sendToGuard(path: string, text: string): Promise<string | null> {
  * Starts the guard in a container, which the engine restarts if it is killed. So a service manager that kills this node
  * with all its child processes leaves the guard running.
  */
-async function start(
+async function startGuardContainer(
   { engine, machine, label }: WorkloadHost,
   guardOptions: GuardOptions,
 ): Promise<void> {
@@ -118,7 +127,7 @@ async function start(
       GroupAdd: groups,
       SecurityOpt: ["no-new-privileges:true"],
       Mounts: [
-        ...(own === null ? await programFolders() : []),
+        ...(own === null ? await listProgramMounts() : []),
         ...[socket, folder].map((path) => ({
           Type: "bind",
           Source: toEnginePath(path),
@@ -139,19 +148,25 @@ const emptyArchive = Buffer.alloc(1_024);
 /** For a node outside containers: an empty image, which needs no registry. */
 async function describeThisProcess(engine: Engine): Promise<OwnContainer> {
   const query = { fromSrc: "-", repo: "dstack-cluster-guard" };
-  // Each new image would take the name from the last one, which would remain.
-  const known = await engine.json("GET", `/images/${query.repo}/json`).catch(ignoreStatus(404));
-  if (known === null) await engine.bytes("POST", "/images/create", { query, body: emptyArchive });
+  // Reuse the existing image. Each new image would take over the name, and leave the previous image dangling.
+  const existingImage = await engine
+    .json("GET", `/images/${query.repo}/json`)
+    .catch(ignoreStatus(404));
+  if (existingImage === null)
+    await engine.bytes("POST", "/images/create", { query, body: emptyArchive });
   const user = `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;
   const groups = (process.getgroups?.() ?? []).map(String);
-  // Like root outside a container, it can read the files of other users.
+  // DAC_OVERRIDE lets the guard read other users' files, as root can outside a container.
   return { image: query.repo, user, capabilities: ["DAC_OVERRIDE"], groups };
 }
 
-/** The folders that this program needs: its own and its packages', and the system's libraries. */
-async function programFolders(): Promise<readonly object[]> {
-  const own = await Promise.all([process.execPath, program].map((path) => realpath(path)));
-  const folders = new Set([...own.map((path) => `/${path.split("/")[1]}`), ...libraries]);
+/** Returns read-only mounts of the folders that the guard needs: its code, its packages, and the system's libraries. */
+async function listProgramMounts(): Promise<readonly object[]> {
+  const programPaths = await Promise.all([process.execPath, program].map((path) => realpath(path)));
+  const folders = new Set([
+    ...programPaths.map((path) => `/${path.split("/")[1]}`),
+    ...libraryFolders,
+  ]);
   return [...folders]
     .filter((path) => existsSync(path))
     .map((path) => ({ Type: "bind", Source: path, Target: path, ReadOnly: true }));

@@ -15,12 +15,12 @@ export type Stats = {
   readonly memory_stats: {
     /** Absent once the container has ended. */
     readonly usage?: number;
-    /** The first name is of cgroup v1, the second of v2. */
+    /** cgroup v1 uses the first name, and cgroup v2 the second. */
     readonly stats?: { readonly total_inactive_file?: number; readonly inactive_file?: number };
   };
 };
 
-/** @returns the running replicas of a deployment at this member, by `NAME/ID` */
+/** @returns the usage of each running replica of a deployment at this member, keyed by `NAME/ID` */
 export async function fetchUsage(host: WorkloadHost, name: string): Promise<Record<string, Usage>> {
   const running = [...(await listContainers(host))].filter(
     ([replicaKey, { isRunning }]) => isRunning && replicaKey.startsWith(`${name}/`),
@@ -35,15 +35,19 @@ export async function fetchUsage(host: WorkloadHost, name: string): Promise<Reco
   return Object.fromEntries((await Promise.all(measured)).flat());
 }
 
-/** Cached files that the kernel would drop first do not count. @returns null if the container has ended */
+/**
+ * Memory usage excludes the inactive page cache, which the kernel would drop first.
+ * @returns null if the container has exited
+ */
 export function parseUsage(stats: Stats): Usage | null {
-  const { usage, stats: kinds } = stats.memory_stats;
+  const { usage, stats: memoryBreakdown } = stats.memory_stats;
   const elapsedMs = Date.parse(stats.read) - Date.parse(stats.preread);
   if (usage === undefined || !(elapsedMs > 0)) return null;
-  const cached = kinds?.total_inactive_file ?? kinds?.inactive_file ?? 0;
-  const workedNs = stats.cpu_stats.cpu_usage.total_usage - stats.precpu_stats.cpu_usage.total_usage;
+  const cachedBytes = memoryBreakdown?.total_inactive_file ?? memoryBreakdown?.inactive_file ?? 0;
+  const cpuTimeNs =
+    stats.cpu_stats.cpu_usage.total_usage - stats.precpu_stats.cpu_usage.total_usage;
   return {
-    cpu: Math.round(workedNs / elapsedMs / 1_000) / 1_000,
-    memoryMb: Math.round(((usage - cached) / 2 ** 20) * 10) / 10,
+    cpu: Math.round(cpuTimeNs / elapsedMs / 1_000) / 1_000,
+    memoryMb: Math.round(((usage - cachedBytes) / 2 ** 20) * 10) / 10,
   };
 }

@@ -10,24 +10,27 @@ type Host = Pick<WorkloadHost, "engine" | "label">;
 /** Label with the volume's `NAME/ID`. */
 const volumeLabel = "dstack-cluster.volume";
 
-/** The time keeps a new cluster from finding the data of an earlier one that had the same folder. */
+/**
+ * The name includes the creation time, so that a new cluster does not pick up the data of an earlier cluster that used
+ * the same folder.
+ */
 function engineVolumeName({ label }: Host, { deployment, id, createdMs }: Volume): string {
   return `${deployment}-${id}-${createdMs.toString(36)}-${label.split("=")[1]}`;
 }
 
 /**
- * Makes the volumes that are new.
+ * Creates any volumes that are new, and returns the mounts.
  *
- * @throws Error if one that was used is missing, or another container still runs with it
+ * @throws Error if a previously used volume is missing, or if another running container still uses a volume
  */
 export async function mountVolumes(
   host: Host,
-  { volumes: wanted = [] }: Pick<Template, "volumes">,
+  { volumes: declaredVolumes = [] }: Pick<Template, "volumes">,
   volumes: readonly Volume[],
 ): Promise<readonly Mount[]> {
   const mounts: Mount[] = [];
-  for (const { name, path } of wanted) {
-    const volume = volumes.find((each) => each.name === name && each.wanted);
+  for (const { name, path } of declaredVolumes) {
+    const volume = volumes.find((candidate) => candidate.name === name && candidate.wanted);
     if (volume === undefined) throw new Error(`its volume ${name} was removed`);
     await requireVolume(host, volume);
     mounts.push({ volume: engineVolumeName(host, volume), path });
@@ -54,7 +57,7 @@ async function requireVolume(host: Host, volume: Volume): Promise<void> {
   if (running.length > 0) throw new Error(`another container still runs with its volume ${id}`);
 }
 
-/** @returns whether it is gone: engines keep a volume while a container has it */
+/** @returns whether the volume is gone. Engines keep a volume as long as a container uses it */
 export async function deleteVolume(host: Host, volume: Volume): Promise<boolean> {
   const path = `/volumes/${engineVolumeName(host, volume)}`;
   await host.engine.bytes("DELETE", path).catch(ignoreStatus(404, 409));

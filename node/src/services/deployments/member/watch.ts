@@ -16,16 +16,19 @@ import { createHealthCheck } from "./health.ts";
 export type ReplicaReport = Pick<Replica, "state" | "reason" | "exitCode" | "restarts" | "urls">;
 type WatchContext = {
   readonly workloadHost: WorkloadHost;
-  /** Aborted when the replica is to end. */
+  /** Aborted when the replica should stop. */
   readonly signal: AbortSignal;
   setState(state: State, details?: Partial<ReplicaReport>): void;
 };
 
 const firstCheckMs = 1_000;
-/** The engine reports the container's end, so nobody has to poll. */
+/** The wait if there is no health check. The engine reports when the container exits, so no polling is needed. */
 const idleWaitMs = 3_600_000;
 
-/** @param health null: a running container is healthy @returns what was wrong with it; null if it ended by itself */
+/**
+ * @param health the health check; if null, any running container counts as healthy
+ * @returns why the container is unhealthy; null if it exited by itself
+ */
 export async function watch(
   { workloadHost, signal, setState }: WatchContext,
   health: Health | null,
@@ -33,24 +36,33 @@ export async function watch(
 ): Promise<string | null> {
   const { id } = container;
   const urls = listContainerUrls(workloadHost, container);
-  const addressOf = (port: number) => findPortAddress(workloadHost, container, port);
+  const findAddress = (port: number) => findPortAddress(workloadHost, container, port);
   const check =
-    health && createHealthCheck(health, { engine: workloadHost.engine, container: id, addressOf });
+    health &&
+    createHealthCheck(health, {
+      engine: workloadHost.engine,
+      container: id,
+      addressOf: findAddress,
+    });
   const startedMs = performance.now();
   setState("starting", { urls });
   let [waitMs, failures, wasHealthy] = [firstCheckMs, 0, false];
-  for (let ending = waitForExit(workloadHost, id); ; waitMs = health?.everyMs ?? idleWaitMs) {
-    const hasEnded = await Promise.race([
-      ending.then(() => true),
+  for (
+    let containerExit = waitForExit(workloadHost, id);
+    ;
+    waitMs = health?.everyMs ?? idleWaitMs
+  ) {
+    const hasExited = await Promise.race([
+      containerExit.then(() => true),
       pause(waitMs, false, { signal }),
     ]);
-    if (hasEnded) {
+    if (hasExited) {
       if ((await inspectContainer(workloadHost, id))?.isRunning !== true) return null;
       // The container still runs: only the engine was unreachable.
-      ending = waitForExit(workloadHost, id);
+      containerExit = waitForExit(workloadHost, id);
     }
     if (health === null || check === null) {
-      // A container that ends at once was never healthy.
+      // Report healthy only after the first wait, so that a container that exits immediately never counts as healthy.
       setState("healthy", { urls });
       continue;
     }

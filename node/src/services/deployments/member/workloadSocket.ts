@@ -1,6 +1,7 @@
 /**
- * The API that a workload has at its member, over a socket in its own folder: secrets for its deployment's name, quotes
- * that identify it, and its own identity. It never reaches the guest agent, which would give it the node's own keys.
+ * The API that a member offers a workload, over a socket in the workload's own folder: secrets derived for its
+ * deployment's name, quotes that identify it, and its own identity. A workload can never reach the guest agent, which
+ * would give it the node's own keys.
  *
  * `curl --unix-socket /run/dstack-cluster/member.sock http://member/secrets/database`
  */
@@ -23,47 +24,51 @@ export type Workload = {
 };
 export type WorkloadSocket = { close(): Promise<void> };
 
-const name = /^[\w.-]{1,64}$/;
+const secretNamePattern = /^[\w.-]{1,64}$/;
 const noncePattern = /^([0-9a-f]{2}){0,32}$/;
 /** Each quote keeps the machine's quoting enclave busy. */
 const concurrentQuotesMax = 2;
-/** The kernel refuses more. Otherwise a workload that calls without end would keep this node busy. */
-const callersMax = 16;
+/**
+ * Limits on connections and calls, so that a workload that calls endlessly cannot keep this node busy. Above the rate
+ * limit the socket is closed, so the kernel refuses further connections.
+ */
+const connectionsMax = 16;
 const callsPerSecondMax = 50;
 const headBytesMax = 4_096;
-const silenceMsMax = 60_000;
+const idleTimeoutMs = 60_000;
 
-/** The text that a workload's quote covers, besides `memberWord`. */
+/** The text that a workload's quote covers, after the prefix that `memberWord` adds. */
 export function workloadStatement(
-  at: Pick<SocketContext, "member" | "chain">,
+  context: Pick<SocketContext, "member" | "chain">,
   workload: Workload,
   nonce: string,
 ) {
-  const { chainId, contract } = at.chain;
-  return sortedJson({ ...workload, chainId, contract, member: at.member, nonce });
+  const { chainId, contract } = context.chain;
+  return sortedJson({ ...workload, chainId, contract, member: context.member, nonce });
 }
 
-/** @param folder all that the workload sees of this member */
+/** @param folder the only folder of this member that the workload can see */
 export async function openWorkloadSocket(
   folder: string,
-  at: SocketContext,
+  context: SocketContext,
   workload: Workload,
 ): Promise<WorkloadSocket> {
-  const handleRequest = createRequestHandler(at, workload);
-  const callers = new Set<Socket>();
-  let calls = 0;
-  const server = createServer({ allowHalfOpen: true }, (caller) => {
-    calls += 1;
-    if (calls === callsPerSecondMax) server.close();
-    if (callers.size === callersMax) return void caller.destroy();
-    callers.add(caller.once("close", () => callers.delete(caller)));
-    serveConnection(caller, handleRequest);
+  const handleRequest = createRequestHandler(context, workload);
+  const connections = new Set<Socket>();
+  let callsThisSecond = 0;
+  const server = createServer({ allowHalfOpen: true }, (connection) => {
+    callsThisSecond += 1;
+    if (callsThisSecond === callsPerSecondMax) server.close();
+    if (connections.size === connectionsMax) return void connection.destroy();
+    connections.add(connection.once("close", () => connections.delete(connection)));
+    serveConnection(connection, handleRequest);
   });
   const path = join(folder, "member.sock");
   async function listen(): Promise<void> {
     await rm(path, { force: true });
     await once(server.listen(path), "listening");
-    // The container's user depends on the image. The folders above decide who else has access.
+    // The container's user depends on the image, so allow all users. The parent folders' permissions restrict access
+    // from outside the container.
     await chmod(path, 0o666);
   }
 
@@ -71,59 +76,60 @@ export async function openWorkloadSocket(
   await chmod(folder, 0o755);
   await listen();
   let opening: Promise<void> = Promise.resolve();
-  const everySecond = setInterval(() => {
-    calls = 0;
+  const rateLimitTimer = setInterval(() => {
+    callsThisSecond = 0;
     if (!server.listening) opening = listen().catch(() => undefined);
   }, 1_000);
   return {
     async close() {
-      clearInterval(everySecond);
+      clearInterval(rateLimitTimer);
       await opening;
       server.close();
-      for (const caller of callers) caller.destroy();
+      for (const connection of connections) connection.destroy();
     },
   };
 }
 
 type RequestHandler = (url: URL) => Promise<object | number>;
 
-function createRequestHandler(at: SocketContext, workload: Workload): RequestHandler {
-  let quotes = 0;
+function createRequestHandler(context: SocketContext, workload: Workload): RequestHandler {
+  let activeQuotes = 0;
   return async (url) => {
-    const [, what = "", which = "", ...more] = url.pathname.split("/");
-    if (more.length > 0) return 404;
-    if (what === "" && which === "") return { ...workload, member: at.member, ...at.chain };
-    // The deployment's name comes first and has no slash, so no two names make the same path.
-    if (what === "secrets" && name.test(which)) {
-      return { secret: await at.secret(`workload/${workload.deployment}/${which}`) };
+    const [, resource = "", resourceName = "", ...extraSegments] = url.pathname.split("/");
+    if (extraSegments.length > 0) return 404;
+    if (resource === "" && resourceName === "")
+      return { ...workload, member: context.member, ...context.chain };
+    // The deployment's name comes first and contains no slash, so two different secrets never get the same path.
+    if (resource === "secrets" && secretNamePattern.test(resourceName)) {
+      return { secret: await context.secret(`workload/${workload.deployment}/${resourceName}`) };
     }
-    if (what !== "quote" || which !== "") return 404;
+    if (resource !== "quote" || resourceName !== "") return 404;
     const nonce = url.searchParams.get("nonce") ?? "";
     if (!noncePattern.test(nonce)) return 400;
-    if (quotes >= concurrentQuotesMax) return 503;
-    quotes += 1;
+    if (activeQuotes >= concurrentQuotesMax) return 503;
+    activeQuotes += 1;
     try {
-      const text = workloadStatement(at, workload, nonce);
-      return { ...(await at.quote(text)), text };
+      const text = workloadStatement(context, workload, nonce);
+      return { ...(await context.quote(text)), text };
     } finally {
-      quotes -= 1;
+      activeQuotes -= 1;
     }
   };
 }
 
 /**
- * Handles one request a connection, of which only the first line counts. Node's own server reads ahead: some megabytes
- * of requests that do not wait for their responses would keep it busy for minutes.
+ * Handles one request per connection, and uses only its request line. Node.js's HTTP server is not used because it
+ * reads ahead: a few megabytes of pipelined requests would keep it busy for minutes.
  */
-function serveConnection(caller: Socket, handleRequest: RequestHandler): void {
+function serveConnection(connection: Socket, handleRequest: RequestHandler): void {
   let head = "";
-  for (const event of ["end", "error", "timeout"]) caller.on(event, () => caller.destroy());
-  caller.setTimeout(silenceMsMax);
-  caller.on("data", (chunk) => {
+  for (const event of ["end", "error", "timeout"]) connection.on(event, () => connection.destroy());
+  connection.setTimeout(idleTimeoutMs);
+  connection.on("data", (chunk) => {
     head += chunk.subarray(0, headBytesMax).toString("latin1");
     const isComplete = head.includes("\r\n\r\n");
     if (!isComplete && head.length < headBytesMax) return;
-    caller.pause();
+    connection.pause();
     const [, method, path = ""] = /^([A-Z]+) (\/\S*) HTTP\/1/.exec(head) ?? [];
     const url = URL.parse(`http://member${path}`);
     const dispatch = () => {
@@ -132,8 +138,8 @@ function serveConnection(caller: Socket, handleRequest: RequestHandler): void {
       return method === "GET" ? handleRequest(url) : 405;
     };
     new Promise<object | number>((resolve) => resolve(dispatch())).then(
-      (result) => writeResponse(caller, result),
-      () => writeResponse(caller, 503),
+      (result) => writeResponse(connection, result),
+      () => writeResponse(connection, 503),
     );
   });
 }
@@ -146,7 +152,7 @@ const refusals: Readonly<Record<number, string>> = {
   503: "the member cannot answer that now: ask again",
 };
 
-function writeResponse(caller: Socket, result: object | number): void {
+function writeResponse(connection: Socket, result: object | number): void {
   const status = typeof result === "number" ? result : 200;
   const document = typeof result === "number" ? { detail: refusals[result] } : result;
   const body = `${JSON.stringify(document)}\n`;
@@ -157,5 +163,5 @@ function writeResponse(caller: Socket, result: object | number): void {
     ...(status === 503 ? ["retry-after: 1"] : []),
     "connection: close",
   ];
-  caller.end(`${head.join("\r\n")}\r\n\r\n${body}`, () => caller.destroy());
+  connection.end(`${head.join("\r\n")}\r\n\r\n${body}`, () => connection.destroy());
 }

@@ -1,6 +1,6 @@
 /**
- * Converts whole numbers to points of secp256k1, and back. The way back needs a search: in giant steps, until one ends
- * near 0, where all points are known.
+ * Converts integers to points of secp256k1, and back. Converting back requires a search: it takes giant steps from the
+ * point until one lands near 0, where all points are in a lookup table.
  *
  * @see Shanks' baby-step giant-step algorithm
  */
@@ -13,7 +13,7 @@ const { Fp, Fn } = Point;
 type Point = typeof Point.BASE;
 type Affine = { readonly x: bigint; readonly y: bigint };
 
-/** The largest number that can be recovered, and as far below 0: 16 TiB in MiB. */
+/** The largest magnitude, positive or negative, that can be recovered: 16 TiB in MiB. */
 export const amountMax = 2 ** 24;
 
 export function amountToPoint(amount: number): Point {
@@ -22,72 +22,79 @@ export function amountToPoint(amount: number): Point {
 
 /** @returns null if the number is not between -`amountMax` and `amountMax` */
 export async function pointToAmount(point: Point): Promise<number | null> {
-  steps ??= makeSteps();
-  const { giants, known } = await steps;
-  const at = point.toAffine();
-  // Always takes all steps. Otherwise the time would tell the host how much there is.
-  const { sums, differences } = addAndSubtractAll(at, giants);
+  stepTables ??= buildStepTables();
+  const { giants, known } = await stepTables;
+  const affinePoint = point.toAffine();
+  // Always compute all steps. Otherwise the timing would reveal the amount to the host.
+  const { sums, differences } = addAndSubtractAll(affinePoint, giants);
   const candidates = [
-    { x: at.x, from: 0 },
-    ...differences.map((place, index) => ({ x: place.x, from: (index + 1) * giantStep })),
-    ...sums.map((place, index) => ({ x: place.x, from: -(index + 1) * giantStep })),
+    { x: affinePoint.x, from: 0 },
+    ...differences.map((candidate, index) => ({ x: candidate.x, from: (index + 1) * giantStep })),
+    ...sums.map((candidate, index) => ({ x: candidate.x, from: -(index + 1) * giantStep })),
   ];
-  for (const place of candidates) {
-    const distance = known.get(place.x);
+  for (const candidate of candidates) {
+    const distance = known.get(candidate.x);
     if (distance === undefined) continue;
     // A point and its negative have the same x.
-    const isAbove = amountToPoint(place.from + distance).equals(point);
-    return isAbove ? place.from + distance : place.from - distance;
+    const isAbove = amountToPoint(candidate.from + distance).equals(point);
+    return isAbove ? candidate.from + distance : candidate.from - distance;
   }
   return null;
 }
 
-type Steps = {
+type StepTables = {
   /** 1, 2, 3, … giant steps from 0. */
   readonly giants: readonly Affine[];
-  /** Keyed by x: a point's distance from 0, for all up to half a giant step, and for the giant steps themselves. */
+  /**
+   * Maps a point's x coordinate to its distance from 0. It covers all points up to half a giant step, and the giant
+   * steps themselves.
+   */
   readonly known: ReadonlyMap<bigint, number>;
 };
 
 const babyCount = 2 ** 14;
 const giantStep = 2 * babyCount + 1;
-/** Some 2 MB, and 80 ms of work, so it is made on first use. */
-let steps: Promise<Steps> | undefined;
+/** The tables take about 2 MB and 80 ms to build, so they are built on first use. */
+let stepTables: Promise<StepTables> | undefined;
 
-async function makeSteps(): Promise<Steps> {
+async function buildStepTables(): Promise<StepTables> {
   const babies = await computeMultiples(Point.BASE, babyCount);
   const giants = await computeMultiples(amountToPoint(giantStep), Math.ceil(amountMax / giantStep));
   const known = new Map(babies.map(({ x }, index) => [x, index + 1]));
   for (const [index, { x }] of giants.entries()) known.set(x, (index + 1) * giantStep);
-  // The point for 0 has no x. The library returns 0, which no other point has.
+  // The point at infinity, which represents 0, has no x coordinate. The library returns 0 for it, which is not the x of
+  // any other point.
   known.set(0n, 0);
   return { giants, known };
 }
 
-/** 1, 2, 3, … times the point, computed some thousand in a turn. */
+/** Computes 1, 2, 3, … times the point. It yields to the event loop after every few thousand points. */
 async function computeMultiples(point: Point, count: number): Promise<readonly Affine[]> {
   const multiples = [point.toAffine()];
   while (multiples.length < count) {
     await endOfTurn();
-    const near = multiples.slice(0, Math.min(1_000, (count - multiples.length) >> 1));
-    const middle = point.multiplyUnsafe(BigInt(multiples.length + near.length + 1)).toAffine();
-    const { sums, differences } = addAndSubtractAll(middle, near);
+    const offsets = multiples.slice(0, Math.min(1_000, (count - multiples.length) >> 1));
+    const middle = point.multiplyUnsafe(BigInt(multiples.length + offsets.length + 1)).toAffine();
+    const { sums, differences } = addAndSubtractAll(middle, offsets);
     multiples.push(...differences.reverse(), middle, ...sums);
   }
   return multiples;
 }
 
-/** The point plus each of the others, and minus each. All share one division, which is the slow part of an addition. */
-function addAndSubtractAll(point: Affine, others: readonly Affine[]) {
-  const widths = others.map(({ x }) => Fp.sub(x, point.x));
-  const inverses = FpInvertBatch(Fp, widths, true);
+/**
+ * Computes the sum and the difference of `point` and each of `otherPoints`. They all share one field inversion, which
+ * is the slow part of a point addition.
+ */
+function addAndSubtractAll(point: Affine, otherPoints: readonly Affine[]) {
+  const xDifferences = otherPoints.map(({ x }) => Fp.sub(x, point.x));
+  const inverses = FpInvertBatch(Fp, xDifferences, true);
   const sum = ({ x, y }: Affine, index: number): Affine => {
     const slope = Fp.mul(y - point.y, inverses[index] ?? 0n);
     const sumX = Fp.create(slope * slope - x - point.x);
     return { x: sumX, y: Fp.create(slope * (point.x - sumX) - point.y) };
   };
   return {
-    sums: others.map(sum),
-    differences: others.map(({ x, y }, index) => sum({ x, y: -y }, index)),
+    sums: otherPoints.map(sum),
+    differences: otherPoints.map(({ x, y }, index) => sum({ x, y: -y }, index)),
   };
 }

@@ -1,4 +1,4 @@
-/** How a member's sealed capacity and its verdicts are stored. */
+/** Schemas for a member's sealed capacity, and for the results of capacity checks (verdicts). */
 import { z } from "../../../framework/service.ts";
 import { sealedAmount } from "../sealedCapacity.ts";
 

@@ -1,4 +1,4 @@
-/** A closed loop of calls: each connection makes its next one when the last is answered. */
+/** Closed-loop gRPC load: each connection makes its next call once the previous one is answered. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { ClosedLoopResult } from "../closedLoop.ts";
 import { summarizeLatencies } from "../openLoop.ts";
@@ -16,14 +16,14 @@ export async function runCalls(options: CallLoopOptions): Promise<ClosedLoopResu
   const { url, operation, connections, seconds } = options;
   const bodies = encodeBodies(operation);
   const latenciesMs: number[] = [];
-  let [turn, failed, isFinished] = [0, 0, false];
+  let [callCount, failed, isFinished] = [0, 0, false];
 
-  function open(): GrpcConnection {
-    let [sinceMs, hasResponse] = [0, false];
-    const next = () => {
-      sinceMs = performance.now();
+  function startClient(): GrpcConnection {
+    let [sentMs, hasResponse] = [0, false];
+    const sendNextCall = () => {
+      sentMs = performance.now();
       hasResponse = false;
-      connection.call(bodies[turn++ % bodies.length] ?? Buffer.alloc(0));
+      connection.call(bodies[callCount++ % bodies.length] ?? Buffer.alloc(0));
     };
     const connection = openGrpc(new URL(url), paths[operation], {
       onMessage() {
@@ -31,21 +31,21 @@ export async function runCalls(options: CallLoopOptions): Promise<ClosedLoopResu
       },
       onEnd() {
         if (isFinished) return;
-        if (hasResponse) latenciesMs.push(performance.now() - sinceMs);
+        if (hasResponse) latenciesMs.push(performance.now() - sentMs);
         else failed += 1;
-        next();
+        sendNextCall();
       },
     });
-    next();
+    sendNextCall();
     return connection;
   }
 
   const startedMs = performance.now();
-  const opened = Array.from({ length: connections }, open);
+  const openConnections = Array.from({ length: connections }, startClient);
   await delay(seconds * 1_000);
   isFinished = true;
   const elapsedSeconds = (performance.now() - startedMs) / 1_000;
-  for (const connection of opened) connection.close();
+  for (const connection of openConnections) connection.close();
   const perSecond = latenciesMs.length / elapsedSeconds;
   return { perSecond, failed, latencyMs: summarizeLatencies(latenciesMs), elapsedSeconds };
 }

@@ -51,22 +51,22 @@ type Call = {
   readonly received: Buffer[];
   readonly headers: Header[];
   unsent: Buffer;
-  /** Bytes that the server has granted to this stream, less those sent. */
+  /** Bytes of flow-control window that the server has granted to this stream, minus the bytes sent. */
   granted: number;
 };
 
 /** The largest frame that every server accepts. */
 const frameBytesMax = 16_384;
-/** The server's window is renewed after this many bytes. */
-const renewBytes = 65_536;
+/** A window update is sent to the server after this many bytes have been received. */
+const windowUpdateBytes = 65_536;
 
 /** @param silenceMsMax the connection is closed if nothing is sent or received for this long */
 export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Channel {
-  const head = encodeRequestHeaders(url, path);
-  const table = newTable();
+  const requestHeaders = encodeRequestHeaders(url, path);
+  const headerTable = newTable();
   const socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
   const windows = { connection: initialWindow, stream: initialWindow };
-  let current: Call | null = null;
+  let currentCall: Call | null = null;
   let stream = -1;
   let receivedBytes = 0;
   let closeReason = "the connection was closed";
@@ -88,20 +88,20 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
     const { type, payload } = received;
     const reply = replyTo(received);
     if (reply !== null) socket.write(reply);
-    const call = received.stream === stream ? current : null;
+    const call = received.stream === stream ? currentCall : null;
     if (type === types.settings) windows.stream = parseInitialWindow(payload) ?? windows.stream;
     else if (type === types.windowUpdate) {
       if (received.stream === 0) windows.connection += payload.readUInt32BE(0);
       else if (call !== null) call.granted += payload.readUInt32BE(0);
     } else if (type === types.headers) {
-      const headers = decodeHeaders(table, payload) ?? [];
+      const headers = decodeHeaders(headerTable, payload) ?? [];
       call?.headers.push(...headers);
     } else if (type === types.data) {
       call?.received.push(payload);
       receivedBytes += payload.length;
     }
     if (call === null || !endsStream(received)) return;
-    current = null;
+    currentCall = null;
     settle(call);
   }
 
@@ -109,8 +109,8 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
   socket.write(encodePreface());
   socket.on("data", (bytes: Buffer) => {
     readFrames(bytes);
-    if (current !== null) send(current);
-    if (receivedBytes < renewBytes) return;
+    if (currentCall !== null) send(currentCall);
+    if (receivedBytes < windowUpdateBytes) return;
     socket.write(windowUpdate(receivedBytes));
     receivedBytes = 0;
   });
@@ -121,20 +121,20 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
     closeReason = error.message;
   });
   socket.on("close", () =>
-    current?.result.reject(new CallError(statuses.unavailable, closeReason)),
+    currentCall?.result.reject(new CallError(statuses.unavailable, closeReason)),
   );
 
   return {
     call(message) {
       if (socket.destroyed) return Promise.reject(new CallError(statuses.unavailable, closeReason));
       const result = Promise.withResolvers<Buffer>();
-      current = { result, received: [], headers: [], unsent: withPrefix(message), granted: 0 };
+      currentCall = { result, received: [], headers: [], unsent: withPrefix(message), granted: 0 };
       stream += 2;
-      const headers = Buffer.from(stream === 1 ? head.first : head.later);
+      const headers = Buffer.from(stream === 1 ? requestHeaders.first : requestHeaders.later);
       headers.writeUInt32BE(stream, 5);
       socket.cork();
       socket.write(headers);
-      send(current);
+      send(currentCall);
       socket.uncork();
       return result.promise;
     },
@@ -156,8 +156,9 @@ function settle({ result, received, headers }: Call): void {
 
 /** @returns null if these settings leave the streams' initial window as it is */
 function parseInitialWindow(settings: Buffer): number | null {
-  for (let at = 0; at < settings.length; at += 6) {
-    if (settings.readUInt16BE(at) === settingInitialWindow) return settings.readUInt32BE(at + 2);
+  for (let offset = 0; offset < settings.length; offset += 6) {
+    if (settings.readUInt16BE(offset) === settingInitialWindow)
+      return settings.readUInt32BE(offset + 2);
   }
   return null;
 }

@@ -21,7 +21,7 @@ export type GrpcConnection = {
 
 export type GrpcEvents = {
   readonly onMessage: (message: Buffer) => void;
-  /** The call or the connection ended. Without a message it failed: refusals have only a status. */
+  /** The call or the connection ended. If no message arrived, the call failed: a rejected call has only a status. */
   readonly onEnd: () => void;
 };
 
@@ -30,7 +30,7 @@ export const streamBody = (message: Uint8Array): Buffer => encodeBody(message, {
 
 /** @param path the method's path, such as "/etcdserverpb.KV/Put" */
 export function openGrpc(url: URL, path: string, { onMessage, onEnd }: GrpcEvents): GrpcConnection {
-  const head = encodeRequestHeaders(url, path);
+  const requestHeaders = encodeRequestHeaders(url, path);
   const address = { host: url.hostname, port: Number(url.port), noDelay: true };
   // Certificates are not checked, because they do not affect how fast the server responds.
   const socket =
@@ -49,13 +49,15 @@ export function openGrpc(url: URL, path: string, { onMessage, onEnd }: GrpcEvent
       if (endsStream(frame)) onEnd();
     }),
   );
-  // "close" follows.
+  // A "close" event follows every error.
   socket.on("error", () => undefined);
   socket.on("close", onEnd);
   return {
     call(body) {
       stream += 2;
-      socket.write(encodeRequest(stream, stream === 1 ? head.first : head.later, body));
+      socket.write(
+        encodeRequest(stream, stream === 1 ? requestHeaders.first : requestHeaders.later, body),
+      );
     },
     close: () => socket.destroy(),
   };

@@ -1,10 +1,10 @@
 /**
- * The part of HTTP/2 framing that a gRPC client needs if all its requests are alike. The server is
- * what is measured, so the client does next to nothing, and the same for every server.
+ * The subset of HTTP/2 framing that a gRPC client needs if all its requests have the same headers. The benchmark
+ * measures the server, so the client does minimal work, and the same work for every server.
  *
  * @see RFC 9113 §4.1 (frames), RFC 7541 §6 (headers)
  */
-const headBytes = 9;
+const frameHeaderBytes = 9;
 /** Length of the prefix of each gRPC message: a flag and the message's length. */
 export const prefixBytes = 5;
 export const types = {
@@ -29,16 +29,19 @@ export type Frame = {
 };
 
 export function frame(type: number, flagBits: number, stream: number, payload: Uint8Array): Buffer {
-  const bytes = Buffer.alloc(headBytes + payload.length);
+  const bytes = Buffer.alloc(frameHeaderBytes + payload.length);
   bytes.writeUIntBE(payload.length, 0, 3);
   bytes[3] = type;
   bytes[4] = flagBits;
   bytes.writeUInt32BE(stream, 5);
-  bytes.set(payload, headBytes);
+  bytes.set(payload, frameHeaderBytes);
   return bytes;
 }
 
-/** The client's first bytes. They let the server send as much as it can during a benchmark. */
+/**
+ * The client's connection preface. It sets the flow-control windows to their maximum, so that they do not slow the
+ * server down.
+ */
 export function encodePreface(): Buffer {
   const settings = Buffer.alloc(6);
   settings.writeUInt16BE(settingInitialWindow, 0);
@@ -50,14 +53,14 @@ export function encodePreface(): Buffer {
   ]);
 }
 
-/** Lets the server send that many more bytes on the connection. */
+/** Encodes a frame that lets the server send `bytes` more bytes on the connection. */
 export function windowUpdate(bytes: number): Buffer {
   const increment = Buffer.alloc(4);
   increment.writeUInt32BE(bytes);
   return frame(types.windowUpdate, 0, 0, increment);
 }
 
-/** @returns the reply that this frame requires; null: none */
+/** @returns the acknowledgement that this frame requires, or null if it requires none */
 export function replyTo({ type, flags: bits, payload }: Frame): Buffer | null {
   if ((bits & flags.ack) !== 0) return null;
   if (type === types.settings) return frame(types.settings, flags.ack, 0, Buffer.alloc(0));
@@ -71,7 +74,7 @@ export function endsStream({ type, flags: bits }: Frame): boolean {
   return (type === types.data || type === types.headers) && (bits & flags.endStream) !== 0;
 }
 
-/** Headers of one connection's requests: `first` fills the server's table, `later` refers to it. */
+/** The request headers of one connection: `first` fills the server's HPACK table, and `later` refers to its entries. */
 export type RequestHeaders = { readonly first: Buffer; readonly later: Buffer };
 
 /** @param url its password, if it has one, is sent as the token */
@@ -93,14 +96,14 @@ export function encodeRequestHeaders(url: URL, path: string): RequestHeaders {
     encodeString("trailers"),
     ...token,
   ]);
-  // Indexes of the table, newest entry first, from 62 on: the token, te, content-type, authority, path.
+  // The HPACK dynamic table starts at index 62, newest entry first: the token, te, content-type, authority, path.
   const indexes = [0xc2, 0xc1, 0xc0, 0xbf, 0xbe].slice(token.length === 0 ? 1 : 0);
   const later = Buffer.from([0x83, scheme, ...indexes]);
   const toHeadersFrame = (block: Buffer) => frame(types.headers, flags.endHeaders, 0, block);
   return { first: toHeadersFrame(first), later: toHeadersFrame(later) };
 }
 
-/** A header's name or value, of at most 254 ASCII characters. From 127 on, its length takes a second byte. */
+/** Encodes a header's name or value, of at most 254 ASCII characters. A length of 127 or more takes a second byte. */
 function encodeString(value: string): Buffer {
   const length = value.length < 127 ? [value.length] : [127, value.length - 127];
   return Buffer.from([...length, ...Buffer.from(value)]);
@@ -118,7 +121,7 @@ export function withPrefix(message: Uint8Array): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
-/** @returns head and body on that stream */
+/** @returns the headers frame and the body frame, with their stream id set to `stream` */
 export function encodeRequest(stream: number, head: Buffer, body: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(head.length + body.length);
   bytes.set(head);
@@ -133,12 +136,12 @@ export function createFrameReader(onFrame: (frame: Frame) => void): (bytes: Buff
   let pending: Buffer = Buffer.alloc(0);
   return (bytes) => {
     pending = pending.length === 0 ? bytes : Buffer.concat([pending, bytes]);
-    while (pending.length >= headBytes) {
-      const end = headBytes + pending.readUIntBE(0, 3);
+    while (pending.length >= frameHeaderBytes) {
+      const end = frameHeaderBytes + pending.readUIntBE(0, 3);
       if (pending.length < end) return;
       const [type = 0, flagBits = 0] = [pending[3], pending[4]];
       const stream = pending.readUInt32BE(5);
-      const payload = pending.subarray(headBytes, end);
+      const payload = pending.subarray(frameHeaderBytes, end);
       pending = pending.subarray(end);
       onFrame({ type, flags: flagBits, stream, payload });
     }

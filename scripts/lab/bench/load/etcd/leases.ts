@@ -1,4 +1,4 @@
-/** Leases that nobody renews, granted one after another while others put keys. */
+/** The lease workload: grants leases one after another and lets them expire, while other clients put keys. */
 import { setTimeout as delay } from "node:timers/promises";
 import { watchResponse } from "../../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
@@ -10,73 +10,77 @@ import { openGrpc } from "./connection.ts";
 import { leaseBodies, leasePrefix, paths, watchBody } from "./operations.ts";
 import type { EtcdLoadOptions } from "./workloads.ts";
 
-/** The shortest time that etcd grants. */
+/** The shortest TTL that etcd grants. */
 const ttlSeconds = 2;
 const lateMsMax = 10_000;
 
 /**
- * @returns figures for the leases that expired. A latency is how late a lease expired, counted from when its grant was
- * sent. Leases that expired early or not at all count as failed.
+ * @returns figures for the leases that expired. The latency is how late a lease expired, with its TTL counted from when
+ * the grant was sent. Leases that expired early or not at all count as failed.
  */
 export async function runLeases(
   options: Omit<EtcdLoadOptions, "workload">,
 ): Promise<ClosedLoopResult> {
   const { leader, connections, seconds } = options;
-  const dueMs = new Map<string, number>();
-  const lateMs: number[] = [];
-  let early = 0;
+  const expiryMsByKey = new Map<string, number>();
+  const expiryDelaysMs: number[] = [];
+  let expiredEarlyCount = 0;
   const watcher = openGrpc(new URL(leader), paths.watch, {
     onMessage(message) {
       for (const { type, kv } of decode(watchResponse, message).events) {
-        const due = dueMs.get(kv?.key ?? "");
-        if (type !== "DELETE" || due === undefined) continue;
-        dueMs.delete(kv?.key ?? "");
-        const late = performance.now() - due;
-        if (late < 0) early += 1;
-        else lateMs.push(late);
+        const expiryMs = expiryMsByKey.get(kv?.key ?? "");
+        if (type !== "DELETE" || expiryMs === undefined) continue;
+        expiryMsByKey.delete(kv?.key ?? "");
+        const delayMs = performance.now() - expiryMs;
+        if (delayMs < 0) expiredEarlyCount += 1;
+        else expiryDelaysMs.push(delayMs);
       }
     },
     onEnd: () => undefined,
   });
   watcher.call(watchBody(leasePrefix));
   const puts = runCalls({ url: leader, operation: "put", connections, seconds });
-  await grantFor(seconds, leader, dueMs);
+  await grantLeases(seconds, leader, expiryMsByKey);
   const { elapsedSeconds, failed } = await puts;
-  await pollUntil(() => dueMs.size === 0, ttlSeconds * 1_000 + lateMsMax);
+  await pollUntil(() => expiryMsByKey.size === 0, ttlSeconds * 1_000 + lateMsMax);
   watcher.close();
   return {
-    perSecond: lateMs.length / elapsedSeconds,
-    failed: failed + early + dueMs.size,
-    latencyMs: summarizeLatencies(lateMs),
+    perSecond: expiryDelaysMs.length / elapsedSeconds,
+    failed: failed + expiredEarlyCount + expiryMsByKey.size,
+    latencyMs: summarizeLatencies(expiryDelaysMs),
     elapsedSeconds,
   };
 }
 
-/** @param dueMs receives each key with the earliest time at which it may expire */
-async function grantFor(seconds: number, url: string, dueMs: Map<string, number>): Promise<void> {
+/** @param expiryMsByKey is filled with each key and the earliest time at which it may expire */
+async function grantLeases(
+  seconds: number,
+  url: string,
+  expiryMsByKey: Map<string, number>,
+): Promise<void> {
   const [grants, puts] = [createCaller(url, paths.grant), createCaller(url, paths.put)];
   const endsMs = performance.now() + seconds * 1_000;
-  // Differs from the ids of earlier runs, whose leases may still be there.
+  // Ids start at the current time, so that they differ from those of earlier runs, whose leases may still exist.
   for (let number = Date.now(); performance.now() < endsMs; number += 1) {
     const { key, grant, put } = leaseBodies(number, ttlSeconds);
-    const due = performance.now() + ttlSeconds * 1_000;
-    if ((await grants.call(grant)) && (await puts.call(put))) dueMs.set(key, due);
+    const expiryMs = performance.now() + ttlSeconds * 1_000;
+    if ((await grants.call(grant)) && (await puts.call(put))) expiryMsByKey.set(key, expiryMs);
     await delay(grantIntervalMs);
   }
-  for (const each of [grants, puts]) each.close();
+  for (const caller of [grants, puts]) caller.close();
 }
 
-/** Pause between grants: how fast leases can be granted is not what is measured. */
+/** The pause between grants. This workload does not measure how fast leases can be granted. */
 const grantIntervalMs = 5;
 
 function createCaller(url: string, path: string) {
   let hasResponse = false;
-  let ended: (hasResponse: boolean) => void = () => undefined;
+  let resolveCall: (hasResponse: boolean) => void = () => undefined;
   const connection = openGrpc(new URL(url), path, {
     onMessage() {
       hasResponse = true;
     },
-    onEnd: () => ended(hasResponse),
+    onEnd: () => resolveCall(hasResponse),
   });
   return {
     ...connection,
@@ -84,7 +88,7 @@ function createCaller(url: string, path: string) {
     call(body: Buffer): Promise<boolean> {
       hasResponse = false;
       return new Promise((resolve) => {
-        ended = resolve;
+        resolveCall = resolve;
         connection.call(body);
       });
     },

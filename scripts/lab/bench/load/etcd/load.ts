@@ -1,4 +1,4 @@
-/** The loads of the benchmark. All use etcd's own API, so every subject does the same work. */
+/** The benchmark's workloads. All use etcd's API, so every system under test does the same work. */
 
 import type { ClosedLoopResult } from "../closedLoop.ts";
 import { runCalls } from "./callLoop.ts";

@@ -45,7 +45,7 @@ function encodeMessage(operation: Operation, number: number): Uint8Array {
     case "range":
       return encode(rangeRequest, create(rangeRequest, { key }));
     case "txn": {
-      // This holds for every key, whether it exists or not, so each transaction writes.
+      // This comparison is true for every key, whether it exists or not, so each transaction writes.
       const guard = { result: "GREATER", target: "VERSION", key, version: -1 } as const;
       return encode(txnRequest, {
         compare: [create(compare, guard)],
@@ -64,7 +64,7 @@ export function watchBody(prefix: string): Buffer {
   return streamBody(encode(watchRequest, create(watchRequest, { create_request })));
 }
 
-/** A lease, and a key that is attached to it. */
+/** Encodes the requests that grant a lease and attach a key to it. */
 export function leaseBodies(number: number, ttlSeconds: number) {
   const lease = { ID: BigInt(number), TTL: ttlSeconds };
   const key = makeKey(leasePrefix, number);

@@ -1,4 +1,7 @@
-/** Fan-out: one key after another is put, the next once every watcher has seen the last. */
+/**
+ * The watch fan-out workload: puts one key at a time, and sends the next put once every watcher has seen the previous
+ * one.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import type { ClosedLoopResult } from "../closedLoop.ts";
 import { summarizeLatencies } from "../openLoop.ts";
@@ -6,23 +9,23 @@ import { openGrpc } from "./connection.ts";
 import { benchPrefix, encodeBodies, paths, watchBody } from "./operations.ts";
 import type { EtcdLoadOptions } from "./workloads.ts";
 
-/** @returns the events that all watchers saw; latencies count from the sending of the put */
+/** @returns figures for the events received by all watchers together; latency is measured from when the put was sent */
 export async function runWatchers(
   options: Omit<EtcdLoadOptions, "workload">,
 ): Promise<ClosedLoopResult> {
   const { leader, follower, connections, seconds } = options;
   const bodies = encodeBodies("put");
   const latenciesMs: number[] = [];
-  let [turn, failed, sentMs, isPut] = [0, 0, 0, false];
-  // Each watcher first reports that it has begun.
+  let [putCount, failed, sentMs, isPutAcknowledged] = [0, 0, 0, false];
+  // The first put waits until every watch has been confirmed as created.
   let pending = connections;
 
   const writer = openGrpc(new URL(leader), paths.put, {
     onMessage() {
-      isPut = true;
+      isPutAcknowledged = true;
     },
     onEnd() {
-      if (isPut) countDown();
+      if (isPutAcknowledged) countDown();
       else {
         failed += 1;
         put();
@@ -32,9 +35,9 @@ export async function runWatchers(
 
   function put(): void {
     pending = connections + 1;
-    isPut = false;
+    isPutAcknowledged = false;
     sentMs = performance.now();
-    writer.call(bodies[turn++ % bodies.length] ?? Buffer.alloc(0));
+    writer.call(bodies[putCount++ % bodies.length] ?? Buffer.alloc(0));
   }
 
   function countDown(): void {
@@ -59,6 +62,6 @@ export async function runWatchers(
   await delay(seconds * 1_000);
   const elapsedSeconds = (performance.now() - startedMs) / 1_000;
   const result = { perSecond: latenciesMs.length / elapsedSeconds, failed, elapsedSeconds };
-  for (const each of [writer, ...watchers]) each.close();
+  for (const connection of [writer, ...watchers]) connection.close();
   return { ...result, latencyMs: summarizeLatencies(latenciesMs) };
 }

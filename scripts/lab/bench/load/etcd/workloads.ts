@@ -4,9 +4,11 @@ export type Workload = (typeof workloads)[number];
 
 export type EtcdLoadOptions = {
   readonly workload: Workload;
-  /** Gets the writes. */
+  /** The URL of the leader, which receives the writes. */
   readonly leader: string;
-  /** Gets the ranges and watches: a linearizable read costs the most at a follower. */
+  /**
+   * The URL of a follower, which receives the ranges and watches. A linearizable read is most expensive at a follower.
+   */
   readonly follower: string;
   readonly connections: number;
   readonly seconds: number;

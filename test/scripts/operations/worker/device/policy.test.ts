@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  calmMs,
   chooseJobAction,
   initialState,
   nextState,
   type Policy,
   type Readings,
+  resumeDelayMs,
   type State,
   suspendMsMax,
 } from "../../../../../scripts/operations/worker/device/policy.ts";
@@ -68,7 +68,7 @@ test("a device is free only after a calm minute, and gives back jobs that waited
         state = nextState(state, { ...idle, busy }, policy, { nowMs, hour: 12 });
         if (busy > policy.busyMax) busyMs = nowMs;
         if (state.isFree) restedMs = nowMs;
-        expect(state.isFree && nowMs - busyMs < calmMs).toBe(false);
+        expect(state.isFree && nowMs - busyMs < resumeDelayMs).toBe(false);
         const action = chooseJobAction(state, nowMs);
         expect(action === "run").toBe(state.isFree);
         if (nowMs - restedMs >= suspendMsMax + 20_000) expect(action).toBe("giveBack");
