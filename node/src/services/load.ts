@@ -9,7 +9,7 @@ export { aliases } from "./aliases.ts";
 export { createLegacyIncrementReader as formerIncrementAt } from "./counter/legacyIncrements.ts";
 export { summaries } from "./summaries.ts";
 
-/** Systems outside the cluster; null if there is none. */
+/** Systems outside the cluster. Each is null if it is not configured. */
 export type ExternalSystems = {
   /** PostgreSQL, for a copy of events and jobs. */
   readonly databaseUrl: string | null;
@@ -17,11 +17,11 @@ export type ExternalSystems = {
   readonly ipfsApiUrl: string | null;
   /** The container engine on which this member runs deployments. */
   readonly dockerSocket: string | null;
-  /** How that engine's capacity is published: only members can read `sealed`. */
+  /** How the engine's capacity is published. With `sealed`, only members can read it. */
   readonly capacity: "open" | "sealed";
-  /** The memory that it lends to deployments; null for most of the machine's. */
+  /** The memory that this member offers to deployments; null for most of the machine's memory. */
   readonly capacityMemoryMb: number | null;
-  /** Ports at which this member may listen in front of deployments. */
+  /** The range of ports on which this member may load-balance deployments. */
   readonly frontPorts: { readonly first: number; readonly last: number } | null;
   /** A contract that stores workers' reputations. */
   readonly reputationBook: ReputationBook | null;
@@ -38,9 +38,12 @@ export const noExternalSystems: ExternalSystems = {
 };
 
 type BuiltIn = {
-  /** Services without which it does nothing. */
+  /** The services that this service depends on. */
   readonly needs?: readonly string[];
-  /** Whether clients may write its keys. Those of the others stay guarded while they are switched off. */
+  /**
+   * Whether clients may write the service's keys. The keys of all other services stay guarded even while those services
+   * are disabled.
+   */
   readonly isOpen?: true;
   load(external: ExternalSystems): Promise<AnyService>;
 };
@@ -61,8 +64,8 @@ const builtIn: Readonly<Record<string, BuiltIn>> = {
     async load({ dockerSocket, frontPorts, capacity, capacityMemoryMb: memoryMb }) {
       const { deployments, deploymentsOn } = await import("./deployments/index.ts");
       if (dockerSocket === null && frontPorts === null) return deployments;
-      const own = { socket: dockerSocket, isSealed: capacity === "sealed", memoryMb };
-      return deploymentsOn(own, frontPorts);
+      const machine = { socket: dockerSocket, isSealed: capacity === "sealed", memoryMb };
+      return deploymentsOn(machine, frontPorts);
     },
   },
   governance: {
@@ -80,49 +83,51 @@ const builtIn: Readonly<Record<string, BuiltIn>> = {
 
 /** Why these services cannot be switched off; null if they can. */
 export function validateDisabledServices(
-  off: readonly string[],
+  disabled: readonly string[],
   external: ExternalSystems,
 ): string | null {
-  const unknown = off.find((name) => !Object.hasOwn(builtIn, name));
-  if (unknown !== undefined) {
-    return `expected some of ${Object.keys(builtIn).join(", ")}, got ${JSON.stringify(unknown)}`;
+  const unknownName = disabled.find((name) => !Object.hasOwn(builtIn, name));
+  if (unknownName !== undefined) {
+    return `expected some of ${Object.keys(builtIn).join(", ")}, got ${JSON.stringify(unknownName)}`;
   }
-  if (external.databaseUrl !== null && off.includes("events")) {
+  if (external.databaseUrl !== null && disabled.includes("events")) {
     return "the mirror needs events: expected DATABASE_URL to be unset as well";
   }
-  const lacking = Object.entries(builtIn).flatMap(([name, { needs = [] }]) =>
+  const unmetDependencies = Object.entries(builtIn).flatMap(([name, { needs = [] }]) =>
     needs.flatMap((need) =>
-      off.includes(need) && !off.includes(name) ? `${name} needs ${need}` : [],
+      disabled.includes(need) && !disabled.includes(name) ? `${name} needs ${need}` : [],
     ),
   );
-  return lacking.length === 0 ? null : `${lacking.join(", ")}: expected both to be off, or neither`;
+  return unmetDependencies.length === 0
+    ? null
+    : `${unmetDependencies.join(", ")}: expected both to be off, or neither`;
 }
 
-/** @param off names that `validateDisabledServices` accepts */
+/** @param disabled names that `validateDisabledServices` accepts */
 export async function loadBuiltIn(
   external: ExternalSystems,
-  off: readonly string[] = [],
+  disabled: readonly string[] = [],
 ): Promise<readonly AnyService[]> {
   const services: AnyService[] = [];
-  // One after the other, so that their handlers of events have the same order at every start.
+  // Load sequentially, so that the services' event handlers are registered in the same order at every start.
   for (const [name, { load }] of Object.entries(builtIn)) {
-    if (!off.includes(name)) services.push(await load(external));
+    if (!disabled.includes(name)) services.push(await load(external));
   }
   if (external.databaseUrl !== null) {
     services.push((await import("./mirror/index.ts")).mirrorIn(external.databaseUrl));
   }
-  if (off.length === 0) return services;
-  if (!off.includes("events")) (await import("./events/handlers.ts")).keepEventsFor(off);
+  if (disabled.length === 0) return services;
+  if (!disabled.includes("events")) (await import("./events/handlers.ts")).keepEventsFor(disabled);
   return [
     ...services,
-    createDisabledKeysGuard(off.filter((name) => builtIn[name]?.isOpen !== true)),
+    createDisabledKeysGuard(disabled.filter((name) => builtIn[name]?.isOpen !== true)),
   ];
 }
 
-/** A service without calls, which only keeps clients from writing the keys of the absent ones. */
-function createDisabledKeysGuard(off: readonly string[]): AnyService {
+/** Creates a service without calls. Its only purpose is to stop clients from writing the keys of disabled services. */
+function createDisabledKeysGuard(disabled: readonly string[]): AnyService {
   // Several services share the nonces of signed calls.
-  const tables = [...off, "nonces"].map((name) => {
+  const tables = [...disabled, "nonces"].map((name) => {
     return [name, table(z.unknown(), { key: serviceKey(name), guarded: true })] as const;
   });
   return service("switched-off", Object.fromEntries(tables));

@@ -1,8 +1,8 @@
 /**
- * Variables for one job or one deployment. Their owner encrypts them to a key that only members have, so the store, the
- * log and the chain only hold the encrypted form.
+ * Encrypted environment variables for one job or one deployment. Their owner encrypts them to a key that only members
+ * have, so the store, the log and the chain hold only ciphertext.
  *
- * Both sides are here, and need no Node.js.
+ * This file has both encryption and decryption, and does not need Node.js.
  */
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { type At, z } from "../framework/service.ts";
@@ -26,8 +26,8 @@ const variables = z.record(z.string(), z.string());
 /** Each service has its own key. */
 export type Service = "jobs" | "deployments";
 /**
- * The owner: a job's creator, or a deployment by its name. Sealed variables are public. Without this binding, somebody
- * could copy them into their own job or deployment and have them opened there.
+ * The owner is a job's creator, or a deployment's name. The ciphertext is public, so it is bound to its owner.
+ * Otherwise somebody could copy it into their own job or deployment, and have it decrypted there.
  */
 export type Owner = Domain & { readonly service: Service; readonly owner: string };
 
@@ -59,7 +59,9 @@ function createBinding({ chainId, contract, service, owner }: Owner) {
   return { info: utf8ToBytes(`dstack-cluster/${service}/env`), aad };
 }
 
-/** The text that a member signs for the key. Without it, somebody in between could substitute their own key. */
+/**
+ * The text that a member signs for the key. Without the signature, a man in the middle could substitute their own key.
+ */
 export function envKeyStatementText(
   { chainId, contract, service }: Omit<Owner, "owner">,
   publicKey: string,
@@ -69,12 +71,13 @@ export function envKeyStatementText(
 
 type Member = Pick<At<never>, "secret" | "sign" | "chain">;
 
-/** Only members have it, and all have the same. */
-export const deriveEnvKey = (at: Pick<Member, "secret">): Promise<string> => at.secret("env");
+/** Derives the private key. Only members can derive it, and all members get the same key. */
+export const deriveEnvKey = (context: Pick<Member, "secret">): Promise<string> =>
+  context.secret("env");
 
 /** The key that owners need for sealing, with a member's signature for it. */
-export async function serveEnvKey(at: Member, service: Service): Promise<Response> {
-  const publicKey = bytesToHex(await derivePublicKey(hexToBytes(await deriveEnvKey(at))));
-  const statement = envKeyStatementText({ ...at.chain, service }, publicKey);
-  return Response.json({ publicKey, signature: at.sign(statement) });
+export async function serveEnvKey(context: Member, service: Service): Promise<Response> {
+  const publicKey = bytesToHex(await derivePublicKey(hexToBytes(await deriveEnvKey(context))));
+  const statement = envKeyStatementText({ ...context.chain, service }, publicKey);
+  return Response.json({ publicKey, signature: context.sign(statement) });
 }

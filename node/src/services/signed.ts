@@ -1,13 +1,13 @@
 /**
- * Calls on behalf of an address, which that address has to sign.
+ * Calls on behalf of an Ethereum address, which that address has to sign.
  *
- * The JSON body has `by`, `nonce` and `signature`: an EIP-712 signature of the method and path, the rest of the body,
- * and the nonce. Commands verify it themselves, at the leader, so that two calls with one nonce never both count. Both
- * sides are here, and need no Node.js: programs and pages sign with `signCall`, and wallets sign the result of
- * [`typedCall`](typedCall.ts).
+ * The JSON body has `by`, `nonce` and `signature`. The signature is an EIP-712 signature of the method and path, the
+ * rest of the body, and the nonce. Commands verify it themselves, at the leader, so that two calls with the same nonce
+ * are never both accepted. This file has both signing and verification, and does not need Node.js. Programs and web
+ * pages sign with `signCall`, and wallets sign the result of [`typedCall`](typedCall.ts).
  *
- * Safety assumes: only the owner has an address's key. A refused call writes nothing, so its nonce is not used up:
- * until that address makes its next call, anybody who saw the refused one can send it again.
+ * Safety assumes: only the owner has an address's key. A refused call writes nothing, so its nonce is not consumed.
+ * Until the address makes its next call, anybody who saw the refused call can replay it.
  */
 
 import * as Address from "ox/Address";
@@ -26,7 +26,7 @@ export const address = z
   .regex(/^0x[0-9a-fA-F]{40}$/, "expected an address: 0x and 40 hex digits")
   .toLowerCase();
 
-/** The fields that such a call has besides its own. */
+/** The fields that every signed call has in addition to its own fields. */
 export const signatureFields = {
   by: address,
   /** Milliseconds since the Unix epoch, or any number above the address's last nonce. */
@@ -55,25 +55,31 @@ export function authenticateCall(context: SignedCallContext): string {
   const by = requireSignature(context);
   const { nonces: last, refuse } = context;
   const { nonce } = context.body;
-  const used = last.get(by) ?? -1;
-  const detail = `expected a nonce above ${used}, the last one of ${by}; got ${nonce}`;
-  if (nonce <= used) refuse(409, "nonce.used", { detail, last: used });
+  const lastNonce = last.get(by) ?? -1;
+  const detail = `expected a nonce above ${lastNonce}, the last one of ${by}; got ${nonce}`;
+  if (nonce <= lastNonce) refuse(409, "nonce.used", { detail, last: lastNonce });
   last.set(by, nonce);
   return by;
 }
 
-/** Hashing more takes the leader long, and the caller need not have signed anything. */
-const signedMax = 262_144;
+/**
+ * Limits the size of a signed body. Hashing a larger body would block the leader, and anyone can trigger the hashing
+ * without a valid signature.
+ */
+const signedBodyLengthMax = 262_144;
 
-/** Does not check the nonce, so the call may be a repetition by somebody else. @returns the address that signed it */
+/**
+ * Verifies only the signature, not the nonce, so the call may be a replay by somebody else.
+ * @returns the address that signed the call
+ */
 export function requireSignature({ sent, body, cluster, refuse }: Signed): string {
   const { by, nonce, signature } = body;
-  const typed = typedCall(cluster, { route: sent.route, body: sent.body, nonce });
-  if (typed.message.body.length > signedMax) {
-    const detail = `a signed call: expected at most ${signedMax} characters of JSON, got ${typed.message.body.length}`;
+  const typedData = typedCall(cluster, { route: sent.route, body: sent.body, nonce });
+  if (typedData.message.body.length > signedBodyLengthMax) {
+    const detail = `a signed call: expected at most ${signedBodyLengthMax} characters of JSON, got ${typedData.message.body.length}`;
     refuse(413, "request.tooLarge", { detail });
   }
-  const signer = recoverSigner(typed, signature);
+  const signer = recoverSigner(typedData, signature);
   if (signer !== by) {
     const { chainId, contract } = cluster;
     const detail = `expected ${by}'s signature of "${sent.route}" with the body as it was sent, for ${contract} on chain ${chainId}`;
@@ -86,7 +92,7 @@ export type CallToSign<Body extends object> = {
   /** Method and path, such as "POST /api/v1/jobs/j7/claim". */
   readonly route: string;
   readonly body: Body;
-  /** The default is the clock's milliseconds. Two calls of one address need different nonces. */
+  /** Defaults to the current time in milliseconds. Each call of an address needs a different nonce. */
   readonly nonce?: number;
 };
 
@@ -121,6 +127,6 @@ export function signerAddress(signer: Signer): string {
 }
 
 /** null if the text is not a valid signature. */
-export function recoverSigner(typed: TypedData.encode.Value, text: string): string | null {
-  return recoverHashSigner(TypedData.getSignPayload(typed), text);
+export function recoverSigner(typedData: TypedData.encode.Value, text: string): string | null {
+  return recoverHashSigner(TypedData.getSignPayload(typedData), text);
 }

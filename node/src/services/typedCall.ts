@@ -12,7 +12,7 @@ export type TypedCall = {
   readonly route: string;
   /** The body as it is sent. `by`, `nonce` and `signature` are not signed. */
   readonly body: unknown;
-  /** Above the address's last nonce. The clock's milliseconds are fine. */
+  /** Must be higher than the address's last nonce. The current time in milliseconds works. */
   readonly nonce: number;
 };
 
@@ -51,7 +51,7 @@ export function unsigned(body: unknown): unknown {
 
 /** Canonical JSON: keys sorted at every level, no spaces. @see RFC 8785 */
 export function sortedJson(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map((each) => sortedJson(each ?? null)).join()}]`;
+  if (Array.isArray(value)) return `[${value.map((item) => sortedJson(item ?? null)).join()}]`;
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
   // An object with sorted keys would not do, because keys that look like numbers always come first.
   const names = Object.keys(value).sort();

@@ -31,12 +31,15 @@ const steps = {
   execute: AbiFunction.from(`function execute(${proposal}) payable`),
 };
 
-/** The largest number of 256 bits. Proposals' ids are hashes, and many have as many digits. */
-const largest = String(2n ** 256n - 1n);
+/** The largest uint256. Proposal ids are hashes, so many of them have the same number of digits. */
+const uint256Max = String(2n ** 256n - 1n);
 export const uint256 = z
   .string()
   .regex(/^\d{1,78}$/, "expected a whole number, as text")
-  .refine((text) => text.padStart(largest.length, "0") <= largest, "expected at most 256 bits");
+  .refine(
+    (text) => text.padStart(uint256Max.length, "0") <= uint256Max,
+    "expected at most 256 bits",
+  );
 const amount = z.strictObject({ amount: uint256 });
 const emptyBody = z.strictObject({});
 const call = z.strictObject({
@@ -61,11 +64,11 @@ const calls = z
 
 const proposalBody = z.strictObject({ proposal: uint256 });
 
-/** Open, because anyone may see what they could sign. */
+/** No permission is needed, because an unsigned transaction reveals nothing and changes nothing. */
 const open = true;
 
-const unsigned = "{chainId, toSign}: transactions for your own wallet, to";
-const late = "409 proposal.phase if it is past that step";
+const aboutPrefix = "{chainId, toSign}: transactions for your own wallet, to";
+const phaseErrorNote = "409 proposal.phase if it is past that step";
 
 export function withCallsToSign<Calls>(base: Service<typeof governanceTables, Calls>) {
   return withVotes(withStakes(withSteps(base)));
@@ -75,17 +78,21 @@ function withSteps<Calls>(base: Service<typeof governanceTables, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/queue",
-      { open, about: `${unsigned} queue a proposal that succeeded; ${late}`, body: proposalBody },
-      (c) => prepareStep(c, "queue"),
+      {
+        open,
+        about: `${aboutPrefix} queue a proposal that succeeded; ${phaseErrorNote}`,
+        body: proposalBody,
+      },
+      (context) => prepareStep(context, "queue"),
     )
     .query(
       "POST /api/v1/governance/execute",
       {
         open,
-        about: `${unsigned} execute a proposal after its delay; ${late}`,
+        about: `${aboutPrefix} execute a proposal after its delay; ${phaseErrorNote}`,
         body: proposalBody,
       },
-      (c) => prepareStep(c, "execute"),
+      (context) => prepareStep(context, "execute"),
     );
 }
 
@@ -93,12 +100,15 @@ function withStakes<Calls>(base: Service<typeof governanceTables, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/stake",
-      { open, about: `${unsigned} stake an amount, in the token's smallest unit`, body: amount },
-      (c) => {
-        const [value, staking] = [BigInt(c.body.amount), findContractAddress(c, "staking")];
-        return toSign(c, [
+      { open, about: `${aboutPrefix} stake an amount, in the token's smallest unit`, body: amount },
+      (context) => {
+        const [value, staking] = [
+          BigInt(context.body.amount),
+          findContractAddress(context, "staking"),
+        ];
+        return toSign(context, [
           [
-            findContractAddress(c, "clustertoken"),
+            findContractAddress(context, "clustertoken"),
             AbiFunction.encodeData(approve, [staking, value]),
           ],
           [staking, AbiFunction.encodeData(stake, [value])],
@@ -107,27 +117,30 @@ function withStakes<Calls>(base: Service<typeof governanceTables, Calls>) {
     )
     .query(
       "POST /api/v1/governance/unstake",
-      { open, about: `${unsigned} begin a stake's cooldown`, body: amount },
-      (c) => {
-        const data = AbiFunction.encodeData(unstake, [BigInt(c.body.amount)]);
-        return toSign(c, [[findContractAddress(c, "staking"), data]]);
+      { open, about: `${aboutPrefix} begin a stake's cooldown`, body: amount },
+      (context) => {
+        const data = AbiFunction.encodeData(unstake, [BigInt(context.body.amount)]);
+        return toSign(context, [[findContractAddress(context, "staking"), data]]);
       },
     )
     .query(
       "POST /api/v1/governance/withdraw",
-      { open, about: `${unsigned} withdraw a stake after its cooldown`, body: emptyBody },
-      (c) => toSign(c, [[findContractAddress(c, "staking"), AbiFunction.encodeData(withdraw)]]),
+      { open, about: `${aboutPrefix} withdraw a stake after its cooldown`, body: emptyBody },
+      (context) =>
+        toSign(context, [
+          [findContractAddress(context, "staking"), AbiFunction.encodeData(withdraw)],
+        ]),
     )
     .query(
       "POST /api/v1/governance/claim",
       {
         open,
-        about: `${unsigned} pay out an account's staking reward`,
+        about: `${aboutPrefix} pay out an account's staking reward`,
         body: z.strictObject({ account: address }),
       },
-      (c) => {
-        const data = AbiFunction.encodeData(claim, [c.body.account as Hex]);
-        return toSign(c, [[findContractAddress(c, "staking"), data]]);
+      (context) => {
+        const data = AbiFunction.encodeData(claim, [context.body.account as Hex]);
+        return toSign(context, [[findContractAddress(context, "staking"), data]]);
       },
     );
 }
@@ -138,7 +151,7 @@ function withVotes<Calls>(base: Service<typeof governanceTables, Calls>) {
       "POST /api/v1/governance/vote",
       {
         open,
-        about: `${unsigned} vote; ${late}. With voter and nonce (the governor's nonces(voter)) also typedData: once signed, anybody can submit it by castVoteBySig`,
+        about: `${aboutPrefix} vote; ${phaseErrorNote}. With voter and nonce (the governor's nonces(voter)) also typedData: once signed, anybody can submit it by castVoteBySig`,
         body: z
           .strictObject({
             proposal: uint256,
@@ -157,12 +170,12 @@ function withVotes<Calls>(base: Service<typeof governanceTables, Calls>) {
             "expected no reason beside voter: a ballot has none",
           ),
       },
-      (c) => {
-        const { proposal, side, reason, voter, nonce } = c.body;
-        const governor = findContractAddress(c, "governor");
-        requireAllowedPhase(c, "vote");
+      (context) => {
+        const { proposal, side, reason, voter, nonce } = context.body;
+        const governor = findContractAddress(context, "governor");
+        requireAllowedPhase(context, "vote");
         const args = [BigInt(proposal), sides.indexOf(side), reason] as const;
-        const response = toSign(c, [[governor, AbiFunction.encodeData(vote, args)]]);
+        const response = toSign(context, [[governor, AbiFunction.encodeData(vote, args)]]);
         if (voter === undefined || nonce === undefined) return response;
         const { chainId } = response;
         const typedData = ballotToSign({ chainId, governor }, { proposal, side, voter, nonce });
@@ -173,23 +186,26 @@ function withVotes<Calls>(base: Service<typeof governanceTables, Calls>) {
       "POST /api/v1/governance/proposals",
       {
         open,
-        about: `${unsigned} propose calls of the cluster's timelock; it names its proposer, so that nobody else can submit it first`,
+        about: `${aboutPrefix} propose calls of the cluster's timelock; it names its proposer, so that nobody else can submit it first`,
         body: z.strictObject({
-          /** The signer. Only it can propose this; with older governors others could, and then cancel it. */
+          /**
+           * The signer. Only this account can submit the proposal. With older governors, somebody else could submit it
+           * first and then cancel it.
+           */
           proposer: address,
           description: z.string().min(1).max(10_000),
           calls,
         }),
       },
-      (c) => {
-        const { calls, description, proposer } = c.body;
+      (context) => {
+        const { calls, description, proposer } = context.body;
         const data = AbiFunction.encodeData(propose, [
           calls.map(({ to }) => to as Hex),
           calls.map(({ value }) => BigInt(value)),
           calls.map(({ data }) => data as Hex),
           description + proposerMark(proposer),
         ]);
-        return toSign(c, [[findContractAddress(c, "governor"), data]]);
+        return toSign(context, [[findContractAddress(context, "governor"), data]]);
       },
     );
 }
@@ -203,8 +219,8 @@ type StepContext = ProposalContext &
   Pick<QueryContext<typeof governanceTables, unknown, unknown>, "proposed">;
 
 /**
- * The phases in which a step can be signed; in the last one it can succeed. The chain's time may be ahead of what
- * members know, and a wallet may sign early.
+ * The phases in which each step may be prepared. The transaction succeeds only in the last phase of each list. Earlier
+ * phases are allowed because the chain's time may be ahead of what members know, and a wallet may sign early.
  */
 const allowedPhases = {
   vote: ["pending", "active"],
@@ -212,35 +228,35 @@ const allowedPhases = {
   execute: ["pending", "active", "succeeded", "queued"],
 } as const satisfies Record<string, readonly Phase[]>;
 
-/** A transaction that can only fail would still cost its sender. */
-function requireAllowedPhase(c: ProposalContext, step: keyof typeof allowedPhases): Proposal {
-  const id = c.body.proposal;
-  const proposal = c.proposals.get(id);
-  if (proposal === undefined) return c.refuse(404, "proposal.unknown", unknownProposal(id));
-  const { phase } = withPhase(c, proposal);
+/** Refuses to prepare a transaction that can only fail, because it would still cost its sender gas. */
+function requireAllowedPhase(context: ProposalContext, step: keyof typeof allowedPhases): Proposal {
+  const id = context.body.proposal;
+  const proposal = context.proposals.get(id);
+  if (proposal === undefined) return context.refuse(404, "proposal.unknown", unknownProposal(id));
+  const { phase } = withPhase(context, proposal);
   const phases: readonly Phase[] = allowedPhases[step];
   if (phases.includes(phase)) return proposal;
   const detail = `the proposal is ${phase}: expected one that is ${phases.at(-1)}`;
-  return c.refuse(409, "proposal.phase", { id, phase, detail });
+  return context.refuse(409, "proposal.phase", { id, phase, detail });
 }
 
 /** The governor stores only a proposal's hash, and needs the whole content again. */
-function prepareStep(c: StepContext, step: "queue" | "execute") {
-  const governor = findContractAddress(c, "governor");
-  const id = c.body.proposal;
-  const { descriptionHash } = requireAllowedPhase(c, step);
-  const all = c.proposed.get(id);
-  if (descriptionHash === null || all === undefined) {
+function prepareStep(context: StepContext, step: "queue" | "execute") {
+  const governor = findContractAddress(context, "governor");
+  const id = context.body.proposal;
+  const { descriptionHash } = requireAllowedPhase(context, step);
+  const storedContent = context.proposed.get(id);
+  if (descriptionHash === null || storedContent === undefined) {
     const detail = "the members know only a part of it: expected the governor to be called by hand";
-    return c.refuse(409, "proposal.isCut", { id, detail });
+    return context.refuse(409, "proposal.isCut", { id, detail });
   }
   const args = [
-    all.calls.map(({ to }) => to as Hex),
-    all.calls.map(({ value }) => BigInt(value)),
-    all.calls.map(({ data }) => data as Hex),
+    storedContent.calls.map(({ to }) => to as Hex),
+    storedContent.calls.map(({ value }) => BigInt(value)),
+    storedContent.calls.map(({ data }) => data as Hex),
     descriptionHash as Hex,
   ] as const;
-  return toSign(c, [[governor, AbiFunction.encodeData(steps[step], args)]]);
+  return toSign(context, [[governor, AbiFunction.encodeData(steps[step], args)]]);
 }
 
 export const unknownProposal = (id: string) => ({
@@ -255,10 +271,10 @@ type SignContext = {
 };
 
 /** The contract's address, from its stored events. */
-function findContractAddress(c: SignContext, source: string): Hex {
-  for (const [, { contract }] of c.chainEvents.entries(`${source}/`)) return contract as Hex;
+function findContractAddress(context: SignContext, source: string): Hex {
+  for (const [, { contract }] of context.chainEvents.entries(`${source}/`)) return contract as Hex;
   const detail = `the cluster follows no contract named ${source}: \`npx dstack-cluster governance\` has it follow them`;
-  return c.refuse(409, "governance.none", { detail });
+  return context.refuse(409, "governance.none", { detail });
 }
 
 function toSign({ chain }: SignContext, calls: readonly (readonly [to: Hex, data: Hex])[]) {

@@ -1,22 +1,31 @@
-/** Sums of all rewards. Anyone can create any number of tokens, so each has a row, and an event changes one. */
+/**
+ * Totals of all rewards. Anyone can create any number of tokens, so each token has its own row, and an event updates
+ * only one row.
+ */
 import { type QueryContext, type TimerContext, table, value, z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { isFinal } from "./lifecycle.ts";
 import { guardedKey, type HistoryEntry, type Job } from "./schema.ts";
 
-/** Rewards of undecided jobs, those paid to workers, and those returned to creators; in the smallest unit. */
+/**
+ * The total rewards that are escrowed for undecided jobs, paid to workers, and refunded to creators, in the token's
+ * smallest unit.
+ */
 const row = z.object({ escrowed: z.string(), paid: z.string(), refunded: z.string() });
 type Row = z.output<typeof row>;
 
-/** Stands for the chain's own coin. */
-const coin = `0x${"0".repeat(40)}`;
-const shownMax = 100;
+/** The zero address stands for the chain's native coin. */
+const nativeCoin = `0x${"0".repeat(40)}`;
+const shownTokensMax = 100;
 
 export const amounts = {
   /** Keyed by token. */
   amounts: table(row, guardedKey("amounts")),
-  /** The first tokens that jobs used. Later ones, however many, cannot hide them. */
-  shownTokens: value(z.array(z.string()).max(shownMax), guardedKey("shownTokens")),
+  /**
+   * The first tokens that jobs used, which are the ones shown in statistics. No number of later tokens can displace
+   * them.
+   */
+  shownTokens: value(z.array(z.string()).max(shownTokensMax), guardedKey("shownTokens")),
 };
 type AmountTables = typeof amounts;
 
@@ -27,24 +36,24 @@ export function updateAmounts(
 ): void {
   const transfer = findTransfer(entry, job);
   if (job.reward === "0" || transfer === null) return;
-  const token = job.token ?? coin;
-  const before = amounts.get(token);
-  const shown = shownTokens.get() ?? [coin];
-  if (before === undefined && !shown.includes(token) && shown.length < shownMax)
+  const token = job.token ?? nativeCoin;
+  const previousSums = amounts.get(token);
+  const shown = shownTokens.get() ?? [nativeCoin];
+  if (previousSums === undefined && !shown.includes(token) && shown.length < shownTokensMax)
     shownTokens.set([...shown, token]);
-  const after = { ...(before ?? { escrowed: "0", paid: "0", refunded: "0" }) };
+  const updatedSums = { ...(previousSums ?? { escrowed: "0", paid: "0", refunded: "0" }) };
   const add = (to: keyof Row, amount: bigint) => {
-    after[to] = String(BigInt(after[to]) + amount);
+    updatedSums[to] = String(BigInt(updatedSums[to]) + amount);
   };
   if (transfer.from !== null) add(transfer.from, -BigInt(job.reward));
-  const returned = job.isHalved && transfer.to === "refunded" ? BigInt(job.reward) / 2n : null;
-  if (returned !== null) {
-    add("refunded", returned);
-    add("paid", BigInt(job.reward) - returned);
+  const refundedHalf = job.isHalved && transfer.to === "refunded" ? BigInt(job.reward) / 2n : null;
+  if (refundedHalf !== null) {
+    add("refunded", refundedHalf);
+    add("paid", BigInt(job.reward) - refundedHalf);
   } else if (transfer.to !== null) {
     add(transfer.to, BigInt(job.reward));
   }
-  amounts.set(token, after);
+  amounts.set(token, updatedSums);
 }
 
 type Transfer = { readonly from: "escrowed" | null; readonly to: keyof Row | null };
@@ -59,18 +68,22 @@ function findTransfer({ event, to }: HistoryEntry, { chain }: Job): Transfer | n
 
 /** The sums by outcome and token: for the chain's own coin, and the first other tokens. */
 export function readAmounts(
-  c: Pick<QueryContext<AmountTables, unknown, unknown>, keyof AmountTables> & Jobs,
+  tables: Pick<QueryContext<AmountTables, unknown, unknown>, keyof AmountTables> & Jobs,
 ) {
-  const missing = sumRevertedFunding(c);
-  const rows = (c.shownTokens.get() ?? [coin]).flatMap((token) => {
-    const sums = c.amounts.get(token);
+  const revertedFunding = sumRevertedFunding(tables);
+  const rows = (tables.shownTokens.get() ?? [nativeCoin]).flatMap((token) => {
+    const sums = tables.amounts.get(token);
     if (sums === undefined) return [];
-    const escrowed = String(BigInt(sums.escrowed) - (missing.get(token) ?? 0n));
+    const escrowed = String(BigInt(sums.escrowed) - (revertedFunding.get(token) ?? 0n));
     return [{ token, amount: { ...sums, escrowed } }];
   });
-  const each = (column: keyof Row) =>
+  const sumsByToken = (column: keyof Row) =>
     Object.fromEntries(rows.map(({ token, amount }) => [token, amount[column]]));
-  return { escrowed: each("escrowed"), paid: each("paid"), refunded: each("refunded") };
+  return {
+    escrowed: sumsByToken("escrowed"),
+    paid: sumsByToken("paid"),
+    refunded: sumsByToken("refunded"),
+  };
 }
 
 type Jobs = { readonly jobs: Rows<Job>; readonly lookup: Rows<string> };
@@ -85,7 +98,7 @@ function sumRevertedFunding({ jobs, lookup }: Jobs): ReadonlyMap<string, bigint>
     const job = jobs.get(id);
     // A leader of an earlier release does not update this index.
     if (job?.chain?.isTakenBack !== true || isFinal(job)) continue;
-    const token = job.token ?? coin;
+    const token = job.token ?? nativeCoin;
     sums.set(token, (sums.get(token) ?? 0n) + BigInt(job.reward));
   }
   return sums;

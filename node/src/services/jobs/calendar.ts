@@ -1,15 +1,16 @@
 /**
- * Reads when a schedule is due, from words such as `every night` or from a line of cron, and finds the next time.
+ * Parses a schedule from words such as `every night` or from a cron expression, and computes its next run time.
  *
- * croner reads the line and finds the next time on a wall clock. The step to a time zone is ours, since croner's drops a
- * run of `every 2 hours` when clocks go forward, and doubles one when they go back. Only the leader computes a time, and
- * the log holds the result, so members may have different time zone data.
+ * croner parses the expression and finds the next local (wall-clock) time. This file does the time zone conversion
+ * itself, because croner's conversion skips a run of `every 2 hours` when clocks go forward, and repeats one when they
+ * go back. Only the leader computes run times, and the log stores the result, so members may have different time zone
+ * data.
  */
 import { createRequire } from "node:module";
 import type { Cron, CronOptions } from "croner";
 
 export type Calendar = {
-  /** Times on the wall are written as if they were UTC. */
+  /** Computes local times, represented as if they were UTC. */
   readonly wallClock: Cron;
   readonly isHourly: boolean;
 };
@@ -19,7 +20,7 @@ export const calendarExpected =
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 const weekdayNames = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
-/** The last three fields of cron. */
+/** Maps each word to the last three fields of a cron expression. */
 const dayWords = new Map([
   ["day", "* * *"],
   ["night", "* * *"],
@@ -35,14 +36,15 @@ const cronOptions: CronOptions = { mode: "5-part", sloppyRanges: true, utcOffset
 /** @returns null if the text is not understood */
 export function parseCalendar(text: string): Calendar | null {
   const words = text.trim().toLowerCase().replaceAll(/\s+/g, " ");
-  const line = wordsToCron(words.replace(/^every /, "")) ?? words;
-  // With `+` both kinds of day must fit, and croner may search thousands of years for such a day.
-  if (line.includes("+")) return null;
-  // Loaded at the first schedule. Commands cannot wait for an import.
+  const cronExpression = wordsToCron(words.replace(/^every /, "")) ?? words;
+  // With `+`, both the day of the month and the day of the week must match, and croner may search thousands of years
+  // for such a day.
+  if (cronExpression.includes("+")) return null;
+  // Loaded on first use, and synchronously, because commands cannot await an import.
   const { Cron, CronPattern }: typeof import("croner") = createRequire(import.meta.url)("croner");
   try {
-    const { hour } = new CronPattern(line, undefined, cronOptions);
-    return { wallClock: new Cron(line, cronOptions), isHourly: hour.every(Boolean) };
+    const { hour } = new CronPattern(cronExpression, undefined, cronOptions);
+    return { wallClock: new Cron(cronExpression, cronOptions), isHourly: hour.every(Boolean) };
   } catch {
     return null;
   }
@@ -50,7 +52,7 @@ export function parseCalendar(text: string): Calendar | null {
 
 function wordsToCron(words: string): string | null {
   const [, count = "1", unit] = /^(?:(\d+) )?(minute|hour)s?$/.exec(words) ?? [];
-  // Other counts would give a shorter pause at the end of each hour or day.
+  // The count must divide the hour or the day evenly. Otherwise the last interval of each hour or day would be shorter.
   if (unit === "minute") return 60 % Number(count) === 0 ? `*/${count} * * * *` : null;
   if (unit === "hour") return 24 % Number(count) === 0 ? `0 */${count} * * *` : null;
   const [, name = "", hour, minute = "0"] = /^(\w+)(?: at (\d\d?):(\d\d))?$/.exec(words) ?? [];
@@ -61,35 +63,44 @@ function wordsToCron(words: string): string | null {
 }
 
 /**
- * If clocks go forward over a time, it is due an hour later. If they go back, it is due once, unless it is due in every
- * hour.
+ * If a daylight saving change skips the scheduled time, the run happens an hour later. If the change repeats the
+ * scheduled time, the run happens once, unless the schedule runs every hour.
  *
  * @param timeZone such as Europe/Berlin
- * @returns the first time after `afterMs`; null if there is none, as on the 30th of February
+ * @returns the first run time after `afterMs`; null if there is none, as for the 30th of February
  */
 export function nextDueTime(calendar: Calendar, timeZone: string, afterMs: number): number | null {
   const offsetAt = createOffsetLookup(timeZone);
   const offsetMs = offsetAt(afterMs);
-  const wallNow = afterMs + offsetMs;
-  for (let wall = wallNow; ; ) {
-    const next = calendar.wallClock.nextRun(new Date(wall));
+  const wallNowMs = afterMs + offsetMs;
+  for (let wallTimeMs = wallNowMs; ; ) {
+    const next = calendar.wallClock.nextRun(new Date(wallTimeMs));
     if (next === null) return null;
-    wall = next.getTime();
-    const isSoon = calendar.isHourly && wall - wallNow <= hourMs;
-    const dueMs = isSoon ? wall - offsetMs : wallTimeToInstant(wall, offsetAt);
+    wallTimeMs = next.getTime();
+    const isSoon = calendar.isHourly && wallTimeMs - wallNowMs <= hourMs;
+    const dueMs = isSoon ? wallTimeMs - offsetMs : wallTimeToInstant(wallTimeMs, offsetAt);
     if (dueMs > afterMs) return dueMs;
   }
 }
 
-/** The first moment at which the wall shows this time; if it never does, the moment at which it would have. */
-function wallTimeToInstant(wall: number, offsetAt: (ms: number) => number): number {
-  const [early, late] = [wall - offsetAt(wall - dayMs), wall - offsetAt(wall + dayMs)];
-  return [early, late].find((ms) => ms + offsetAt(ms) === wall) ?? early;
+/**
+ * Returns the first instant at which the local clock shows this time. If a clock change skips the time, returns the
+ * instant at which it would have occurred without the change.
+ */
+function wallTimeToInstant(wallTimeMs: number, offsetAt: (ms: number) => number): number {
+  const [withEarlierOffset, withLaterOffset] = [
+    wallTimeMs - offsetAt(wallTimeMs - dayMs),
+    wallTimeMs - offsetAt(wallTimeMs + dayMs),
+  ];
+  return (
+    [withEarlierOffset, withLaterOffset].find((ms) => ms + offsetAt(ms) === wallTimeMs) ??
+    withEarlierOffset
+  );
 }
 
 /** @returns how far the zone's clocks are ahead of UTC at a time @throws RangeError for an unknown zone */
 function createOffsetLookup(timeZone: string): (ms: number) => number {
-  // Intl loads some MB of data at its first use.
+  // Avoid Intl for UTC, because it loads several MB of data on first use.
   if (timeZone === "UTC") return () => 0;
   const format = new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset" });
   return (ms) => {

@@ -7,39 +7,51 @@ import { guardedKey, jobs, lookup } from "./schema.ts";
 const hourMs = 3_600_000;
 
 /** Both in cores times milliseconds. */
-const use = z.object({ offered: z.number(), used: z.number() });
+const usageSchema = z.object({ offered: z.number(), used: z.number() });
 /** Keyed by day, `2026-01-31`. */
-export const capacity = table(use, guardedKey("capacity"));
+export const capacity = table(usageSchema, guardedKey("capacity"));
 
 const tables = { capacity, jobs, lookup };
 type CapacityTables = Pick<TimerContext<typeof tables, unknown>, keyof typeof tables | "now">;
 
-/** Counts the time between two heartbeats. Time after the last one does not count. */
+/**
+ * Adds the capacity that a worker offered and used since its previous heartbeat. The time after its final heartbeat is
+ * never counted.
+ */
 export function countUse(
-  c: CapacityTables,
+  context: CapacityTables,
   { address, active, free, lastSeenMs, ...rest }: Worker,
 ): void {
   if (!active || !free) return;
   const { cpu } = rest.capabilities;
-  const held = [...c.lookup.entries(`held/${address}/`)].map(([, id]) => c.jobs.get(id));
-  const atWork = held.filter((job) => job?.status === "preparing" || job?.status === "running");
-  const taken = atWork.reduce((sum, job) => sum + (job?.requirements?.cpu ?? 0), 0);
-  const day = new Date(c.now).toISOString().slice(0, 10);
-  const before = c.capacity.get(day) ?? { offered: 0, used: 0 };
-  const ms = c.now - Math.max(lastSeenMs, rest.countedMs ?? 0);
-  c.capacity.set(day, {
-    offered: before.offered + cpu * ms,
+  const assignedJobs = [...context.lookup.entries(`held/${address}/`)].map(([, id]) =>
+    context.jobs.get(id),
+  );
+  const activeJobs = assignedJobs.filter(
+    (job) => job?.status === "preparing" || job?.status === "running",
+  );
+  const usedCpu = activeJobs.reduce((sum, job) => sum + (job?.requirements?.cpu ?? 0), 0);
+  const day = new Date(context.now).toISOString().slice(0, 10);
+  const previousUsage = context.capacity.get(day) ?? { offered: 0, used: 0 };
+  const elapsedMs = context.now - Math.max(lastSeenMs, rest.countedMs ?? 0);
+  context.capacity.set(day, {
+    offered: previousUsage.offered + cpu * elapsedMs,
     // The worker may have registered again, with less capacity than it is using.
-    used: before.used + Math.min(cpu, taken) * ms,
+    used: previousUsage.used + Math.min(cpu, usedCpu) * elapsedMs,
   });
 }
 
-/** For the last 30 days with any capacity. @returns `usedShare` is null if there was none */
-export function readCapacityUsage(c: { readonly capacity: Rows<z.output<typeof use>> }) {
-  const days = [...c.capacity.entries()].slice(-30);
-  const sum = (resource: keyof z.output<typeof use>) =>
+/**
+ * Returns the usage for the last 30 days on which any capacity was offered.
+ * @returns `usedShare` is null if no capacity was offered
+ */
+export function readCapacityUsage(context: {
+  readonly capacity: Rows<z.output<typeof usageSchema>>;
+}) {
+  const days = [...context.capacity.entries()].slice(-30);
+  const sum = (resource: keyof z.output<typeof usageSchema>) =>
     days.reduce((total, [, day]) => total + day[resource], 0);
-  const inHours = ({ offered, used }: z.output<typeof use>) => ({
+  const inHours = ({ offered, used }: z.output<typeof usageSchema>) => ({
     coreHoursOffered: offered / hourMs,
     coreHoursUsed: used / hourMs,
   });

@@ -1,4 +1,7 @@
-/** Creates jobs: described by a creator who pays nothing, or funded on the chain and described afterwards. */
+/**
+ * Creates jobs. A job is either posted without a reward together with its description, or funded on the chain and
+ * described afterwards.
+ */
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { z } from "../../framework/service.ts";
@@ -16,34 +19,40 @@ import { noTotals } from "./totals.ts";
 import { findPostponement } from "./views.ts";
 
 export function createJob(
-  c: JobTables & Pick<JobCall, "refuse">,
+  context: JobTables & Pick<JobCall, "refuse">,
   by: string,
   description: Order,
 ): Job {
-  const chainNow = requireChainTime(c);
+  const chainNow = requireChainTime(context);
   if (description.deadline <= chainNow) {
     const detail = `expected a deadline after ${chainNow}, which is now, got ${description.deadline}`;
-    c.refuse(400, "job.tooLate", { detail, now: chainNow });
+    context.refuse(400, "job.tooLate", { detail, now: chainNow });
   }
-  const number = nextNumber(c);
+  const number = nextNumber(context);
   const { deadline, reviewSeconds, provider } = description;
   const terms = { deadline, reviewSeconds, provider, reward: "0", token: null, chain: null };
-  const job = { ...newJob(c, `j${number}`, number), ...terms, creator: by, endsAt: deadline };
-  return writeWithHistory(c, null, applyOrder(c, job, description), { event: "created", by });
+  const job = { ...newJob(context, `j${number}`, number), ...terms, creator: by, endsAt: deadline };
+  return writeWithHistory(context, null, applyOrder(context, job, description), {
+    event: "created",
+    by,
+  });
 }
 
-/** Anyone may submit the description, because its hash is on the chain. @param sent as it came, without defaults */
-export function describeJob(c: JobTables & JobCall, sent: unknown, description: Order): Job {
-  const job = findJob(c);
+/**
+ * Anyone may submit the description, because its hash is on the chain.
+ * @param sent the body exactly as the client sent it, without defaults
+ */
+export function describeJob(context: JobTables & JobCall, sent: unknown, description: Order): Job {
+  const job = findJob(context);
   const expected = job.chain?.descriptionHash;
   const hash = Hash.keccak256(Hex.fromString(sortedJson(unsigned(sent))));
   if (hash !== expected) {
     const detail = `expected a description with the hash ${expected ?? "of a job on the chain"}`;
-    c.refuse(409, "description.wrong", { detail, hash });
+    context.refuse(409, "description.wrong", { detail, hash });
   }
-  if (job.kind !== null || findPostponement(c, job)?.description) return job;
-  if (job.status !== "open") return refuseState(c, job);
-  return writeWithHistory(c, job, applyOrder(c, job, description), {
+  if (job.kind !== null || findPostponement(context, job)?.description) return job;
+  if (job.status !== "open") return refuseState(context, job);
+  return writeWithHistory(context, job, applyOrder(context, job, description), {
     event: "described",
     by: null,
   });
@@ -51,8 +60,8 @@ export function describeJob(c: JobTables & JobCall, sent: unknown, description: 
 
 const zeroAddress = `0x${"0".repeat(40)}`;
 const optionalAddress = address.transform((value) => (value === zeroAddress ? null : value));
-const numbered = z.object({ id: z.string() });
-const funded = numbered.extend({
+const jobIdArgs = z.object({ id: z.string() });
+const jobCreatedArgs = jobIdArgs.extend({
   /** The contract looks up the outcome by this hash. */
   funding: z.string().regex(/^0x[0-9a-f]{64}$/),
   creator: address,
@@ -69,66 +78,84 @@ const funded = numbered.extend({
 });
 
 /** The contract's events about single jobs. Others, such as `Claimed`, are not handled. */
-const readers = {
-  JobCreated: funded,
-  JobCancellationRequested: numbered,
-  JobPaid: numbered,
-  JobRefunded: numbered,
+const eventSchemas = {
+  JobCreated: jobCreatedArgs,
+  JobCancellationRequested: jobIdArgs,
+  JobPaid: jobIdArgs,
+  JobRefunded: jobIdArgs,
 };
 
 /**
- * Handles the events of the contract that holds the money. An invalid event is skipped, because retrying it would hold
- * up all later ones for good.
+ * Handles the events of the job book, the contract that holds the rewards. An invalid event is skipped, because
+ * retrying it would block all later events permanently.
  */
-export function onJobBook(c: JobTables, event: ChainEvent): void {
+export function onJobBook(context: JobTables, event: ChainEvent): void {
   const { name, state, args } = event;
-  if (!Object.hasOwn(readers, name)) return;
-  const read = readers[name as keyof typeof readers].safeParse(args);
-  if (!read.success) {
-    console.warn(`jobs: passed over event ${event.nth}, ${name}: ${z.prettifyError(read.error)}`);
+  if (!Object.hasOwn(eventSchemas, name)) return;
+  const parsed = eventSchemas[name as keyof typeof eventSchemas].safeParse(args);
+  if (!parsed.success) {
+    console.warn(`jobs: passed over event ${event.nth}, ${name}: ${z.prettifyError(parsed.error)}`);
     return;
   }
   if (name === "JobCreated") {
-    onFunded(c, event, funded.parse(args));
+    onFunded(context, event, jobCreatedArgs.parse(args));
     return;
   }
-  const known = c.jobs.get(`c${read.data.id}`);
-  if (known === undefined) return;
+  const existing = context.jobs.get(`c${parsed.data.id}`);
+  if (existing === undefined) return;
   if (name === "JobCancellationRequested") {
     // It has no effect if a worker has earned the reward by then.
-    if (state === "confirmed") applyEvent(c, known, { kind: "cancelled" }, known.creator);
-  } else if (known.chain !== null) {
+    if (state === "confirmed")
+      applyEvent(context, existing, { kind: "cancelled" }, existing.creator);
+  } else if (existing.chain !== null) {
     const closedIn = state === "confirmed" ? event.transaction : null;
-    saveJob(c, known, { ...known, chain: { ...known.chain, closedIn } });
+    saveJob(context, existing, { ...existing, chain: { ...existing.chain, closedIn } });
   }
 }
 
-/** If the chain reverts a funding and includes it again, the job continues. Another funding is another job. */
-function onFunded(c: JobTables, event: ChainEvent, args: z.output<typeof funded>): void {
+/**
+ * If the chain reverts a funding and then includes the same funding again, the job continues. A different funding with
+ * the same id is a new job.
+ */
+function onFunded(
+  context: JobTables,
+  event: ChainEvent,
+  args: z.output<typeof jobCreatedArgs>,
+): void {
   const { contract: book, state } = event;
   const id = `c${args.id}`;
   const { creator, funding, spec } = args;
-  const known = c.jobs.get(id);
-  if (known?.chain?.book === book && known.chain.funding === funding) {
-    // If the contract is read again from its start, its payment is reported again as well.
-    const chain = { ...known.chain, isTakenBack: state === "reverted", closedIn: null };
-    saveJob(c, known, { ...known, chain });
-    schedulePlanning(c);
+  const existing = context.jobs.get(id);
+  if (existing?.chain?.book === book && existing.chain.funding === funding) {
+    // Reset `closedIn`: if the contract's events are read again from the start, the payment event is delivered again
+    // too.
+    const chain = { ...existing.chain, isTakenBack: state === "reverted", closedIn: null };
+    saveJob(context, existing, { ...existing, chain });
+    schedulePlanning(context);
     return;
   }
-  // A contract gives an id once: the chain has reverted the job that had it. Another contract counts from 1 again.
-  const isOther = known !== undefined && known.chain !== null && known.chain.book !== book;
-  if (state === "reverted" || (isOther && !isFinal(known))) return;
-  const before = known && (applyEvent(c, known, { kind: "reverted" }, null) ?? known);
-  for (const table of [c.descriptions, c.outputs, c.resultNames]) table.delete(id);
-  deleteLog(c, id);
+  // A contract assigns each id only once, so a repeated id means that the chain has reverted the earlier job. But a
+  // different contract starts counting from 1 again.
+  const isFromOtherContract =
+    existing !== undefined && existing.chain !== null && existing.chain.book !== book;
+  if (state === "reverted" || (isFromOtherContract && !isFinal(existing))) return;
+  const replacedJob =
+    existing && (applyEvent(context, existing, { kind: "reverted" }, null) ?? existing);
+  for (const table of [context.descriptions, context.outputs, context.resultNames])
+    table.delete(id);
+  deleteLog(context, id);
   const { descriptionHash, inputCid, ...terms } = spec;
-  const number = before?.number ?? nextNumber(c);
+  const number = replacedJob?.number ?? nextNumber(context);
   const onChain = { book, id: args.id, descriptionHash, inputCid, funding };
   const chain = { ...onChain, isTakenBack: false, closedIn: null };
-  const job = { ...newJob(c, id, number), ...terms, creator, chain, endsAt: spec.deadline };
-  const events = before?.events ?? 0;
-  writeWithHistory(c, before ?? null, { ...job, events }, { event: "funded", by: creator });
+  const job = { ...newJob(context, id, number), ...terms, creator, chain, endsAt: spec.deadline };
+  const events = replacedJob?.events ?? 0;
+  writeWithHistory(
+    context,
+    replacedJob ?? null,
+    { ...job, events },
+    { event: "funded", by: creator },
+  );
 }
 
 const nextNumber = ({ totals }: JobTables): number => (totals.get() ?? noTotals).jobs + 1;

@@ -19,13 +19,15 @@ export type JobCall = Pick<
   "params" | "refuse"
 >;
 
-/** Returns the job as it is now: everything due is applied, even if its timer has not fired. */
-export function findJob(c: JobTables & JobCall): Job {
-  const job = c.jobs.get(c.params.id) ?? c.refuse(404, "job.unknown", { id: c.params.id });
-  return applyOverdueEvents(c, job);
+/** Returns the job's current state. Overdue transitions are applied first, even if their timer has not fired yet. */
+export function findJob(context: JobTables & JobCall): Job {
+  const job =
+    context.jobs.get(context.params.id) ??
+    context.refuse(404, "job.unknown", { id: context.params.id });
+  return applyOverdueEvents(context, job);
 }
 
-/** For an id from `lookup`. */
+/** Returns the job for an id from the `lookup` index, which must exist. */
 export function requireJob({ jobs }: { readonly jobs: Rows<Job> }, id: string): Job {
   const job = jobs.get(id);
   if (job === undefined) throw new Error(`the job ${id} is looked up, and is not there`);
@@ -34,19 +36,19 @@ export function requireJob({ jobs }: { readonly jobs: Rows<Job> }, id: string): 
 
 type Workers = { readonly workers: { get(address: string): Worker | undefined } };
 
-export function requireWorker(c: Workers & Pick<JobCall, "refuse">, worker: string): Worker {
+export function requireWorker(context: Workers & Pick<JobCall, "refuse">, worker: string): Worker {
   const detail = `${worker} is not a worker: expected one that GET /api/v1/workers lists`;
-  return c.workers.get(worker) ?? c.refuse(404, "worker.unknown", { worker, detail });
+  return context.workers.get(worker) ?? context.refuse(404, "worker.unknown", { worker, detail });
 }
 
-/** @param by the address that caused it */
+/** @param by the address that caused the event */
 export function applyEventOrRefuse(
-  c: JobTables & Pick<JobCall, "refuse">,
+  context: JobTables & Pick<JobCall, "refuse">,
   job: Job,
   event: Event,
   by: string | null,
 ) {
-  return applyEvent(c, job, event, by) ?? refuseState(c, job);
+  return applyEvent(context, job, event, by) ?? refuseState(context, job);
 }
 
 export function refuseState({ refuse }: Pick<JobCall, "refuse">, { status }: Job): never {
@@ -57,17 +59,17 @@ export function refuseState({ refuse }: Pick<JobCall, "refuse">, { status }: Job
 }
 
 /** For calls that only the job's creator may make. */
-export function findOwnJob(c: JobTables & JobCall, by: string): Job {
-  const job = findJob(c);
+export function findOwnJob(context: JobTables & JobCall, by: string): Job {
+  const job = findJob(context);
   if (job.creator === by) return job;
-  return c.refuse(403, "job.notYours", { detail: `expected its creator, ${job.creator}` });
+  return context.refuse(403, "job.notYours", { detail: `expected its creator, ${job.creator}` });
 }
 
-/** In seconds. Without it no deadline means anything. */
-export function requireChainTime(c: JobTables & Pick<JobCall, "refuse">): number {
+/** Returns the chain's time in seconds. Refuses the call if that time is unknown, because deadlines depend on it. */
+export function requireChainTime(context: JobTables & Pick<JobCall, "refuse">): number {
   const detail =
     "no block of the chain is confirmed yet: expected a worker to register, and this again some seconds later";
-  return currentMoment(c)?.chainNow ?? c.refuse(409, "chainTime.unknown", { detail });
+  return currentMoment(context)?.chainNow ?? context.refuse(409, "chainTime.unknown", { detail });
 }
 
 export type JobUpdate = {
@@ -75,26 +77,30 @@ export type JobUpdate = {
   readonly priority?: number | undefined;
 };
 
-/** Changes that a creator may make while the job is not over. */
-export function updateJob(c: JobTables & JobCall, job: Job, { paused, priority }: JobUpdate): Job {
-  if (isFinal(job)) return refuseState(c, job);
+/** Applies the changes that a creator may make to an unfinished job. */
+export function updateJob(
+  context: JobTables & JobCall,
+  job: Job,
+  { paused, priority }: JobUpdate,
+): Job {
+  if (isFinal(job)) return refuseState(context, job);
   // A paused job cannot be offered, so the offer is withdrawn.
   const isWithdrawn = paused === true && job.status === "assigned";
   const released = isWithdrawn
-    ? applyEventOrRefuse(c, job, { kind: "released" }, job.creator)
+    ? applyEventOrRefuse(context, job, { kind: "released" }, job.creator)
     : job;
-  const call = {
+  const updatedFields = {
     paused: paused ?? released.paused,
     priority: priority ?? released.priority,
     wasPaused: released.wasPaused || paused === true,
-    // Nobody could begin it while it was paused.
+    // Restart the start deadline, because no worker could start the job while it was paused.
     ...(released.paused &&
       paused === false &&
-      released.tier && { startByMs: startByMs(released.tier, c.now) }),
+      released.tier && { startByMs: startByMs(released.tier, context.now) }),
   };
-  // The worker did not decline the offer.
-  const changed = { ...released, ...call, passedBy: job.passedBy };
-  saveJob(c, released, changed);
-  schedulePlanning(c);
+  // Keep the earlier `passedBy`, because the offer was withdrawn, not declined by the worker.
+  const changed = { ...released, ...updatedFields, passedBy: job.passedBy };
+  saveJob(context, released, changed);
+  schedulePlanning(context);
   return changed;
 }

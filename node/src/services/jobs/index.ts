@@ -1,8 +1,8 @@
 /**
- * Jobs that workers do for others, and the rows by which a contract pays the workers.
+ * Manages jobs that workers run for their creators, and the settlement rows from which a contract pays the workers.
  *
- * Safety assumes: callers of `arbitrate` are trusted with the money in disputes. While the store's permissions are off,
- * that is everybody.
+ * Safety assumes: callers of `arbitrate` are trusted with the rewards of disputed jobs. While the store's permissions
+ * are disabled, anybody can call it.
  */
 import { service, z } from "../../framework/service.ts";
 import { onEvents } from "../events/handlers.ts";
@@ -49,29 +49,31 @@ const signedBody = <Shape extends z.ZodRawShape>(shape: Shape) =>
 
 const base = service("jobs", jobTables);
 
-// Separate from ending overdue jobs, which must not wait for a plan, or be undone with one.
-const placeTimer = base.timer("place", z.null(), (c) => offerOpenJobs(c));
-base.timer(planningTimer.timer, planningTimer.schema, (c) => {
-  if (runPlanningRound(c, c.input)) c.at(c.now, placeTimer, null);
+// Placement has its own timer, so that ending overdue jobs neither waits for a plan, nor is rolled back if planning
+// fails.
+const placeTimer = base.timer("place", z.null(), (context) => offerOpenJobs(context));
+base.timer(planningTimer.timer, planningTimer.schema, (context) => {
+  if (runPlanningRound(context, context.input)) context.at(context.now, placeTimer, null);
 });
 
-onEvents(base, "jobbook", (event, c) => onJobBook(c, event), { forgets: true });
+onEvents(base, "jobbook", (event, context) => onJobBook(context, event), { forgets: true });
 
 export const jobs = withSchedules(base)
   .command(
     "POST /api/v1/jobs",
-    // Not open, because it costs nothing, but takes room. Strangers pay on the chain.
+    // Requires permission, because such a job is free but uses storage. Users without permission fund their jobs on the
+    // chain.
     { about: "posts a job without a reward", body: withKindChecks(order.extend(signatureFields)) },
-    (c) => {
-      const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
-      const job = createJob(c, authenticateCall(c), fields);
-      return toJobView(c, job);
+    (context) => {
+      const { by: _by, nonce: _nonce, signature: _signature, ...fields } = context.body;
+      const job = createJob(context, authenticateCall(context), fields);
+      return toJobView(context, job);
     },
   )
   .query(
     "GET /api/v1/jobs",
     { open, about: "jobs in the order of their creation", query: jobsQuery },
-    (c) => listJobs(c, c.query),
+    (context) => listJobs(context, context.query),
   )
   .watch("GET /api/v1/jobs/live", ({ history }) => changesOnly(history), {
     open,
@@ -84,11 +86,11 @@ export const jobs = withSchedules(base)
       about: "a worker's current, finished and failed jobs",
       query: z.object({ status: jobsQuery.shape.status, ...page }),
     },
-    function* (c) {
-      const worker = c.params.address.toLowerCase();
-      const page = yield* listJobs(c, { ...c.query, worker });
+    function* (context) {
+      const worker = context.params.address.toLowerCase();
+      const page = yield* listJobs(context, { ...context.query, worker });
       // A worker may be deleted while its jobs remain.
-      if (page.length === 0) requireWorker(c, worker);
+      if (page.length === 0) requireWorker(context, worker);
       return page;
     },
   )
@@ -100,24 +102,25 @@ export const jobs = withSchedules(base)
         "jobs offered to a worker, then others that it may claim; without a worker, all open jobs that are not postponed",
       query: z.object({ worker: jobsQuery.shape.worker, ...page }),
     },
-    function* (c) {
-      const { worker: by, skip, limit } = c.query;
-      if (by === undefined) return yield* listJobs(c, { status: "open", isDue: true, skip, limit });
-      const worker = requireWorker(c, by);
-      return listAvailableJobs(c, worker)
+    function* (context) {
+      const { worker: by, skip, limit } = context.query;
+      if (by === undefined)
+        return yield* listJobs(context, { status: "open", isDue: true, skip, limit });
+      const worker = requireWorker(context, by);
+      return listAvailableJobs(context, worker)
         .slice(skip, skip + limit)
-        .map((job) => toJobView(c, job));
+        .map((job) => toJobView(context, job));
     },
   )
   .query(
     "GET /api/v1/jobs/stats/overview",
     { open, about: "totals over all jobs", returns: overview },
-    function* (c) {
+    function* (context) {
       return {
-        ...toOverview(c.totals.get() ?? noTotals),
-        ...readAmounts(c),
-        queue: yield* summarizeQueue(c),
-        capacity: readCapacityUsage(c),
+        ...toOverview(context.totals.get() ?? noTotals),
+        ...readAmounts(context),
+        queue: yield* summarizeQueue(context),
+        capacity: readCapacityUsage(context),
       };
     },
   )
@@ -134,12 +137,12 @@ export const jobs = withSchedules(base)
         .partial()
         .default({}),
     },
-    (c) => planOpenJobs(c, c.body),
+    (context) => planOpenJobs(context, context.body),
   )
   .query(
     "GET /api/v1/placement",
     { open, about: "the strategies that an operator chose; null for none", returns: choices },
-    (c) => readStrategyChoices(c),
+    (context) => readStrategyChoices(context),
   )
   .command(
     "PUT /api/v1/placement",
@@ -148,33 +151,38 @@ export const jobs = withSchedules(base)
       body: z.strictObject(choices.shape).partial(),
       returns: choices,
     },
-    (c) => {
-      const before = readStrategyChoices(c);
-      const { jobs = before.jobs, containers = before.containers } = c.body;
-      c.strategies.set({ jobs, containers });
-      schedulePlanning(c);
-      return readStrategyChoices(c);
+    (context) => {
+      const currentChoices = readStrategyChoices(context);
+      const { jobs = currentChoices.jobs, containers = currentChoices.containers } = context.body;
+      context.strategies.set({ jobs, containers });
+      schedulePlanning(context);
+      return readStrategyChoices(context);
     },
   )
   .query(
     "GET /api/v1/jobs/:id",
     { open, about: "one job; a bare number is its id on the chain" },
-    (c) => {
-      const id = c.params.id.replace(/^(?=\d+$)/, "c");
-      return toJobView(c, c.jobs.get(id) ?? c.refuse(404, "job.unknown"));
+    (context) => {
+      const id = context.params.id.replace(/^(?=\d+$)/, "c");
+      return toJobView(context, context.jobs.get(id) ?? context.refuse(404, "job.unknown"));
     },
   )
   .query(
     "GET /api/v1/jobs/:id/events",
     { open, about: "a job's history", query: historyQuery },
-    (c) => {
-      if (!c.jobs.has(c.params.id)) c.refuse(404, "job.unknown");
-      return paginate([...c.history.entries(`${c.params.id}/`)], c.query).map(([, row]) => row);
+    (context) => {
+      if (!context.jobs.has(context.params.id)) context.refuse(404, "job.unknown");
+      return paginate([...context.history.entries(`${context.params.id}/`)], context.query).map(
+        ([, row]) => row,
+      );
     },
   )
-  .query("GET /api/v1/jobs/:id/output", { open, about: "a job's output, as text" }, (c) => {
+  .query("GET /api/v1/jobs/:id/output", { open, about: "a job's output, as text" }, (context) => {
     const detail = "there is none: expected a job whose result was submitted with its output";
-    return { output: c.outputs.get(c.params.id) ?? c.refuse(404, "output.none", { detail }) };
+    return {
+      output:
+        context.outputs.get(context.params.id) ?? context.refuse(404, "output.none", { detail }),
+    };
   })
   .command(
     "POST /api/v1/jobs/:id/description",
@@ -183,10 +191,10 @@ export const jobs = withSchedules(base)
       about: "supplies the description of a job that was funded on the chain; open to anyone",
       body: withKindChecks(order.extend(z.object(signatureFields).partial().shape)),
     },
-    (c) => {
-      const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
-      const job = describeJob(c, c.sent.body, fields);
-      return toJobView(c, job);
+    (context) => {
+      const { by: _by, nonce: _nonce, signature: _signature, ...fields } = context.body;
+      const job = describeJob(context, context.sent.body, fields);
+      return toJobView(context, job);
     },
   )
   .command(
@@ -196,14 +204,15 @@ export const jobs = withSchedules(base)
       about: "offers the job to a worker of the creator's choice",
       body: signedBody({ worker: address }),
     },
-    (c) => {
-      const job = findOwnJob(c, authenticateCall(c));
-      const worker = requireWorker(c, c.body.worker);
-      const why = explainUnfit(c, worker, job);
-      if (why !== null) c.refuse(409, "job.unfit", { detail: `expected one that fits: ${why}` });
+    (context) => {
+      const job = findOwnJob(context, authenticateCall(context));
+      const worker = requireWorker(context, context.body.worker);
+      const reason = explainUnfit(context, worker, job);
+      if (reason !== null)
+        context.refuse(409, "job.unfit", { detail: `expected one that fits: ${reason}` });
       return toJobView(
-        c,
-        applyEventOrRefuse(c, job, { kind: "offered", worker: worker.address }, job.creator),
+        context,
+        applyEventOrRefuse(context, job, { kind: "offered", worker: worker.address }, job.creator),
       );
     },
   )
@@ -214,15 +223,15 @@ export const jobs = withSchedules(base)
       about: "claims the job; later calls name this claim by its `fence`",
       body: signedBody({}),
     },
-    (c) => {
-      const job = claim(c, authenticateCall(c));
-      return { fence: c.index, leaseMs, job: toJobView(c, job) };
+    (context) => {
+      const job = claim(context, authenticateCall(context));
+      return { fence: context.index, leaseMs, job: toJobView(context, job) };
     },
   )
   .raw(
     "GET /api/v1/jobs/env-key",
     { open, about: "the X25519 key for sealing `env`, signed by a member" },
-    (_request, at) => serveEnvKey(at, "jobs"),
+    (_request, memberContext) => serveEnvKey(memberContext, "jobs"),
   )
   .raw(
     envRoute,
@@ -240,7 +249,7 @@ export const jobs = withSchedules(base)
         progress: z.number().min(0).max(100).optional(),
       }),
     },
-    (c) => heartbeat(c, authenticateCall(c), c.body),
+    (context) => heartbeat(context, authenticateCall(context), context.body),
   )
   .command(
     "POST /api/v1/jobs/:id/complete",
@@ -255,17 +264,28 @@ export const jobs = withSchedules(base)
         output: z.string().max(65_536).optional(),
       }),
     },
-    (c) => toJobView(c, submit(c, authenticateCall(c), c.body)),
+    (context) => toJobView(context, submit(context, authenticateCall(context), context.body)),
   )
   .command(
     "POST /api/v1/jobs/:id/log",
     { open, about: "adds to the output of a running job", body: signedBody({ fence, ...piece }) },
-    (c) => ({ length: appendLog(c, requireClaim(c, authenticateCall(c), c.body.fence), c.body) }),
+    (context) => ({
+      length: appendLog(
+        context,
+        requireClaim(context, authenticateCall(context), context.body.fence),
+        context.body,
+      ),
+    }),
   )
   .query(
     "GET /api/v1/jobs/:id/log",
     { open, about: "the end of a running job's output, if its worker shares it", query: position },
-    (c) => readLog(c, c.jobs.get(c.params.id) ?? c.refuse(404, "job.unknown"), c.query),
+    (context) =>
+      readLog(
+        context,
+        context.jobs.get(context.params.id) ?? context.refuse(404, "job.unknown"),
+        context.query,
+      ),
   )
   .command(
     "POST /api/v1/jobs/:id/fail",
@@ -274,11 +294,16 @@ export const jobs = withSchedules(base)
       about: "reports that the job failed",
       body: signedBody({ fence, error: z.string().max(4_096) }),
     },
-    (c) => {
-      const by = authenticateCall(c);
-      const event = { kind: "failed", error: c.body.error } as const;
-      const job = applyEventOrRefuse(c, requireClaim(c, by, c.body.fence), event, by);
-      return toJobView(c, job);
+    (context) => {
+      const by = authenticateCall(context);
+      const event = { kind: "failed", error: context.body.error } as const;
+      const job = applyEventOrRefuse(
+        context,
+        requireClaim(context, by, context.body.fence),
+        event,
+        by,
+      );
+      return toJobView(context, job);
     },
   )
   .command(
@@ -288,15 +313,15 @@ export const jobs = withSchedules(base)
       about: "releases the job; other workers are offered it first",
       body: signedBody({ fence }),
     },
-    (c) => {
-      const by = authenticateCall(c);
+    (context) => {
+      const by = authenticateCall(context);
       const job = applyEventOrRefuse(
-        c,
-        requireClaim(c, by, c.body.fence),
+        context,
+        requireClaim(context, by, context.body.fence),
         { kind: "released" },
         by,
       );
-      return toJobView(c, job);
+      return toJobView(context, job);
     },
   )
   .command(
@@ -306,10 +331,10 @@ export const jobs = withSchedules(base)
       about: "confirms the result, so that the worker is paid",
       body: signedBody({ quality }),
     },
-    (c) => {
-      const job = findOwnJob(c, authenticateCall(c));
-      const event = { kind: "confirmed", quality: c.body.quality } as const;
-      return toJobView(c, applyEventOrRefuse(c, job, event, job.creator));
+    (context) => {
+      const job = findOwnJob(context, authenticateCall(context));
+      const event = { kind: "confirmed", quality: context.body.quality } as const;
+      return toJobView(context, applyEventOrRefuse(context, job, event, job.creator));
     },
   )
   .command(
@@ -319,11 +344,11 @@ export const jobs = withSchedules(base)
       about: "disputes the result before an arbiter, with a reason",
       body: signedBody({ quality: quality.optional(), reason: z.string().max(4_096).optional() }),
     },
-    (c) => {
-      const job = findOwnJob(c, authenticateCall(c));
-      const { quality = null, reason = null } = c.body;
+    (context) => {
+      const job = findOwnJob(context, authenticateCall(context));
+      const { quality = null, reason = null } = context.body;
       const event = { kind: "disputed", quality, reason } as const;
-      return toJobView(c, applyEventOrRefuse(c, job, event, job.creator));
+      return toJobView(context, applyEventOrRefuse(context, job, event, job.creator));
     },
   )
   .command(
@@ -335,29 +360,29 @@ export const jobs = withSchedules(base)
         z.strictObject({ outcome: z.literal("refunded"), reason: z.string().max(4_096) }),
       ]),
     },
-    (c) => {
+    (context) => {
       const event =
-        c.body.outcome === "confirmed"
-          ? ({ kind: "upheld", quality: c.body.quality } as const)
-          : ({ kind: "rejected", error: c.body.reason } as const);
-      return toJobView(c, applyEventOrRefuse(c, findJob(c), event, null));
+        context.body.outcome === "confirmed"
+          ? ({ kind: "upheld", quality: context.body.quality } as const)
+          : ({ kind: "rejected", error: context.body.reason } as const);
+      return toJobView(context, applyEventOrRefuse(context, findJob(context), event, null));
     },
   )
   .command(
     "POST /api/v1/jobs/:id/cancel",
     { open, about: "cancels the job, unless a result was submitted", body: signedBody({}) },
-    (c) => {
-      const job = findOwnJob(c, authenticateCall(c));
-      const cancelled = applyEventOrRefuse(c, job, { kind: "cancelled" }, job.creator);
-      return toJobView(c, cancelled);
+    (context) => {
+      const job = findOwnJob(context, authenticateCall(context));
+      const cancelled = applyEventOrRefuse(context, job, { kind: "cancelled" }, job.creator);
+      return toJobView(context, cancelled);
     },
   )
   .command(
     "POST /api/v1/jobs/:id/expire",
     { open, about: "applies the job's expired deadlines; open to anyone" },
-    (c) => {
-      const job = findJob(c);
-      return toJobView(c, job);
+    (context) => {
+      const job = findJob(context);
+      return toJobView(context, job);
     },
   )
   .command(
@@ -370,8 +395,8 @@ export const jobs = withSchedules(base)
         priority: z.int().min(0).max(100).optional(),
       }),
     },
-    (c) => {
-      const job = findOwnJob(c, authenticateCall(c));
-      return toJobView(c, updateJob(c, job, c.body));
+    (context) => {
+      const job = findOwnJob(context, authenticateCall(context));
+      return toJobView(context, updateJob(context, job, context.body));
     },
   );

@@ -1,9 +1,9 @@
 /**
  * A job's state machine: a pure function of the job and an event.
  *
- * Invariants: every state that is not final has a transition for `ended`, which depends on the chain's clock alone. So
- * money is never trapped in a state. Of the final states only `confirmed` pays the worker in full, and none can be
- * left: a job ends once.
+ * Invariants: every non-final state has a transition for `ended`, which depends only on the chain's clock. So a reward
+ * can never be stuck. Of the final states, only `confirmed` pays the worker in full. Final states have no transitions,
+ * so a job ends exactly once.
  */
 import {
   digestNames,
@@ -16,7 +16,7 @@ import {
 import type { Job, Status } from "./schema.ts";
 
 export type Event =
-  /** The plan or the creator has offered it to a worker. */
+  /** The scheduler or the creator has offered the job to a worker. */
   | { readonly kind: "offered"; readonly worker: string; readonly reason?: string }
   | {
       readonly kind: "claimed";
@@ -24,14 +24,14 @@ export type Event =
       readonly fence: number;
       readonly isProven: boolean;
     }
-  /** The worker has everything it needs. */
+  /** The worker has downloaded everything it needs, and has started the job. */
   | { readonly kind: "started" }
   | ({ readonly kind: "completed"; readonly isVerified: boolean } & Submission)
   | { readonly kind: "failed"; readonly error: string }
   | { readonly kind: "released" }
   /** The worker sent no heartbeat during its lease. */
   | { readonly kind: "lost" }
-  /** The time of the state is over: the deadline, or the time for the review or the dispute. */
+  /** The current state has timed out: the job's deadline, the review period or the dispute period is over. */
   | { readonly kind: "ended" }
   | { readonly kind: "confirmed"; readonly quality: number }
   | { readonly kind: "disputed"; readonly quality: number | null; readonly reason: string | null }
@@ -51,19 +51,19 @@ export type Moment = {
   readonly chainNow: number;
 };
 
-/** How long a worker may be silent, and how long an offer stands. */
+/** How long a worker may go without a heartbeat, and how long an offer is valid. */
 export const leaseMs = 30_000;
 const noLease = { leaseEndsMs: null, leaseTerm: null };
 export const attemptsMax = 3;
-/** Creating keys costs nothing, so the list must not grow with them. */
+/** Limits the length of `failedBy`, because anyone can create worker keys for free. */
 const failedByMax = 100;
 /**
- * An arbiter has half a day. Contracts of earlier releases wait a day for a proof, then anybody can have the creator
- * refunded. So it must be less than a day, however late the dispute began.
+ * An arbiter has half a day to decide. Contracts of earlier releases wait one day for a proof, after which anybody can
+ * trigger a refund to the creator. So this must stay below one day, however late the dispute began.
  */
 export const disputeSeconds = 43_200;
 
-/** The next status. A function gets the job as it is after the event. */
+/** The next status, or a function that computes it from the job after the event's changes. */
 type Transition = Status | ((job: Job) => Status);
 const retryOrFail = ({ failures }: Job): Status => (failures < attemptsMax ? "open" : "failed");
 function statusAfterResult(job: Job): Status {
@@ -107,10 +107,11 @@ const transitions: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: 
     ended: "expired",
     ...reverted,
   },
-  // A creator who says nothing in time accepts the result.
+  // If the creator does not respond within the review period, the result is accepted.
   submitted: { confirmed: "confirmed", disputed: "disputed", ended: "confirmed", ...reverted },
-  // If no arbiter decides, it is unknown whether the work deserves its pay, so `isHalved` splits the reward. If the
-  // creator got it all, it would dispute all work and never pay. If the worker did, it would submit rubbish.
+  // If no arbiter decides, it is unknown whether the work deserves payment, so `isHalved` splits the reward. If
+  // creators got the whole reward back, they would dispute every result and never pay. If workers got all of it, they
+  // would submit worthless results.
   disputed: { upheld: "confirmed", rejected: "failed", ended: "failed", ...reverted },
   confirmed: {},
   cancelled: {},
@@ -132,7 +133,7 @@ export function nextJobState(job: Job, event: Event, moment: Moment): Job | null
   return { ...changed, ...noLease, endsAt: computeDeadline(changed, moment) };
 }
 
-/** Whether a worker has the job, or an offer of it. */
+/** Whether the job is offered to a worker, or claimed by one. */
 export function isHeld({ status }: Pick<Job, "status">): boolean {
   return status === "assigned" || status === "preparing" || status === "running";
 }
@@ -141,28 +142,34 @@ export function isFinal({ status }: Pick<Job, "status">): boolean {
   return Object.keys(transitions[status]).length === 0;
 }
 
-/** Workers that failed at it, or have submitted a result. */
+/** Workers that have failed the job, or have submitted a result for it. */
 export function listPastWorkers({ failedBy, answers }: Job): readonly string[] {
   return [...failedBy, ...answers.map(({ worker }) => worker)];
 }
 
 /** Workers that get no further offer, even if nobody else can do the job. */
 export function listExhaustedWorkers({ failedBy, passedBy, answers }: Job): readonly string[] {
-  const turns = Map.groupBy([...failedBy, ...passedBy], (worker) => worker);
-  const tooOften = [...turns].flatMap(([worker, { length }]) =>
+  const attemptsByWorker = Map.groupBy([...failedBy, ...passedBy], (worker) => worker);
+  const exhaustedWorkers = [...attemptsByWorker].flatMap(([worker, { length }]) =>
     length >= attemptsMax ? [worker] : [],
   );
-  return [...tooOften, ...answers.map(({ worker }) => worker)];
+  return [...exhaustedWorkers, ...answers.map(({ worker }) => worker)];
 }
 
-/** The worker that may claim the job once more, though it gets no offer: it may only have restarted. */
+/**
+ * Returns the worker that may claim the job once more, although it gets no offer. This is a worker that lost its lease
+ * for the first time, because it may just have restarted.
+ */
 export function findWorkerAllowedToRetry({
   failedBy,
   lastError,
 }: Pick<Job, "lastError"> & { readonly failedBy: readonly string[] }): string | undefined {
-  const last = failedBy.at(-1);
-  const isFirstTime = last !== undefined && failedBy.indexOf(last) === failedBy.length - 1;
-  return isFirstTime && lastError === silenceError(last) ? last : undefined;
+  const lastFailedWorker = failedBy.at(-1);
+  const isFirstFailure =
+    lastFailedWorker !== undefined && failedBy.indexOf(lastFailedWorker) === failedBy.length - 1;
+  return isFirstFailure && lastError === silenceError(lastFailedWorker)
+    ? lastFailedWorker
+    : undefined;
 }
 
 const silenceError = (worker: string | null) => `${worker} was silent for ${leaseMs / 1000} s`;
@@ -185,10 +192,10 @@ export function newLease({ nowMs, term }: Pick<Moment, "nowMs" | "term">) {
 }
 
 function changesForEvent(job: Job, event: Event, moment: Moment): Partial<Job> {
-  const had = job.worker === null ? [] : [job.worker];
+  const currentWorkers = job.worker === null ? [] : [job.worker];
   const [failed, passed] = [
-    [...job.failedBy, ...had].slice(-failedByMax),
-    [...job.passedBy, ...had],
+    [...job.failedBy, ...currentWorkers].slice(-failedByMax),
+    [...job.passedBy, ...currentWorkers],
   ];
   const failures = job.failures + (job.isProven ? 1 : 0);
   switch (event.kind) {
@@ -219,7 +226,8 @@ function changesForEvent(job: Job, event: Event, moment: Moment): Partial<Job> {
         lastError: silenceError(job.worker),
       };
     case "released":
-      // New keys could otherwise take it and give it back for ever.
+      // Count a release by an unproven worker as a failure. Otherwise an attacker with new keys could claim and release
+      // the job forever.
       return job.status === "assigned" || job.isProven
         ? { passedBy: passed }
         : { failedBy: failed };
@@ -252,12 +260,13 @@ function changesForResult(
   const { result, exitCode, isVerified } = event;
   const answer = { worker, digest: digestResult(event), isVerified, ...digestNames(event) };
   const answers = [...job.answers, answer];
-  const same = findAgreeingResults({ answers, replication });
-  // The result stays secret until then: no worker can copy it, and the creator cannot get it without paying.
-  if (same !== null) {
+  const agreeingResults = findAgreeingResults({ answers, replication });
+  // The result stays secret until enough workers agree, so that no worker can copy it, and the creator cannot get it
+  // without paying.
+  if (agreeingResults !== null) {
     return {
       answers,
-      worker: drawPayee(same, nowMs),
+      worker: drawPayee(agreeingResults, nowMs),
       result: [...result],
       exitCode,
       progress: 100,

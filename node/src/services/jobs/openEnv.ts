@@ -1,7 +1,8 @@
 /**
- * The members' part in jobs' sealed variables: they open them for the worker.
+ * Decrypts a job's sealed variables at a member, and re-encrypts them for the job's worker.
  *
- * Safety assumes: dstack gives the key only to members. Each relies on its own state to know who has claimed a job.
+ * Safety assumes: dstack gives the key only to members. Each member relies on its own replicated state to know who has
+ * claimed a job.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { fillRouteParams } from "../../framework/route.ts";
@@ -16,10 +17,10 @@ import type { jobTables } from "./tables.ts";
 type MemberContext = At<typeof jobTables>;
 
 export const envRoute = "POST /api/v1/jobs/:id/env";
-const request = z.strictObject({
+const requestSchema = z.strictObject({
   ...signatureFields,
   fence: z.int().min(0),
-  /** A key that the worker makes for this request, so that nobody on the way can read the response. */
+  /** A key that the worker generates for this request, so that no intermediary can read the response. */
   publicKey: z.string().regex(/^[0-9a-f]{64}$/, "expected 32 bytes, in hex"),
 });
 const requestBytesMax = 4_096;
@@ -27,27 +28,32 @@ const requestBytesMax = 4_096;
 /** The call changes nothing. If somebody repeats it, the response is still readable only by the worker. */
 export async function serveJobEnv(
   call: Served<{ readonly id: string }>,
-  at: MemberContext,
+  context: MemberContext,
 ): Promise<Response> {
   const { params, refuse } = call;
   const sent = tryParseJson(await call.read(requestBytesMax));
-  const read = parseInput(request, "body", sent);
-  if ("problems" in read)
-    return refuse(400, "request.invalid", { detail: read.problems.join("; ") });
-  const body = read.data as z.output<typeof request>;
+  const parsed = parseInput(requestSchema, "body", sent);
+  if ("problems" in parsed)
+    return refuse(400, "request.invalid", { detail: parsed.problems.join("; ") });
+  const body = parsed.data as z.output<typeof requestSchema>;
   const route = fillRouteParams(envRoute, params);
-  const by = requireSignature({ sent: { route, body: sent }, body, cluster: at.chain, refuse });
+  const by = requireSignature({
+    sent: { route, body: sent },
+    body,
+    cluster: context.chain,
+    refuse,
+  });
   const { fence, publicKey } = body;
-  const job = await waitForFence(at, params.id, fence);
+  const job = await waitForFence(context, params.id, fence);
   if (job === undefined || job.worker !== by || job.fence !== fence || !isHeld(job)) {
     return refuse(409, "fence.old", {
       detail: "expected the worker that has the job, and its fence",
     });
   }
-  const sealed = at.read(({ descriptions }) => descriptions.get(job.id)?.env) ?? null;
+  const sealed = context.read(({ descriptions }) => descriptions.get(job.id)?.env) ?? null;
   if (sealed === null) return refuse(404, "env.none", { detail: "the job has no variables" });
-  const owner = { ...at.chain, service: "jobs", owner: job.creator } as const;
-  const env = await openEnv(sealed, await deriveEnvKey(at), owner).catch(() => {
+  const owner = { ...context.chain, service: "jobs", owner: job.creator } as const;
+  const env = await openEnv(sealed, await deriveEnvKey(context), owner).catch(() => {
     const detail = `expected variables that ${job.creator} sealed to this cluster's key`;
     return refuse(422, "env.foreign", { detail });
   });
@@ -66,17 +72,17 @@ function tryParseJson(bytes: Uint8Array): unknown {
   }
 }
 
-const [lateMsMax, pollIntervalMs] = [3_000, 50];
+const [replicationWaitMsMax, pollIntervalMs] = [3_000, 50];
 
 /** Fences only grow. If the job has an older fence or none, this member may not know about the claim yet. */
 async function waitForFence(
-  at: MemberContext,
+  context: MemberContext,
   id: string,
   fence: number,
 ): Promise<Job | undefined> {
   for (let waitedMs = 0; ; waitedMs += pollIntervalMs) {
-    const job = at.read(({ jobs }) => jobs.get(id));
-    if ((job?.fence ?? 0) >= fence || waitedMs >= lateMsMax) return job;
-    await pause(pollIntervalMs, undefined, { signal: at.signal });
+    const job = context.read(({ jobs }) => jobs.get(id));
+    if ((job?.fence ?? 0) >= fence || waitedMs >= replicationWaitMsMax) return job;
+    await pause(pollIntervalMs, undefined, { signal: context.signal });
   }
 }

@@ -1,4 +1,4 @@
-/** Offers open jobs to workers by the plan, and ends overdue jobs. One timer serves all jobs. */
+/** Offers open jobs to the workers that the scheduler selects, and ends overdue jobs. One timer serves all jobs. */
 import type { Rows } from "../../framework/tables.ts";
 import { isProven, type Worker } from "../market/workers.ts";
 import { explainAssignment, type Options, type Plan, plan } from "../scheduler/plan.ts";
@@ -26,22 +26,31 @@ export type PlanTables = WithStrategies & {
   readonly workers: Rows<Worker>;
 };
 
-/** Longest pause between planning rounds, because the chain's clock may jump without notice. */
+/** The maximum interval between planning rounds, because the chain's clock may jump without notice. */
 const planningIntervalMsMax = 60_000;
-/** Jobs ended in one log entry. The next round continues with the rest. */
+/** The maximum number of overdue jobs that one log entry ends. The next round continues with the rest. */
 const overdueMax = 100;
-/** Postponed jobs reviewed in one log entry: those that are due, and a sample of the others. */
+/**
+ * How many postponed jobs one log entry checks: `due` for jobs that are due, and `otherRequirements` for a random sample of all
+ * postponed jobs.
+ */
 const reviewedMax = { due: 50, others: 10 };
-/** Bounds a plan to some milliseconds of work, however many jobs and workers there are. Workers may also claim jobs. */
+/**
+ * Limits a plan to a few milliseconds of work, however many jobs and workers there are. Workers that are left out can
+ * still claim jobs themselves.
+ */
 const plannedMax = { jobs: 100, workers: 200 };
-/** The rows from which they are selected. */
+/** The maximum number of rows that are scanned to select the jobs and workers for a plan. */
 const scannedRowsMax = 2_000;
-/** For so long after ignoring an offer, a worker only gets jobs that nobody else can take. */
+/** For this long after ignoring an offer, a worker gets only jobs that no other worker can take. */
 const ignoredOfferPenaltyMs = 600_000;
-/** Pause before the next jobs have their turn. */
+/** The delay before the next batch of jobs is planned. */
 const nextBatchMs = 2_000;
-/** A job goes back to a worker that had its turn after this time for each turn so far. Others may come meanwhile. */
-const retryPausePerTurnMs = 10_000;
+/**
+ * A job is offered again to a worker that has already tried it only after this delay, multiplied by the number of
+ * earlier attempts. Other workers may become available in the meantime.
+ */
+const backoffPerAttemptMs = 10_000;
 
 /**
  * Ends overdue jobs, and starts postponed ones. Called by the timer.
@@ -49,49 +58,56 @@ const retryPausePerTurnMs = 10_000;
  * @param dueMs the time for which this round was scheduled
  * @returns false if another round has replaced it
  */
-export function runPlanningRound(c: JobTables, dueMs: number): boolean {
-  if (c.nextLook.get() !== dueMs) return false;
-  c.nextLook.delete();
-  const ended = endOverdue(c);
-  reviewPostponed(c);
-  deleteOldLogs(c);
-  const isBehind = ended >= overdueMax || c.lookup.entries("review/").next().done !== true;
-  const waitMs = isBehind ? 0 : untilNextMs(c);
-  if (waitMs !== null) schedulePlanning(c, waitMs);
+export function runPlanningRound(context: JobTables, dueMs: number): boolean {
+  if (context.nextLook.get() !== dueMs) return false;
+  context.nextLook.delete();
+  const endedCount = endOverdue(context);
+  reviewPostponed(context);
+  deleteOldLogs(context);
+  const isBehind =
+    endedCount >= overdueMax || context.lookup.entries("review/").next().done !== true;
+  const waitMs = isBehind ? 0 : untilNextMs(context);
+  if (waitMs !== null) schedulePlanning(context, waitMs);
   return true;
 }
 
 /** Offers open jobs to workers. */
-export function offerOpenJobs(c: JobTables): void {
-  const chosen = planOpenJobs(c, {});
-  for (const assignment of chosen.assignments) {
+export function offerOpenJobs(context: JobTables): void {
+  const chosenPlan = planOpenJobs(context, {});
+  for (const assignment of chosenPlan.assignments) {
     const { job, worker } = assignment;
-    const open = requireJob(c, job);
+    const openJob = requireJob(context, job);
     // An unproven worker gets only one job at a time, so this checks again after each offer.
-    const known = c.workers.get(worker);
-    if (known === undefined || explainUnfit(c, known, open, listExhaustedWorkers(open)) !== null)
+    const workerRow = context.workers.get(worker);
+    if (
+      workerRow === undefined ||
+      explainUnfit(context, workerRow, openJob, listExhaustedWorkers(openJob)) !== null
+    )
       continue;
     applyEvent(
-      c,
-      open,
-      { kind: "offered", worker, reason: explainAssignment(chosen, assignment) },
+      context,
+      openJob,
+      { kind: "offered", worker, reason: explainAssignment(chosenPlan, assignment) },
       null,
     );
   }
-  const pauses = chosen.waiting.map(({ job }) => pauseLeftMs(c, requireJob(c, job)));
-  if (pauses.some((ms) => ms > 0)) schedulePlanning(c, Math.min(...pauses.filter((ms) => ms > 0)));
-  if (chosen.assignments.length + chosen.waiting.length >= plannedMax.jobs)
-    schedulePlanning(c, nextBatchMs);
+  const pauses = chosenPlan.waiting.map(({ job }) =>
+    remainingBackoffMs(context, requireJob(context, job)),
+  );
+  if (pauses.some((ms) => ms > 0))
+    schedulePlanning(context, Math.min(...pauses.filter((ms) => ms > 0)));
+  if (chosenPlan.assignments.length + chosenPlan.waiting.length >= plannedMax.jobs)
+    schedulePlanning(context, nextBatchMs);
 }
 
-function endOverdue(c: JobTables): number {
+function endOverdue(context: JobTables): number {
   const ids = new Set<string>();
-  const moment = currentMoment(c);
+  const moment = currentMoment(context);
   if (moment === null) return 0;
   const { nowMs, chainNow } = moment;
   const clocks = [
-    [c.lookup.entries("lease/"), nowMs],
-    [c.lookup.entries("ends/"), chainNow],
+    [context.lookup.entries("lease/"), nowMs],
+    [context.lookup.entries("ends/"), chainNow],
   ] as const;
   for (const [entries, time] of clocks) {
     for (const [key, id] of entries) {
@@ -99,119 +115,136 @@ function endOverdue(c: JobTables): number {
       ids.add(id);
     }
   }
-  for (const id of ids) applyOverdueEvents(c, requireJob(c, id));
+  for (const id of ids) applyOverdueEvents(context, requireJob(context, id));
   return ids.size;
 }
 
-function reviewPostponed(c: JobTables): void {
+function reviewPostponed(context: JobTables): void {
   const ids = new Set<string>();
-  for (const [key, id] of c.lookup.entries("notBefore/")) {
-    if (parseDueTime(key) > c.now || ids.size >= reviewedMax.due) break;
+  for (const [key, id] of context.lookup.entries("notBefore/")) {
+    if (parseDueTime(key) > context.now || ids.size >= reviewedMax.due) break;
     ids.add(id);
   }
-  for (const [, id] of c.lookup.entries("review/")) {
+  for (const [, id] of context.lookup.entries("review/")) {
     if (ids.size >= reviewedMax.due) break;
     ids.add(id);
   }
-  // A leader of an earlier release ends a job without a note for its followers.
-  for (const id of sampleRows(c.lookup, "postponed/", reviewedMax.others, () => true, 200))
+  // Also check a random sample, because a leader of an earlier release ends a job without marking its dependent jobs
+  // for review.
+  for (const id of sampleRows(context.lookup, "postponed/", reviewedMax.others, () => true, 200))
     ids.add(id);
-  for (const id of ids) reviewPostponedJob(c, requireJob(c, id));
+  for (const id of ids) reviewPostponedJob(context, requireJob(context, id));
 }
 
-/** null if nothing will become due. */
-function untilNextMs(c: JobTables): number | null {
-  const [end, ...byHost] = ["ends/", "lease/", "notBefore/"].map(
-    (prefix) => c.lookup.entries(prefix).next().value?.[0],
+/** Returns the time until the next deadline; null if there is none. */
+function untilNextMs(context: JobTables): number | null {
+  const [nextDeadlineKey, ...clusterTimeKeys] = ["ends/", "lease/", "notBefore/"].map(
+    (prefix) => context.lookup.entries(prefix).next().value?.[0],
   );
-  if (end === undefined) return null;
-  const chainNow = currentMoment(c)?.chainNow ?? 0;
-  // Half of the remaining time, because a chain's clock is less regular than a host's.
-  const endMs = Math.min(((parseDueTime(end) - chainNow) * 1_000) / 2, planningIntervalMsMax);
-  return Math.min(endMs, ...byHost.map((key) => (key ? parseDueTime(key) - c.now : endMs)));
+  if (nextDeadlineKey === undefined) return null;
+  const chainNow = currentMoment(context)?.chainNow ?? 0;
+  // Wait only half of the remaining time, because a chain's clock is less regular than a host's.
+  const endMs = Math.min(
+    ((parseDueTime(nextDeadlineKey) - chainNow) * 1_000) / 2,
+    planningIntervalMsMax,
+  );
+  return Math.min(
+    endMs,
+    ...clusterTimeKeys.map((key) => (key ? parseDueTime(key) - context.now : endMs)),
+  );
 }
 
 /** The time in a key such as `ends/000001700000000/…`. */
 const parseDueTime = (key: string): number => Number(key.split("/")[1]);
 
-/** The plan for all waiting jobs, as things are now. */
-export function planOpenJobs(c: JobTables, overrides: Options): Plan {
-  const options = { ...overrides, strategy: overrides.strategy ?? findStrategy(c, "jobs") };
-  const open = listPlannableJobs(c, (job) => [...listPastWorkers(job), ...job.passedBy]);
-  if (open.length === 0) return plan([], [], options);
-  const { first = [], last = [] } = Object.groupBy(selectWorkers(c, open), ({ passedMs }) =>
-    passedMs !== null && c.now < passedMs + ignoredOfferPenaltyMs ? "last" : "first",
+/** Computes a plan for the waiting jobs from the current state. */
+export function planOpenJobs(context: JobTables, overrides: Options): Plan {
+  const options = { ...overrides, strategy: overrides.strategy ?? findStrategy(context, "jobs") };
+  const openJobs = listPlannableJobs(context, (job) => [...listPastWorkers(job), ...job.passedBy]);
+  if (openJobs.length === 0) return plan([], [], options);
+  const { first = [], last = [] } = Object.groupBy(
+    selectWorkers(context, openJobs),
+    ({ passedMs }) =>
+      passedMs !== null && context.now < passedMs + ignoredOfferPenaltyMs ? "last" : "first",
   );
-  const firstHosts = first.map((worker) => toPlanWorker(c, worker));
-  const lastHosts = last.map((worker) => toPlanWorker(c, worker));
-  const waiting = open.map((job) => withSecondTurns(c, job, [...firstHosts, ...lastHosts]));
-  if (first.length === 0) return plan(lastHosts, waiting, options);
-  const before = plan(firstHosts, waiting, options);
-  const left = new Set(before.waiting.map(({ job }) => job));
-  const after = plan(
-    lastHosts,
-    waiting.filter(({ id }) => left.has(id)),
+  const preferredHosts = first.map((worker) => toPlanWorker(context, worker));
+  const penalizedHosts = last.map((worker) => toPlanWorker(context, worker));
+  const waiting = openJobs.map((job) =>
+    allowRetries(context, job, [...preferredHosts, ...penalizedHosts]),
+  );
+  if (first.length === 0) return plan(penalizedHosts, waiting, options);
+  const preferredPlan = plan(preferredHosts, waiting, options);
+  const unplacedIds = new Set(preferredPlan.waiting.map(({ job }) => job));
+  const fallbackPlan = plan(
+    penalizedHosts,
+    waiting.filter(({ id }) => unplacedIds.has(id)),
     options,
   );
-  const isLeft = new Set(after.waiting.map(({ job }) => job));
+  const stillUnplacedIds = new Set(fallbackPlan.waiting.map(({ job }) => job));
   return {
-    strategy: before.strategy,
-    assignments: [...before.assignments, ...after.assignments],
-    waiting: before.waiting.filter(({ job }) => isLeft.has(job)),
-    front: before.front,
+    strategy: preferredPlan.strategy,
+    assignments: [...preferredPlan.assignments, ...fallbackPlan.assignments],
+    waiting: preferredPlan.waiting.filter(({ job }) => stillUnplacedIds.has(job)),
+    front: preferredPlan.front,
   };
 }
 
-/** If only workers that had their turn can do the job, it goes back to them after a pause. */
-function withSecondTurns(c: JobTables, candidateJob: Planned, hosts: readonly Host[]): Planned {
+/** If the only eligible workers have already tried the job, allows them again once the backoff is over. */
+function allowRetries(context: JobTables, candidateJob: Planned, hosts: readonly Host[]): Planned {
   if (candidateJob.avoid.length === 0 || isAnyEligible(candidateJob, hosts)) return candidateJob;
-  const job = requireJob(c, candidateJob.id);
-  return pauseLeftMs(c, job) > 0
+  const job = requireJob(context, candidateJob.id);
+  return remainingBackoffMs(context, job) > 0
     ? candidateJob
     : { ...candidateJob, avoid: listExhaustedWorkers(job) };
 }
 
-function pauseLeftMs(c: JobTables, { id, events, failedBy, passedBy }: Job): number {
-  const turns = Math.min(failedBy.length + passedBy.length, 6);
-  if (turns === 0) return 0;
-  const openedMs = c.history.get(`${id}/${padDigits(events, 6)}`)?.atMs ?? 0;
-  return openedMs + turns * retryPausePerTurnMs - c.now;
+function remainingBackoffMs(context: JobTables, { id, events, failedBy, passedBy }: Job): number {
+  const attemptCount = Math.min(failedBy.length + passedBy.length, 6);
+  if (attemptCount === 0) return 0;
+  const openedMs = context.history.get(`${id}/${padDigits(events, 6)}`)?.atMs ?? 0;
+  return openedMs + attemptCount * backoffPerAttemptMs - context.now;
 }
 
-function selectWorkers(c: PlanTables, waiting: readonly Planned[]): readonly Worker[] {
-  const some = sampleRows(c.workers, "0x", plannedMax.workers, isFree);
-  const named = waiting.map(({ provider }) => (provider === null ? null : c.workers.get(provider)));
-  const all = [...some, ...named.filter((candidate) => candidate != null).filter(isFree)];
-  return [...new Map(all.map((candidate) => [candidate.address, candidate])).values()];
+function selectWorkers(context: PlanTables, waiting: readonly Planned[]): readonly Worker[] {
+  const sampledWorkers = sampleRows(context.workers, "0x", plannedMax.workers, isFree);
+  const namedProviders = waiting.map(({ provider }) =>
+    provider === null ? null : context.workers.get(provider),
+  );
+  const candidates = [
+    ...sampledWorkers,
+    ...namedProviders.filter((candidate) => candidate != null).filter(isFree),
+  ];
+  return [...new Map(candidates.map((candidate) => [candidate.address, candidate])).values()];
 }
 
 const isFree = ({ active, free }: Worker): boolean => active && free;
 
 /**
- * Selects at most `limit` rows. If there are more, it selects others each time, so that nobody can block the rest.
+ * Selects at most `limit` rows. If there are more, it selects a different random sample each time, so that no rows can
+ * starve the rest.
  *
- * @param prefix the start of ids that continue with two hex digits
- * @param seen how many rows are read to find out how many there are
+ * @param prefix the prefix of the ids, which must be followed by two hex digits
+ * @param scanLimit the maximum number of rows that one scan reads
  */
 export function sampleRows<Row>(
   rows: Pick<Rows<Row>, "entries">,
   prefix: string,
   limit: number,
   isWanted: (row: Row) => boolean = () => true,
-  seen = scannedRowsMax,
+  scanLimit = scannedRowsMax,
 ): readonly Row[] {
-  const { found: all, isWhole } = collectMatching(rows.entries(prefix), isWanted, seen);
+  const { found: all, isWhole } = collectMatching(rows.entries(prefix), isWanted, scanLimit);
   if (isWhole) {
-    const first = all.length > limit ? Math.floor(Math.random() * all.length) : 0;
-    return [...all.slice(first), ...all.slice(0, first)].slice(0, limit);
+    const startIndex = all.length > limit ? Math.floor(Math.random() * all.length) : 0;
+    return [...all.slice(startIndex), ...all.slice(0, startIndex)].slice(0, limit);
   }
-  const found: Row[] = [];
-  const first = Math.floor(Math.random() * 256);
-  for (let nth = 0; nth < 256 && found.length < limit; nth += 1) {
-    const bucket = ((first + nth) % 256).toString(16).padStart(2, "0");
-    found.push(...collectMatching(rows.entries(prefix + bucket), isWanted, seen).found);
+  const selected: Row[] = [];
+  const startIndex = Math.floor(Math.random() * 256);
+  for (let nth = 0; nth < 256 && selected.length < limit; nth += 1) {
+    const bucket = ((startIndex + nth) % 256).toString(16).padStart(2, "0");
+    selected.push(...collectMatching(rows.entries(prefix + bucket), isWanted, scanLimit).found);
   }
-  return found.slice(0, limit);
+  return selected.slice(0, limit);
 }
 
 function collectMatching<Row>(
@@ -220,36 +253,47 @@ function collectMatching<Row>(
   scanLimit: number,
 ) {
   const found: Row[] = [];
-  let seen = 0;
+  let scannedCount = 0;
   for (const [, row] of entries) {
     if (isWanted(row)) found.push(row);
-    seen += 1;
-    if (seen === scanLimit) return { found, isWhole: false };
+    scannedCount += 1;
+    if (scannedCount === scanLimit) return { found, isWhole: false };
   }
   return { found, isWhole: true };
 }
 
-/** The jobs that are offered to a worker, followed by others that it could claim if no strategy is chosen. */
-export function listAvailableJobs(c: PlanTables, worker: Worker): readonly Job[] {
-  const held = [...c.lookup.entries(`held/${worker.address}/`)].map(([, id]) => requireJob(c, id));
-  const offered = held.filter(({ status }) => status === "assigned");
-  if (findStrategy(c, "jobs") !== undefined) return offered;
-  const { assignments } = plan([toPlanWorker(c, worker)], listPlannableJobs(c, listBarredWorkers));
-  return [...offered, ...assignments.map(({ job }) => requireJob(c, job))];
+/**
+ * Returns the jobs that are offered to a worker. If no placement strategy is chosen, these are followed by the other
+ * jobs that the worker could claim.
+ */
+export function listAvailableJobs(context: PlanTables, worker: Worker): readonly Job[] {
+  const assignedJobs = [...context.lookup.entries(`held/${worker.address}/`)].map(([, id]) =>
+    requireJob(context, id),
+  );
+  const offered = assignedJobs.filter(({ status }) => status === "assigned");
+  if (findStrategy(context, "jobs") !== undefined) return offered;
+  const { assignments } = plan(
+    [toPlanWorker(context, worker)],
+    listPlannableJobs(context, listBarredWorkers),
+  );
+  return [...offered, ...assignments.map(({ job }) => requireJob(context, job))];
 }
 
-/** Checks by the plan's rules whether the worker could have the job now. @returns why not; null if it could */
+/**
+ * Checks by the scheduler's rules whether the worker could take the job now.
+ * @returns the reason why it cannot; null if it can
+ */
 export function explainUnfit(
-  c: PlanTables,
+  context: PlanTables,
   worker: Worker,
   job: Job,
   avoid = listBarredWorkers(job),
 ): string | null {
   if (job.paused) return "it is paused";
   if (job.chain?.isTakenBack) return "the chain took back the block that it was funded in";
-  const planOpenJobs = toPlanJob(job, avoid);
-  if (planOpenJobs === null) return "its description or its turn is still to come";
-  return plan([toPlanWorker(c, worker)], [planOpenJobs]).waiting[0]?.why ?? null;
+  const plannedJob = toPlanJob(job, avoid);
+  if (plannedJob === null) return "its description or its turn is still to come";
+  return plan([toPlanWorker(context, worker)], [plannedJob]).waiting[0]?.why ?? null;
 }
 
 /** Workers that cannot claim the job without an offer. */
@@ -259,11 +303,11 @@ function listBarredWorkers(job: Job): readonly string[] {
 
 /** The open jobs. @param avoid returns workers to exclude */
 function listPlannableJobs(
-  c: PlanTables,
+  context: PlanTables,
   avoid: (job: Job) => readonly string[],
 ): readonly Planned[] {
-  return sampleRows(c.lookup, "waiting/", plannedMax.jobs).flatMap((id) => {
-    const job = requireJob(c, id);
+  return sampleRows(context.lookup, "waiting/", plannedMax.jobs).flatMap((id) => {
+    const job = requireJob(context, id);
     return toPlanJob(job, avoid(job)) ?? [];
   });
 }
@@ -302,17 +346,17 @@ function toPlanJob(job: Job, avoid: readonly string[]): Planned | null {
   const { id, kind, requirements, minReputation, priority, provider, startByMs } = job;
   if (kind === null || requirements === null || startByMs === null || job.chain?.isTakenBack)
     return null;
-  const { cpu, memoryMb, ...others } = requirements;
+  const { cpu, memoryMb, ...otherRequirements } = requirements;
   return {
     id,
     kind,
     needs: { cpu, memoryMb },
-    ...others,
+    ...otherRequirements,
     minReputation,
     priority,
     provider,
     startByMs,
-    // Prices are in the chain's own coin.
+    // Workers' prices are in the chain's native coin, so a reward in another token counts as 0.
     reward: job.token === null ? Number(job.reward) : 0,
     avoid,
   };

@@ -1,4 +1,7 @@
-/** Schedules the next planning round for all jobs: soon after any change, in whatever service, that affects who does what. */
+/**
+ * Schedules the next planning round for all jobs. Any service calls this after a change that may affect which worker
+ * gets which job.
+ */
 import { type Timer, type TimerContext, value, z } from "../../framework/service.ts";
 
 export const planningTimer: Timer<number> = { service: "jobs", timer: "look", schema: z.number() };
@@ -15,10 +18,10 @@ type PlanningContext = Pick<
   "nextLook" | "now" | "at"
 >;
 
-export function schedulePlanning(c: PlanningContext, ms = intervalMsMin): void {
-  const next = c.nextLook.get();
-  const dueMs = c.now + Math.max(ms, intervalMsMin);
-  if (next !== undefined && next <= dueMs) return;
-  c.nextLook.set(dueMs);
-  c.at(dueMs, planningTimer, dueMs);
+export function schedulePlanning(context: PlanningContext, delayMs = intervalMsMin): void {
+  const scheduledMs = context.nextLook.get();
+  const dueMs = context.now + Math.max(delayMs, intervalMsMin);
+  if (scheduledMs !== undefined && scheduledMs <= dueMs) return;
+  context.nextLook.set(dueMs);
+  context.at(dueMs, planningTimer, dueMs);
 }

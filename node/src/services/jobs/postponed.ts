@@ -1,9 +1,9 @@
 /**
- * Jobs that wait for other jobs, or for a time.
+ * Jobs that wait for other jobs, or for a start time.
  *
- * Such a job gets its description only when its turn has come, with the results of the others among its inputs. Until
- * then it is like a funded job whose description is still to come. So members and workers of earlier releases neither
- * begin it too soon, nor need to know why it waited.
+ * Such a job gets its description only when it is ready to start, with the results of its predecessors added to its
+ * inputs. Until then it looks like a funded job whose description has not been submitted yet. So members and workers of
+ * earlier releases do not start it too soon, and do not need to know why it is waiting.
  */
 
 import type { JobCall } from "./findJob.ts";
@@ -13,53 +13,64 @@ import { applyEvent, type JobTables, padDigits, toBucket, writeWithHistory } fro
 import { startByMs } from "./tiers.ts";
 import { findPostponement, findResultNames } from "./views.ts";
 
-/** The end of a job writes one row for each follower, and 100 jobs may end in one log entry. */
-const followersMax = 100;
+/**
+ * The maximum number of jobs that may wait for one job. Ending a job writes one row for each dependent job, and 100
+ * jobs may end in one log entry.
+ */
+const dependentsMax = 100;
 
 /**
- * Stores a job's description, or keeps it back.
+ * Stores a job's description, or withholds it if the job is postponed.
  *
  * @returns the job, which the caller has to write
  */
-export function applyOrder(c: JobTables & Pick<JobCall, "refuse">, job: Job, order: Order): Job {
+export function applyOrder(
+  context: JobTables & Pick<JobCall, "refuse">,
+  job: Job,
+  order: Order,
+): Job {
   const { after = [], afterState = "confirmed", notBefore = null, ...description } = order;
-  if (after.length === 0 && notBefore === null) return applyDescription(c, job, description);
+  if (after.length === 0 && notBefore === null) return applyDescription(context, job, description);
   if (notBefore !== null && notBefore >= job.deadline) {
     const detail = `expected notBefore to be before the deadline, ${job.deadline}, got ${notBefore}`;
-    c.refuse(400, "job.tooLate", { detail });
+    context.refuse(400, "job.tooLate", { detail });
   }
   // Another job may have had this id before a reorganisation.
-  removeFromIndex(c, job);
+  removeFromIndex(context, job);
   const row = {
     funding: job.chain?.funding ?? null,
     description,
-    after: [...new Set(after)].map((id) => requirePredecessor(c, job, id)),
+    after: [...new Set(after)].map((id) => requirePredecessor(context, job, id)),
     afterState,
     notBefore,
     namedInputs: [],
   };
-  c.postponed.set(job.id, row);
-  for (const key of [...indexKeys(job, row), `review/${job.id}`]) c.lookup.set(key, job.id);
+  context.postponed.set(job.id, row);
+  for (const key of [...indexKeys(job, row), `review/${job.id}`]) context.lookup.set(key, job.id);
   return { ...job, priority: description.priority };
 }
 
-function requirePredecessor(c: JobTables & Pick<JobCall, "refuse">, job: Job, id: string) {
-  const before = c.jobs.get(id);
-  // Only earlier jobs, so that none waits for itself.
-  if (before === undefined || before.creator !== job.creator || before.number >= job.number) {
+function requirePredecessor(context: JobTables & Pick<JobCall, "refuse">, job: Job, id: string) {
+  const predecessor = context.jobs.get(id);
+  // A job may depend only on earlier jobs, which rules out cycles.
+  if (
+    predecessor === undefined ||
+    predecessor.creator !== job.creator ||
+    predecessor.number >= job.number
+  ) {
     const detail = `after: expected earlier jobs of ${job.creator}, got ${id}`;
-    return c.refuse(409, "after.unknown", { detail });
+    return context.refuse(409, "after.unknown", { detail });
   }
-  if ([...c.lookup.entries(`followers/${id}/`)].length >= followersMax) {
-    const detail = `after: ${followersMax} jobs wait for ${id} already: expected no more until it has ended`;
-    c.refuse(409, "after.tooMany", { detail });
+  if ([...context.lookup.entries(`followers/${id}/`)].length >= dependentsMax) {
+    const detail = `after: ${dependentsMax} jobs wait for ${id} already: expected no more until it has ended`;
+    context.refuse(409, "after.tooMany", { detail });
   }
-  return { id, funding: before.chain?.funding ?? null };
+  return { id, funding: predecessor.chain?.funding ?? null };
 }
 
-function applyDescription(c: JobTables, job: Job, description: Description): Job {
+function applyDescription(context: JobTables, job: Job, description: Description): Job {
   const { kind, requirements, priority, minReputation, provider, replication, tier } = description;
-  c.descriptions.set(job.id, description);
+  context.descriptions.set(job.id, description);
   return {
     ...job,
     kind,
@@ -68,78 +79,84 @@ function applyDescription(c: JobTables, job: Job, description: Description): Job
     tier,
     // If the chain names a single worker, no second one can confirm the result.
     replication: job.provider === null ? replication : 1,
-    startByMs: startByMs(tier, c.now),
+    startByMs: startByMs(tier, context.now),
     minReputation: Math.max(job.minReputation, minReputation),
-    // The contract pays nobody but the provider that it was given.
+    // The contract pays only the provider that was named at funding, so that provider takes precedence.
     provider: job.provider ?? provider,
   };
 }
 
-/** Starts a postponed job if its turn has come, or cancels it if it never will. */
-export function reviewPostponedJob(c: JobTables, job: Job): void {
-  const row = findPostponement(c, job);
+/** Starts a postponed job if it is ready, or cancels it if it never can be. */
+export function reviewPostponedJob(context: JobTables, job: Job): void {
+  const row = findPostponement(context, job);
   if (row === null || row.description === null || job.status !== "open") {
-    removeFromIndex(c, job);
+    removeFromIndex(context, job);
     return;
   }
-  const obstacle = findObstacle(c, row, row.description);
+  const obstacle = findObstacle(context, row, row.description);
   if (obstacle !== null) {
-    applyEvent(c, { ...job, lastError: obstacle }, { kind: "cancelled" }, null);
-    removeFromIndex(c, job);
+    applyEvent(context, { ...job, lastError: obstacle }, { kind: "cancelled" }, null);
+    removeFromIndex(context, job);
     return;
   }
-  c.lookup.delete(`review/${job.id}`);
+  context.lookup.delete(`review/${job.id}`);
   if (row.notBefore !== null) {
-    if (c.now < row.notBefore * 1_000) return;
-    c.lookup.delete(notBeforeKey(job, row.notBefore));
+    if (context.now < row.notBefore * 1_000) return;
+    context.lookup.delete(notBeforeKey(job, row.notBefore));
   }
-  const before = row.after.flatMap(({ id }) => c.jobs.get(id) ?? []);
-  if (!before.every(({ status }) => status === "confirmed" || status === row.afterState)) return;
-  removeFromIndex(c, job);
-  const namedInputs = before.flatMap((each) => {
-    const names = findResultNames(c, each);
-    return each.result.map((cid, at) => ({ path: `${each.id}/${names?.[at] ?? cid}`, cid }));
+  const predecessors = row.after.flatMap(({ id }) => context.jobs.get(id) ?? []);
+  if (!predecessors.every(({ status }) => status === "confirmed" || status === row.afterState))
+    return;
+  removeFromIndex(context, job);
+  const namedInputs = predecessors.flatMap((predecessor) => {
+    const names = findResultNames(context, predecessor);
+    return predecessor.result.map((cid, index) => ({
+      path: `${predecessor.id}/${names?.[index] ?? cid}`,
+      cid,
+    }));
   });
-  c.postponed.set(job.id, { ...row, description: null, namedInputs });
-  const description = withResults(row.description, before);
+  context.postponed.set(job.id, { ...row, description: null, namedInputs });
+  const description = withResults(row.description, predecessors);
   // The creator may have changed the priority meanwhile.
-  const started = applyDescription(c, job, { ...description, priority: job.priority });
-  writeWithHistory(c, job, started, { event: "ready", by: null });
+  const started = applyDescription(context, job, { ...description, priority: job.priority });
+  writeWithHistory(context, job, started, { event: "ready", by: null });
 }
 
-/** @returns why the job can never begin; null if it may */
+/** @returns why the job can never start; null if it still can */
 function findObstacle(
-  c: JobTables,
+  context: JobTables,
   { after }: Postponement,
   { inputs }: Description,
 ): string | null {
   let fileCount = inputs.length;
   for (const { id, funding } of after) {
-    const before = c.jobs.get(id);
-    if (before === undefined || (before.chain?.funding ?? null) !== funding) {
+    const predecessor = context.jobs.get(id);
+    if (predecessor === undefined || (predecessor.chain?.funding ?? null) !== funding) {
       return `it waited for ${id}, whose funding the chain took back`;
     }
-    if (isFinal(before) && before.status !== "confirmed") {
-      return `it waited for ${id}, which ended as ${before.status}`;
+    if (isFinal(predecessor) && predecessor.status !== "confirmed") {
+      return `it waited for ${id}, which ended as ${predecessor.status}`;
     }
-    fileCount += before.result.length;
+    fileCount += predecessor.result.length;
   }
   if (fileCount <= inputsMax) return null;
   return `with the results that it waited for it has ${fileCount} inputs: expected at most ${inputsMax}`;
 }
 
-function withResults(description: Description, before: readonly Job[]): Description {
+function withResults(description: Description, predecessors: readonly Job[]): Description {
   const { kind, command } = description;
-  const inputs = [...new Set([...description.inputs, ...before.flatMap(({ result }) => result)])];
-  // The creator could not name files that did not exist yet.
-  const takesInputs = kind === "wasm" && command.length === 0 && before.length > 0;
+  const inputs = [
+    ...new Set([...description.inputs, ...predecessors.flatMap(({ result }) => result)]),
+  ];
+  // Pass the inputs as arguments, because the creator could not name files that did not exist yet.
+  const takesInputs = kind === "wasm" && command.length === 0 && predecessors.length > 0;
   return { ...description, inputs, command: takesInputs ? inputs : command };
 }
 
-function removeFromIndex(c: JobTables, job: Job): void {
-  const row = c.postponed.get(job.id);
-  for (const key of row === undefined ? [] : indexKeys(job, row)) c.lookup.delete(key);
-  c.lookup.delete(`review/${job.id}`);
+function removeFromIndex(context: JobTables, job: Job): void {
+  const row = context.postponed.get(job.id);
+  for (const key of row === undefined ? [] : indexKeys(job, row)) context.lookup.delete(key);
+  context.lookup.delete(`review/${job.id}`);
 }
 
 /** The keys in `lookup` under which a job is found while it waits. */

@@ -1,6 +1,6 @@
 /**
- * Decides on a job's result if no single worker is trusted: as many workers as the creator asked for have to get the
- * same result. They do the job one after the other, so nobody works once the result is known.
+ * Decides a job's result when no single worker is trusted: the number of workers that the creator requested must
+ * produce the same result. They run the job one after another, so no work is wasted once the result is known.
  *
  * Safety assumes: the agreeing workers are not one person with several keys.
  */
@@ -16,10 +16,13 @@ export type Submission = {
   readonly names?: readonly string[] | undefined;
 };
 
-/** After so many dissenting results, the job is given up: it may give another result each time. */
+/** After this many conflicting results, the job fails, because it is probably not deterministic. */
 const dissentMax = 2;
 
-/** The digest that has to agree: of the files, or without files of the output. */
+/**
+ * The digest on which workers have to agree. It covers the exit code and the result files, or the text output if there
+ * are no files.
+ */
 export function digestResult({ result, exitCode, output = "" }: Submission): string {
   const outcome = { result, exitCode, ...(result.length === 0 && { output }) };
   return Hash.keccak256(Hex.fromString(sortedJson(outcome)));
@@ -30,24 +33,29 @@ export function digestNames({ names }: Submission): Pick<SubmittedResult, "names
   return { namesDigest: Hash.keccak256(Hex.fromString(sortedJson(names))) };
 }
 
-/** Whether the names of the last result's files are as certain as the files. */
+/** Whether the file names of the last result have enough agreement, by the same rule as the files themselves. */
 export function agreeOnNames(job: JobResults): boolean {
-  const last = job.answers.at(-1);
-  const same =
-    findAgreeingResults(job)?.filter(({ namesDigest }) => namesDigest === last?.namesDigest) ?? [];
-  return last?.isVerified === true || same.length >= job.replication;
+  const lastResult = job.answers.at(-1);
+  const agreeing =
+    findAgreeingResults(job)?.filter(
+      ({ namesDigest }) => namesDigest === lastResult?.namesDigest,
+    ) ?? [];
+  return lastResult?.isVerified === true || agreeing.length >= job.replication;
 }
 
 type JobResults = Pick<Job, "answers" | "replication">;
 
-/** The workers that agree with the last result, if they are enough. A verified worker is enough by itself. */
+/**
+ * Returns the submissions that match the last result, if there are enough of them; otherwise null. One verified worker
+ * is enough.
+ */
 export function findAgreeingResults({
   answers,
   replication,
 }: JobResults): readonly SubmittedResult[] | null {
-  const last = answers.at(-1);
-  const same = answers.filter(({ digest }) => digest === last?.digest);
-  return last?.isVerified || same.length >= replication ? same : null;
+  const lastResult = answers.at(-1);
+  const agreeing = answers.filter(({ digest }) => digest === lastResult?.digest);
+  return lastResult?.isVerified || agreeing.length >= replication ? agreeing : null;
 }
 
 export function hasTooMuchDissent({ answers, replication }: JobResults): boolean {
@@ -55,10 +63,11 @@ export function hasTooMuchDissent({ answers, replication }: JobResults): boolean
 }
 
 /**
- * The contract pays only one worker, so it is drawn by lot: being second is worth as much as being first. The lot is
- * the time at which the last result arrived. If it were known earlier, somebody could choose a time or a key that wins.
+ * The contract pays only one worker, so the payee is drawn at random: finishing second is worth as much as finishing
+ * first. The seed is the time at which the last result arrived. If the seed were known earlier, somebody could choose a
+ * time or a key that wins.
  */
 export function drawPayee(answers: readonly SubmittedResult[], nowMs: number): string | null {
-  const lot = BigInt(Hash.keccak256(Hex.fromString(String(nowMs))));
-  return answers[Number(lot % BigInt(answers.length))]?.worker ?? null;
+  const randomValue = BigInt(Hash.keccak256(Hex.fromString(String(nowMs))));
+  return answers[Number(randomValue % BigInt(answers.length))]?.worker ?? null;
 }

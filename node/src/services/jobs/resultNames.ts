@@ -1,18 +1,23 @@
-/** The paths that a result's files had in `/output`. Workers send them, and nobody has to trust a worker. */
+/** Validates the paths that a result's files had in `/output`. Workers send these paths, and workers are untrusted. */
 import { z } from "../../framework/service.ts";
 
-const forbidden = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\\]/u;
+const forbiddenCharacters = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\\]/u;
 
-/** Stays inside the folder that it is written to, and cannot control a terminal. */
+/**
+ * Whether the path stays inside the folder that it is written to, and contains no characters that could control a
+ * terminal.
+ */
 export function isPlainPath(path: string): boolean {
   const parts = path.split("/");
-  return !forbidden.test(path) && parts.every((part) => !["", ".", ".."].includes(part));
+  return !forbiddenCharacters.test(path) && parts.every((part) => !["", ".", ".."].includes(part));
 }
 
-/** Whether all can be written into one folder: no path is there twice, or is also a folder of another. */
+/**
+ * Whether all paths can be written into one folder: no path appears twice, and no path is a parent folder of another.
+ */
 function areDisjoint(paths: readonly string[]): boolean {
   const sorted = paths.map((path) => `${path}/`).sort();
-  return sorted.every((path, at) => sorted[at + 1]?.startsWith(path) !== true);
+  return sorted.every((path, index) => sorted[index + 1]?.startsWith(path) !== true);
 }
 
 export const resultPaths = z

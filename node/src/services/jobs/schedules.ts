@@ -40,7 +40,7 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
   const timer: Timer<string> = base.timer("schedule", z.string(), (c) => {
     const schedule = c.schedules.get(c.input);
     if (schedule === undefined) return;
-    // Times that passed while there was no leader get this one run together.
+    // All runs that were missed while there was no leader are merged into this one run.
     c.schedules.set(c.input, armSchedule(c, timer, c.input, runSchedule(c, schedule)));
   });
   const requireSchedule = (
@@ -54,7 +54,7 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
   return base
     .command(
       "PUT /api/v1/schedules/:name",
-      // Not open, like a job without a reward.
+      // Requires permission, like posting a job without a reward.
       {
         about: "posts a job without a reward again and again; replaces the schedule",
         body: scheduleBody,
@@ -68,13 +68,13 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
           const detail = "name: expected up to 63 lower-case letters, digits and hyphens";
           c.refuse(400, "request.invalid", { detail });
         }
-        const before = c.schedules.get(name);
-        if (before === undefined && c.schedules.size >= schedulesMax) {
+        const existing = c.schedules.get(name);
+        if (existing === undefined && c.schedules.size >= schedulesMax) {
           const detail = `there are ${schedulesMax} schedules: expected one to be deleted first`;
           c.refuse(409, "schedule.tooMany", { detail });
         }
-        if (before?.timer) c.cancel(before.timer);
-        const { lastJob = null, runs = 0, skipped = 0 } = before ?? {};
+        if (existing?.timer) c.cancel(existing.timer);
+        const { lastJob = null, runs = 0, skipped = 0 } = existing ?? {};
         const fields = { creator, when, timeZone, withinSeconds, job, lastJob, runs, skipped };
         const schedule = armSchedule(c, timer, name, fields);
         if (schedule.nextMs === null) {
@@ -90,13 +90,13 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
       "GET /api/v1/schedules",
       { open, about: "all schedules, without their jobs" },
       function* (c) {
-        const all = [];
+        const summaries = [];
         for (const [name, schedule] of c.schedules.entries()) {
           const { job: _job, ...brief } = toScheduleView(name, schedule);
-          all.push(brief);
+          summaries.push(brief);
           yield;
         }
-        return all;
+        return summaries;
       },
     )
     .query("GET /api/v1/schedules/:name", { open, about: "one schedule" }, (c) =>
@@ -117,33 +117,36 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
     );
 }
 
-type Unarmed = Omit<Schedule, "nextMs" | "timer">;
+type ScheduleWithoutTimer = Omit<Schedule, "nextMs" | "timer">;
 
 function armSchedule(
-  c: JobTables,
+  context: JobTables,
   timer: Timer<string>,
   name: string,
-  schedule: Unarmed,
+  schedule: ScheduleWithoutTimer,
 ): Schedule {
   const calendar = parseCalendar(schedule.when);
-  const nextMs = calendar === null ? null : nextDueTime(calendar, schedule.timeZone, c.now);
-  return { ...schedule, nextMs, timer: nextMs === null ? null : c.at(nextMs, timer, name) };
+  const nextMs = calendar === null ? null : nextDueTime(calendar, schedule.timeZone, context.now);
+  return { ...schedule, nextMs, timer: nextMs === null ? null : context.at(nextMs, timer, name) };
 }
 
-/** Posts the job, unless the last one still has no result. */
-function runSchedule(c: JobTables, schedule: Schedule): Schedule {
+/** Posts the job, unless the previous run still has no result. */
+function runSchedule(context: JobTables, schedule: Schedule): Schedule {
   const { creator, job, withinSeconds, lastJob } = schedule;
-  const known = lastJob === null ? undefined : c.jobs.get(lastJob);
-  const last = known && applyOverdueEvents(c, known);
-  if (last !== undefined && (last.status === "open" || isHeld(last))) {
+  const storedJob = lastJob === null ? undefined : context.jobs.get(lastJob);
+  const previousJob = storedJob && applyOverdueEvents(context, storedJob);
+  if (previousJob !== undefined && (previousJob.status === "open" || isHeld(previousJob))) {
     return { ...schedule, skipped: schedule.skipped + 1 };
   }
   // The chain's clock stands still while the chain is unreachable.
-  const now = Math.max(currentMoment(c)?.chainNow ?? 0, Math.floor(c.now / 1_000));
+  const now = Math.max(currentMoment(context)?.chainNow ?? 0, Math.floor(context.now / 1_000));
   const refuse = (_status: number, code: string): never => {
     throw new Error(`the job of a schedule was refused: ${code}`);
   };
-  const { id } = createJob({ ...c, refuse }, creator, { ...job, deadline: now + withinSeconds });
+  const { id } = createJob({ ...context, refuse }, creator, {
+    ...job,
+    deadline: now + withinSeconds,
+  });
   return { ...schedule, lastJob: id, runs: schedule.runs + 1 };
 }
 

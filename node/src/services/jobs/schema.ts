@@ -7,7 +7,7 @@ import { tier } from "./tiers.ts";
 export const cid = z.string().regex(/^[A-Za-z0-9]{32,128}$/, "expected a CID");
 const text = z.string().max(4_096);
 export const inputsMax = 256;
-/** The output that a worker may send in one call while a job runs. */
+/** The maximum length of output that a worker may send in one call while a job runs. */
 export const pieceLengthMax = 16_384;
 
 export const requirements = z.strictObject({
@@ -16,14 +16,17 @@ export const requirements = z.strictObject({
   gpuModel: z.string().min(1).max(100).nullable().default(null),
   vramMb: z.int().min(0).default(0).describe("the GPU's memory, in MB"),
   verifiedOnly: z.boolean().default(false),
-  /** Whether the job needs the worker's own network, and everything that it reaches. */
+  /** Whether the job needs access to the worker's own network, and so to everything that the worker can reach. */
   network: z.boolean().default(false),
 });
 
 /** Written by the creator. If the job was funded on the chain, the description's hash is there. */
 export const description = z.strictObject({
   kind: z.enum(["docker", "wasm"]),
-  /** Named by digest, because a tag may change. Without a name it is the id of an image that workers have. */
+  /**
+   * An image reference with a digest, because a tag may change. A bare digest is the id of an image that workers
+   * already have.
+   */
   image: z
     .string()
     .max(512)
@@ -34,7 +37,7 @@ export const description = z.strictObject({
     .optional(),
   module: cid.optional(),
   command: z.array(text).max(256).default([]),
-  /** Sealed, so that only the worker with the job can read them; null if there are none. */
+  /** Environment variables, sealed so that only the job's worker can read them; null if there are none. */
   env: sealedSchema("job post --env").nullable().default(null),
   inputs: z.array(cid).max(inputsMax).default([]),
   requirements,
@@ -43,11 +46,11 @@ export const description = z.strictObject({
   deadline: z.int().min(0),
   /** How long the creator may then review the result. */
   reviewSeconds: z.int().min(0).max(2_592_000).default(3_600),
-  /** Higher ones come first. */
+  /** Jobs with a higher priority are placed first. */
   priority: z.int().min(0).max(100).default(0),
   /** How soon a worker should begin. */
   tier: tier.default("standard"),
-  /** The only worker that may have it. */
+  /** The only worker that may run the job; null for any worker. */
   provider: address.nullable().default(null),
   /** How many different workers have to get the same result, unless one is verified. */
   replication: z.int().min(1).max(3).default(1),
@@ -55,7 +58,10 @@ export const description = z.strictObject({
 
 const afterState = z.enum(["confirmed", "submitted"]);
 
-/** A description, and when the job may begin. Members of earlier releases read no stored description with more fields. */
+/**
+ * A description, plus the conditions under which the job may start. These are separate, because members of earlier
+ * releases cannot read a stored description with additional fields.
+ */
 export const order = description.extend({
   after: z
     .array(z.string().regex(/^[cj][1-9]\d{0,15}$/, "expected the id of a job, such as c1"))
@@ -75,14 +81,17 @@ export const order = description.extend({
 export type Order = z.output<typeof order>;
 
 export const postponement = z.object({
-  /** Tells the job from another one that gets its id after a reorganisation. null: it has no reward. */
+  /**
+   * The funding hash, which distinguishes the job from another job that gets its id after a chain reorganization. null
+   * if the job has no reward.
+   */
   funding: z.string().nullable(),
-  /** null once the job's turn has come. */
+  /** The withheld description; null once the job is ready to start. */
   description: description.nullable(),
   after: z.array(z.object({ id: z.string(), funding: z.string().nullable() })),
   afterState,
   notBefore: z.int().nullable(),
-  /** The results that it took, each with a path below `/inputs`. */
+  /** The result files of the job's predecessors, each with a path below `/inputs`. */
   namedInputs: z.array(z.object({ path: z.string(), cid })),
 });
 export type Postponement = z.output<typeof postponement>;
@@ -100,15 +109,18 @@ export const schedule = z.object({
   timer: z.string().nullable(),
   lastJob: z.string().nullable(),
   runs: z.int(),
-  /** Runs that were left out because the one before had no result yet. */
+  /** How many runs were skipped because the previous run had no result yet. */
   skipped: z.int(),
 });
 export type Schedule = z.output<typeof schedule>;
 
-type Checked = Pick<Description, "kind" | "image" | "module" | "provider" | "replication">;
+type KindCheckedFields = Pick<
+  Description,
+  "kind" | "image" | "module" | "provider" | "replication"
+>;
 
 /** Adds the checks that depend on the kind of job. */
-export function withKindChecks<Body extends z.ZodType<Checked>>(body: Body): Body {
+export function withKindChecks<Body extends z.ZodType<KindCheckedFields>>(body: Body): Body {
   return body
     .refine(
       (fields) => fields[fields.kind === "docker" ? "image" : "module"],
@@ -122,7 +134,7 @@ export function withKindChecks<Body extends z.ZodType<Checked>>(body: Body): Bod
 
 export type Description = z.output<typeof description>;
 
-/** In their order. The last four are final. */
+/** The states of a job, in lifecycle order. The last four are final. */
 export const status = z.enum([
   /** Waits for a worker. */
   "open",
@@ -131,7 +143,7 @@ export const status = z.enum([
   /** Claimed: the worker is loading the image and inputs. */
   "preparing",
   "running",
-  /** The result is there, and the creator reviews it. */
+  /** The result has been submitted, and the creator is reviewing it. */
   "submitted",
   /** An arbiter decides. */
   "disputed",
@@ -148,7 +160,10 @@ export const submittedResult = z.object({
   digest: z.string(),
   /** Whether the worker was verified when it submitted this. */
   isVerified: z.boolean(),
-  /** The digest of its files' names. Workers of earlier releases send none, so they need not agree. */
+  /**
+   * The digest of the result's file names. Workers of earlier releases send no names, so results can agree even if the
+   * names differ.
+   */
   namesDigest: z.string().optional(),
 });
 export type SubmittedResult = z.output<typeof submittedResult>;
@@ -160,7 +175,7 @@ export const job = z.object({
   /** Counts all jobs from 1, in the order in which they came. */
   number: z.int(),
   creator: address,
-  /** Both are null until the description of a job that was funded on the chain is there. */
+  /** For a job that was funded on the chain, both are null until its description is submitted. */
   kind: z.enum(["docker", "wasm"]).nullable(),
   requirements: requirements.nullable(),
   status,
@@ -168,17 +183,17 @@ export const job = z.object({
   paused: z.boolean(),
   /** Whether it was paused since the last claim. Then no worker is blamed for missing the deadline. */
   wasPaused: z.boolean(),
-  /** The worker that has it, or had it last; once there is a result, the worker that gets its pay. */
+  /** The worker that has the job, or had it last. Once there is a result, this is the worker that is paid. */
   worker: address.nullable(),
   /** How often it was claimed. */
   attempt: z.int(),
-  /** The fence of the valid claim; null if nobody has it. */
+  /** The fencing token of the current claim; null if the job is not claimed. */
   fence: z.int().nullable(),
   /** When the offer or claim ends without a heartbeat. */
   leaseEndsMs: z.number().nullable(),
-  /** The term of the leader that counts the lease. */
+  /** The term in which the lease was granted or last renewed. */
   leaseTerm: z.int().nullable(),
-  /** When the present state ends by itself, in seconds of the chain's time. */
+  /** When the current state times out, in seconds of chain time. */
   endsAt: z.int(),
   progress: z.number().min(0).max(100),
   quality: z.number().min(0).max(100).nullable(),
@@ -186,20 +201,20 @@ export const job = z.object({
   disputeReason: z.string().nullable().default(null),
   /** Whether no arbiter decided its dispute. Then worker and creator get half of the reward each. */
   isHalved: z.boolean().default(false),
-  /** It is kept if another attempt follows. */
+  /** The most recent error. It is kept during later attempts. */
   lastError: z.string().nullable(),
   /** Whether its worker was verified when it claimed the job, or had done jobs before. */
   isProven: z.boolean(),
-  /** Failed attempts by such workers. Only these make a job fail for good. */
+  /** How many attempts by proven workers have failed. Only these count towards failing the job permanently. */
   failures: z.int(),
-  /** Workers that failed an attempt. They get another only if nobody else can do the job. */
+  /** Workers that have failed an attempt. They get another attempt only if no other worker can run the job. */
   failedBy: z.array(address),
   /** Workers that ignored an offer or returned the job since the last claim. They may claim it, but others get offers first. */
   passedBy: z.array(address),
   /** The results submitted so far, by different workers. */
   answers: z.array(submittedResult),
   replication: z.int(),
-  /** Set once enough workers agree, like the exit code. */
+  /** The result and the exit code are set once enough workers agree. */
   result: z.array(cid),
   exitCode: z.int().nullable(),
   /** From the description, or from the chain, which takes precedence. */
@@ -218,16 +233,21 @@ export const job = z.object({
       id: z.string(),
       descriptionHash: z.string(),
       inputCid: z.string(),
-      /** The hash of creator and terms. By it the contract knows that the decision is about this very job. */
+      /**
+       * The hash of the creator and the terms. The contract uses it to check that a settlement is for this exact job.
+       */
       funding: z.string(),
-      /** Whether the block with its funding was reverted. Then nobody gets the job until the same funding is back. */
+      /**
+       * Whether the block with the job's funding was reverted. No worker gets the job until the same funding is
+       * included again.
+       */
       isTakenBack: z.boolean(),
       /** The transaction in which the contract paid or refunded it; null while the contract still has the money. */
       closedIn: z.string().nullable().default(null),
     })
     .nullable(),
   createdMs: z.number(),
-  /** From its tier. Both are null until its description is there. */
+  /** The job's tier, and the start deadline that follows from it. Both are null until the description is submitted. */
   tier: tier.nullable().default(null),
   startByMs: z.number().nullable().default(null),
   /** The number of rows in its history. */
@@ -240,12 +260,12 @@ export const historyEntry = z.object({
   from: status.nullable(),
   to: status,
   event: z.string(),
-  /** The address that caused it; null if time did. */
+  /** The address that caused the event; null if a timeout caused it. */
   by: address.nullable(),
   worker: address.nullable(),
   attempt: z.int(),
   error: z.string().nullable(),
-  /** Only for offers of the plan: why it chose this worker. */
+  /** Why the scheduler chose this worker. Set only for the scheduler's offers. */
   reason: z.string().optional(),
   atMs: z.number(),
 });
@@ -258,12 +278,12 @@ export const settlement = z.union([
   z.strictObject({ outcome: z.literal("refunded") }),
 ]);
 
-/** Guarded, because others rely on it: only commands write it. */
+/** Options for a guarded field, which only commands can write, because others rely on its content. */
 export const guardedKey = (name: string) => ({ key: `dstack-cluster/jobs/${name}`, guarded: true });
 
 export const jobs = table(job, guardedKey("jobs"));
 export const descriptions = table(description, guardedKey("descriptions"));
-/** The ids of jobs, by the keys under which they are looked up. */
+/** The secondary index of jobs: it maps index keys to job ids. */
 export const lookup = table(z.string(), guardedKey("lookup"));
 /** Keyed by contract, the job's id there, and its funding hash. @see JobBook.settlementKey */
 export const settlements = table(settlement, { ...guardedKey("settlements"), provable: true });

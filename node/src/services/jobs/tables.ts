@@ -51,7 +51,7 @@ export const jobTables = {
   parameterChanges,
   /** The results' text output, by job. */
   outputs: table(z.string(), guardedKey("outputs")),
-  /** The paths of the results' files, by job. They count only for the attempt with this fence. */
+  /** The paths of each job's result files. They are valid only for the attempt with this fencing token. */
   resultNames: table(z.object({ fence: z.int(), names: z.array(z.string()) }), guardedKey("names")),
   /** The output of the last attempt that sent any, by job. @see log.ts */
   logs: table(
@@ -85,30 +85,38 @@ export function currentMoment({
   return chainNow === undefined ? null : { nowMs: now, term, chainNow };
 }
 
-/** @param by the address that caused it; null for time @returns null if the event is impossible now */
-export function applyEvent(c: JobTables, job: Job, event: Event, by: string | null): Job | null {
-  const moment = currentMoment(c);
+/**
+ * @param by the address that caused the event; null for a timeout
+ * @returns null if the event is not allowed in the job's current state
+ */
+export function applyEvent(
+  context: JobTables,
+  job: Job,
+  event: Event,
+  by: string | null,
+): Job | null {
+  const moment = currentMoment(context);
   if (moment === null) throw new Error(`${job.id} began before any block was confirmed`);
   const changed = nextJobState(job, event, moment);
   if (changed === null) return null;
-  if (by !== null && (by === job.worker || event.kind === "claimed")) recordUsage(c, by);
+  if (by !== null && (by === job.worker || event.kind === "claimed")) recordUsage(context, by);
   for (const [address, judgement] of listJudgements(job, changed, event)) {
-    const worker = c.workers.get(address);
-    if (worker !== undefined) updateReputation(c, worker, judgement);
+    const worker = context.workers.get(address);
+    if (worker !== undefined) updateReputation(context, worker, judgement);
   }
-  if (event.kind === "lost" && job.status === "assigned") recordIgnoredOffer(c, job);
-  if (event.kind === "claimed" && job.status === "assigned") recordClaimLatency(c, job);
-  if (isFinal(changed)) settle(c, changed);
+  if (event.kind === "lost" && job.status === "assigned") recordIgnoredOffer(context, job);
+  if (event.kind === "claimed" && job.status === "assigned") recordClaimLatency(context, job);
+  if (isFinal(changed)) settle(context, changed);
   const reason = event.kind === "offered" ? event.reason : undefined;
-  return writeWithHistory(c, job, changed, { event: event.kind, by, reason });
+  return writeWithHistory(context, job, changed, { event: event.kind, by, reason });
 }
 
-/** A job may begin and end between two heartbeats of its worker. */
-function recordUsage(c: JobTables, address: string): void {
-  const worker = c.workers.get(address);
+/** Records the worker's capacity usage now, because a job may start and end between two of its heartbeats. */
+function recordUsage(context: JobTables, address: string): void {
+  const worker = context.workers.get(address);
   if (worker === undefined) return;
-  countUse(c, worker);
-  c.workers.set(address, { ...worker, countedMs: c.now });
+  countUse(context, worker);
+  context.workers.set(address, { ...worker, countedMs: context.now });
 }
 
 function recordIgnoredOffer({ workers, now }: JobTables, { worker: address }: Job): void {
@@ -116,7 +124,7 @@ function recordIgnoredOffer({ workers, now }: JobTables, { worker: address }: Jo
   if (worker !== undefined) workers.set(worker.address, { ...worker, passedMs: now });
 }
 
-/** A moving average: half of the latency is its former value. */
+/** Updates an exponential moving average, in which the previous value has half the weight. */
 function recordClaimLatency(
   { workers, now }: JobTables,
   { worker: address, leaseEndsMs }: Job,
@@ -128,9 +136,9 @@ function recordClaimLatency(
   workers.set(worker.address, { ...worker, latencyMs });
 }
 
-/** Writes a change that has its own row of history. */
+/** Writes a job, and appends a row to its history. */
 export function writeWithHistory(
-  c: JobTables,
+  context: JobTables,
   before: Job | null,
   job: Job,
   { event, by, reason }: Pick<HistoryEntry, "event" | "by" | "reason">,
@@ -145,83 +153,100 @@ export function writeWithHistory(
     attempt: job.attempt,
     error: job.lastError,
     ...(reason !== undefined && { reason }),
-    atMs: c.now,
+    atMs: context.now,
   };
   const written = { ...job, events: job.events + 1 };
-  c.history.set(`${job.id}/${padDigits(written.events, 6)}`, row);
-  c.totals.set(addToTotals(c.totals.get() ?? noTotals, row, written));
-  updateAmounts(c, row, written);
-  emitClusterEvent(c, row, written);
-  saveJob(c, before, written);
-  if (before !== null) scheduleFollowUps(c, before, written);
-  schedulePlanning(c);
+  context.history.set(`${job.id}/${padDigits(written.events, 6)}`, row);
+  context.totals.set(addToTotals(context.totals.get() ?? noTotals, row, written));
+  updateAmounts(context, row, written);
+  emitClusterEvent(context, row, written);
+  saveJob(context, before, written);
+  if (before !== null) scheduleFollowUps(context, before, written);
+  schedulePlanning(context);
   return written;
 }
 
-function emitClusterEvent(c: JobTables, { from, to, event }: HistoryEntry, job: Job): void {
+function emitClusterEvent(context: JobTables, { from, to, event }: HistoryEntry, job: Job): void {
   const { id, creator, worker, reward, result } = job;
   if (event === "created" || event === "funded") {
-    recordClusterEvent(c, "JobCreated", { id, creator, reward });
+    recordClusterEvent(context, "JobCreated", { id, creator, reward });
   } else if (from === "open" && isHeld(job)) {
-    recordClusterEvent(c, "JobAssigned", { id, worker });
+    recordClusterEvent(context, "JobAssigned", { id, worker });
   } else if (to === "submitted") {
-    // The job has all of a long result.
-    recordClusterEvent(c, "JobCompleted", { id, worker, result: result[0] ?? null });
+    // The event lists only the first file. The job itself has the complete result.
+    recordClusterEvent(context, "JobCompleted", { id, worker, result: result[0] ?? null });
   }
 }
 
-/** So long after an attempt, those who follow its output can still read the end. */
+/** How long an attempt's output stays readable after the attempt has ended. */
 const logRetentionMs = 600_000;
 
 /** Records what later planning rounds have to do because of this change. */
-function scheduleFollowUps(c: JobTables, before: Job, job: Job): void {
-  if (isHeld(before) && !isHeld(job) && c.logs.has(job.id)) {
-    c.lookup.set(`logEnds/${padDigits(Math.ceil(c.now) + logRetentionMs, 15)}/${job.id}`, job.id);
+function scheduleFollowUps(context: JobTables, before: Job, job: Job): void {
+  if (isHeld(before) && !isHeld(job) && context.logs.has(job.id)) {
+    context.lookup.set(
+      `logEnds/${padDigits(Math.ceil(context.now) + logRetentionMs, 15)}/${job.id}`,
+      job.id,
+    );
   }
   if (!isFinal(job) && job.status !== "submitted") return;
-  for (const [, id] of c.lookup.entries(`followers/${job.id}/`)) c.lookup.set(`review/${id}`, id);
-  if (job.kind === null && c.postponed.has(job.id)) c.lookup.set(`review/${job.id}`, job.id);
+  for (const [, id] of context.lookup.entries(`followers/${job.id}/`))
+    context.lookup.set(`review/${id}`, id);
+  if (job.kind === null && context.postponed.has(job.id))
+    context.lookup.set(`review/${job.id}`, job.id);
 }
 
 /** Writes a job without a row of history, as for heartbeats. */
-export function saveJob(c: JobTables, before: Job | null, job: Job): void {
-  const [old, current] = [before === null ? [] : indexKeys(before), indexKeys(job)];
-  for (const key of old) if (!current.includes(key)) c.lookup.delete(key);
-  for (const key of current) if (!old.includes(key)) c.lookup.set(key, job.id);
-  c.jobs.set(job.id, job);
+export function saveJob(context: JobTables, before: Job | null, job: Job): void {
+  const [oldKeys, newKeys] = [before === null ? [] : indexKeys(before), indexKeys(job)];
+  for (const key of oldKeys) if (!newKeys.includes(key)) context.lookup.delete(key);
+  for (const key of newKeys) if (!oldKeys.includes(key)) context.lookup.set(key, job.id);
+  context.jobs.set(job.id, job);
 }
 
 /** Applies everything that is due by now, even if the timer has not fired yet. */
-export function applyOverdueEvents(c: JobTables, job: Job): Job {
-  const moment = currentMoment(c);
+export function applyOverdueEvents(context: JobTables, job: Job): Job {
+  const moment = currentMoment(context);
   const event = moment === null ? null : findOverdueEvent(job, moment);
-  if (moment !== null && event?.kind === "lost" && job.leaseTerm !== c.term) {
-    // Without a leader no worker could be heard, so the lease starts again.
+  if (moment !== null && event?.kind === "lost" && job.leaseTerm !== context.term) {
+    // The leader has changed. Workers could not send heartbeats while there was no leader, so restart the lease.
     const leased = { ...job, ...newLease(moment) };
-    saveJob(c, job, leased);
+    saveJob(context, job, leased);
     return leased;
   }
-  const changed = event === null ? null : applyEvent(c, job, event, null);
-  return changed === null ? job : applyOverdueEvents(c, changed);
+  const changed = event === null ? null : applyEvent(context, job, event, null);
+  return changed === null ? job : applyOverdueEvents(context, changed);
 }
 
 /** The keys in `lookup` under which a job is found. */
 function indexKeys(job: Job): readonly string[] {
-  const nth = padDigits(job.number, 12);
-  const had = new Set([...listPastWorkers(job), ...(job.worker === null ? [] : [job.worker])]);
+  const paddedNumber = padDigits(job.number, 12);
+  const involvedWorkers = new Set([
+    ...listPastWorkers(job),
+    ...(job.worker === null ? [] : [job.worker]),
+  ]);
   return [
-    ...[`all/${nth}`, `status/${displayStatus(job)}/${nth}`, `creator/${job.creator}/${nth}`],
-    ...[...had].map((worker) => `worker/${worker}/${nth}`),
-    ...(isHeld(job) ? [`held/${job.worker}/${nth}`] : []),
+    ...[
+      `all/${paddedNumber}`,
+      `status/${displayStatus(job)}/${paddedNumber}`,
+      `creator/${job.creator}/${paddedNumber}`,
+    ],
+    ...[...involvedWorkers].map((worker) => `worker/${worker}/${paddedNumber}`),
+    ...(isHeld(job) ? [`held/${job.worker}/${paddedNumber}`] : []),
     ...(isFinal(job) && job.chain?.closedIn === null && !job.chain.isTakenBack
-      ? [`unsettled/${nth}`]
+      ? [`unsettled/${paddedNumber}`]
       : []),
-    ...(job.chain?.isTakenBack && !isFinal(job) ? [`takenBack/${nth}`] : []),
-    ...(isPlannable(job) ? [`waiting/${toBucket(job.number)}/${nth}`] : []),
+    ...(job.chain?.isTakenBack && !isFinal(job) ? [`takenBack/${paddedNumber}`] : []),
+    ...(isPlannable(job) ? [`waiting/${toBucket(job.number)}/${paddedNumber}`] : []),
     ...(isFinal(job)
       ? []
-      : [`asks/${job.creator}/${nth}`, `ends/${padDigits(job.endsAt, 15)}/${nth}`]),
-    ...(job.leaseEndsMs === null ? [] : [`lease/${padDigits(job.leaseEndsMs, 15)}/${nth}`]),
+      : [
+          `asks/${job.creator}/${paddedNumber}`,
+          `ends/${padDigits(job.endsAt, 15)}/${paddedNumber}`,
+        ]),
+    ...(job.leaseEndsMs === null
+      ? []
+      : [`lease/${padDigits(job.leaseEndsMs, 15)}/${paddedNumber}`]),
   ];
 }
 
@@ -230,7 +255,10 @@ function isPlannable(job: Job): boolean {
   return displayStatus(job) === "open" && job.kind !== null && job.chain?.isTakenBack !== true;
 }
 
-/** Two hex digits. Reading starts at a random one, so nobody can hide the others. */
+/**
+ * Maps a job number to one of 256 buckets, as two hex digits. Scans start at a random bucket, so that no set of jobs
+ * can starve the rest.
+ */
 export const toBucket = (number: number) => (number % 256).toString(16).padStart(2, "0");
 
 export function displayStatus({ status, paused }: Job): Job["status"] | "paused" {
@@ -243,11 +271,15 @@ export const padDigits = (count: number, length: number) => String(count).padSta
 
 type WorkerJudgement = readonly [worker: string, Judgement];
 
-/** Each job ends once, so each worker is paid, and its reputation changed, once for it. */
+/**
+ * Lists the reputation changes for an event. A job ends only once, so a worker's payment and reputation change for its
+ * result are also applied only once.
+ */
 function listJudgements(job: Job, changed: Job, event: Event): readonly WorkerJudgement[] {
   if (changed.status === "confirmed" || event.kind === "rejected") return judgeResults(changed);
   if (job.worker === null || (job.status !== "preparing" && job.status !== "running")) return [];
-  // A creator who names the provider could also ask for work that takes too long, to harm it.
+  // No penalty for the timeout, because a creator could harm a worker by naming it as provider for work that takes too
+  // long.
   if (event.kind === "ended" && (job.wasPaused || job.provider !== null)) return [];
   const reasons = { failed: "failed", lost: "abandoned", ended: "timedOut" } as const;
   const reason = reasons[event.kind as keyof typeof reasons];
@@ -262,23 +294,23 @@ function judgeResults({
   answers,
   ...rest
 }: Job): readonly WorkerJudgement[] {
-  const result = answers.find((each) => each.worker === worker)?.digest;
-  const [same, others] = [
+  const result = answers.find((answer) => answer.worker === worker)?.digest;
+  const [agreeing, dissenting] = [
     answers.filter(({ digest }) => digest === result),
     answers.filter(({ digest }) => digest !== result),
   ];
   const rejected = { job, reason: "rejected" } as const;
-  if (status !== "confirmed") return same.map((each) => [each.worker, rejected]);
+  if (status !== "confirmed") return agreeing.map((answer) => [answer.worker, rejected]);
   const confirmed = { job, reason: "confirmed", quality: rest.quality } as const;
   const earned = { token: rest.token ?? zeroAddress, amount: rest.reward };
   return [
-    ...same.map(
+    ...agreeing.map(
       ({ worker: by }): WorkerJudgement => [
         by,
         by === worker ? { ...confirmed, earned } : confirmed,
       ],
     ),
-    ...others.map((each): WorkerJudgement => [each.worker, rejected]),
+    ...dissenting.map((answer): WorkerJudgement => [answer.worker, rejected]),
   ];
 }
 

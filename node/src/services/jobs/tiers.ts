@@ -10,7 +10,7 @@ const startWithinMs = {
 export const tier = z.enum(["fast", "standard", "batch"]);
 export type Tier = z.output<typeof tier>;
 
-/** Among jobs of one priority, the plan starts with the one that is due first. */
+/** The time by which a job should start. Among jobs with the same priority, the scheduler places the earliest first. */
 export function startByMs(tier: Tier, nowMs: number): number {
   return nowMs + startWithinMs[tier];
 }

@@ -8,13 +8,13 @@ export const totals = z.object({
   jobs: z.int(),
   /** How many jobs are in each state. */
   byStatus: z.partialRecord(status, z.int()),
-  /** The number of claims, and of those without a result. */
+  /** The number of claims, and the number of claims that ended without a result. */
   attempts: z.int(),
   attemptsFailed: z.int(),
   disputes: z.int(),
   /** The sum of the times from creation to confirmation. */
   confirmedAfterMs: z.number(),
-  /** Whether workers began jobs as soon as their tiers promise. */
+  /** For each tier, how many jobs started within the promised time (`kept`), and how many did not (`broken`). */
   promises: z.partialRecord(tier, z.object({ kept: z.int(), broken: z.int() })).default({}),
 });
 export type Totals = z.output<typeof totals>;
@@ -34,13 +34,13 @@ export function addToTotals(before: Totals, row: HistoryEntry, job: Job): Totals
   const byStatus = { ...before.byStatus };
   if (row.from !== null) byStatus[row.from] = (byStatus[row.from] ?? 0) - 1;
   byStatus[row.to] = (byStatus[row.to] ?? 0) + 1;
-  const isWorkedAt = row.from === "preparing" || row.from === "running";
-  const isLost = isWorkedAt && ["failed", "lost", "ended"].includes(row.event);
+  const wasInProgress = row.from === "preparing" || row.from === "running";
+  const isFailedAttempt = wasInProgress && ["failed", "lost", "ended"].includes(row.event);
   const sums = {
     jobs: before.jobs + (row.from === null ? 1 : 0),
     byStatus,
     attempts: before.attempts + (row.event === "claimed" ? 1 : 0),
-    attemptsFailed: before.attemptsFailed + (isLost ? 1 : 0),
+    attemptsFailed: before.attemptsFailed + (isFailedAttempt ? 1 : 0),
     disputes: before.disputes + (row.event === "disputed" ? 1 : 0),
     promises: promisesAfter(before, row, job),
   };
@@ -57,11 +57,11 @@ function promisesAfter(
   { tier: promised, startByMs }: Job,
 ) {
   const isStarted = row.event === "claimed" && row.attempt === 1;
-  const isGivenUp = isFinal({ status: row.to }) && row.attempt === 0;
-  if (promised === null || startByMs === null || !(isStarted || isGivenUp)) return promises;
+  const endedUnclaimed = isFinal({ status: row.to }) && row.attempt === 0;
+  if (promised === null || startByMs === null || !(isStarted || endedUnclaimed)) return promises;
   const isLate = row.atMs > startByMs;
-  // It was cancelled before anybody had to begin.
-  if (isGivenUp && !isLate && row.event !== "ended") return promises;
+  // The job was cancelled before its start deadline, so it does not count.
+  if (endedUnclaimed && !isLate && row.event !== "ended") return promises;
   const { kept, broken } = promises[promised] ?? { kept: 0, broken: 0 };
   const isKept = isStarted && !isLate;
   return {
@@ -70,12 +70,12 @@ function promisesAfter(
   };
 }
 
-const count = (what: string) => z.int().describe(what);
-const money = (what: string) =>
+const count = (description: string) => z.int().describe(description);
+const money = (description: string) =>
   z
     .record(z.string(), z.string())
     .describe(
-      `${what}, by token, in its smallest unit: the chain's own coin (the zero address), and the first 99 others`,
+      `${description}, by token, in its smallest unit: the chain's own coin (the zero address), and the first 99 others`,
     );
 
 /** For `/docs`: the response of `GET /api/v1/jobs/stats/overview`. */
@@ -126,7 +126,7 @@ export function toOverview({ byStatus, confirmedAfterMs, promises, ...sums }: To
     promises: Object.fromEntries(
       tier.options.map((name) => [name, promises[name] ?? { kept: 0, broken: 0 }]),
     ),
-    /** The share of jobs that ended; null if none has. */
+    /** Confirmed jobs as a share of all ended jobs; null if no job has ended. */
     confirmedShare: ended === 0 ? null : confirmed / ended,
     confirmedAfterMsMean: confirmed === 0 ? null : confirmedAfterMs / confirmed,
   };

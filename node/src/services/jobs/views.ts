@@ -13,10 +13,10 @@ type Tables = QueryContext<typeof jobTables, unknown, unknown>;
 type JobViewTables = Pick<Tables, "jobs" | "lookup" | "descriptions" | "postponed" | "resultNames">;
 
 /** Leaves out submitted results until enough workers agree. */
-export function toJobView(c: JobViewTables, job: Job) {
-  const postponement = findPostponement(c, job);
+export function toJobView(tables: JobViewTables, job: Job) {
+  const postponement = findPostponement(tables, job);
   const postponedDescription = postponement?.description ?? null;
-  const description = c.descriptions.get(job.id) ??
+  const description = tables.descriptions.get(job.id) ??
     postponedDescription ?? { inputs: [] as string[] };
   const { inputCid } = job.chain ?? {};
   const isMissing =
@@ -34,7 +34,7 @@ export function toJobView(c: JobViewTables, job: Job) {
     submittedBy,
     status: displayStatus(job),
     /** The path of each file of `result`; null if the worker named none. */
-    resultNames: findResultNames(c, job),
+    resultNames: findResultNames(tables, job),
   };
 }
 
@@ -45,21 +45,21 @@ function toTimingView(job: Job, postponement: Postponement) {
   return { after, afterState, notBefore, namedInputs, isPostponed };
 }
 
-/** null if the job never waited. */
-export function findPostponement(c: Pick<Tables, "postponed">, job: Job): Postponement | null {
-  const row = c.postponed.get(job.id);
+/** Returns the job's postponement; null if the job was never postponed. */
+export function findPostponement(tables: Pick<Tables, "postponed">, job: Job): Postponement | null {
+  const row = tables.postponed.get(job.id);
   return row?.funding === (job.chain?.funding ?? null) ? row : null;
 }
 
-function isPostponed(c: Pick<Tables, "postponed">, job: Job): boolean {
-  return job.status === "open" && Boolean(findPostponement(c, job)?.description);
+function isPostponed(tables: Pick<Tables, "postponed">, job: Job): boolean {
+  return job.status === "open" && Boolean(findPostponement(tables, job)?.description);
 }
 
 export function findResultNames(
-  c: Pick<Tables, "resultNames">,
+  tables: Pick<Tables, "resultNames">,
   job: Job,
 ): readonly string[] | null {
-  const row = job.result.length === 0 ? undefined : c.resultNames.get(job.id);
+  const row = job.result.length === 0 ? undefined : tables.resultNames.get(job.id);
   return row?.fence === job.fence ? row.names : null;
 }
 
@@ -68,7 +68,7 @@ export const page = {
   limit: z.coerce.number().int().min(1).max(200).default(50),
 };
 
-/** For a history, which is whole by default. */
+/** Paging parameters for a history. By default, the whole history is returned. */
 export const historyQuery = z.object({ skip: page.skip, limit: page.limit.unwrap().optional() });
 
 export function paginate<Row>(
@@ -99,49 +99,53 @@ export const jobsQuery = z.object({
   ...page,
 });
 
-/** For watches that only need future changes, without the whole past first. */
+/** Wraps a table for watches that need only future changes, so that the existing rows are not sent first. */
 export function changesOnly<Row>(table: Rows<Row>): Rows<Row> {
   // The watch itself uses the table's other properties.
   return Object.setPrototypeOf({ entries: () => [].values() }, table);
 }
 
-/** The queue of open jobs, without postponed ones. `oldestMs`: how long the first one that is not paused has waited. */
+/**
+ * Summarizes the queue of open jobs, excluding postponed jobs. `oldestMs` is how long the first unpaused job has
+ * waited.
+ */
 export function* summarizeQueue(
-  c: Pick<Tables, "jobs" | "lookup" | "totals" | "postponed" | "history" | "now">,
+  tables: Pick<Tables, "jobs" | "lookup" | "totals" | "postponed" | "history" | "now">,
 ): Steps<{ length: number; postponed: number; oldestMs: number | null }> {
   let [scanned, postponed] = [0, 0];
-  for (const [, id] of c.lookup.entries("postponed/")) {
-    if (isPostponed(c, requireJob(c, id))) postponed += 1;
+  for (const [, id] of tables.lookup.entries("postponed/")) {
+    if (isPostponed(tables, requireJob(tables, id))) postponed += 1;
     scanned += 1;
     if (scanned % jobsPerStep === 0) yield;
   }
-  const counts = { length: (c.totals.get()?.byStatus.open ?? 0) - postponed, postponed };
-  for (const [, id] of c.lookup.entries("status/open/")) {
-    const job = requireJob(c, id);
-    if (!isPostponed(c, job)) return { ...counts, oldestMs: c.now - findQueuedTime(c, job) };
+  const counts = { length: (tables.totals.get()?.byStatus.open ?? 0) - postponed, postponed };
+  for (const [, id] of tables.lookup.entries("status/open/")) {
+    const job = requireJob(tables, id);
+    if (!isPostponed(tables, job))
+      return { ...counts, oldestMs: tables.now - findQueuedTime(tables, job) };
     scanned += 1;
     if (scanned % jobsPerStep === 0) yield;
   }
   return { ...counts, oldestMs: null };
 }
 
-/** A job that was postponed joins the queue when its turn comes. */
-function findQueuedTime(c: Pick<Tables, "postponed" | "history">, job: Job): number {
-  if (findPostponement(c, job) === null) return job.createdMs;
-  for (const [, { event, atMs }] of c.history.entries(`${job.id}/`)) {
+/** A postponed job counts as queued from the time when it became ready. */
+function findQueuedTime(tables: Pick<Tables, "postponed" | "history">, job: Job): number {
+  if (findPostponement(tables, job) === null) return job.createdMs;
+  for (const [, { event, atMs }] of tables.history.entries(`${job.id}/`)) {
     if (event === "ready" && atMs >= job.createdMs) return atMs;
   }
   return job.createdMs;
 }
 
-const completed: readonly string[] = ["submitted", "disputed", "confirmed"];
+const completedStatuses: readonly string[] = ["submitted", "disputed", "confirmed"];
 
 /** About 0.5 ms of work. */
 const jobsPerStep = 50;
 
-/** Jobs in the order in which they came. It runs in steps, because thousands may not match. */
+/** Lists jobs in creation order. It yields between steps, because it may scan thousands of jobs that do not match. */
 export function* listJobs(
-  c: JobViewTables,
+  tables: JobViewTables,
   { skip, limit, ...filter }: z.output<typeof jobsQuery> & { readonly isDue?: true },
 ): Steps<ReturnType<typeof toJobView>[]> {
   const { creator, worker, unsettled, minReward, minReputation } = filter;
@@ -154,21 +158,25 @@ export function* listJobs(
     ...(wantedStatus === undefined || isCompleted ? [] : [`status/${wantedStatus}/`]),
     "all/",
   ];
-  const found = [];
-  let [scanned, passed] = [0, 0];
-  for (const [key, id] of c.lookup.entries(indexPrefixes[0])) {
-    if (found.length >= limit) break;
+  const views = [];
+  let [scanned, matchedCount] = [0, 0];
+  for (const [key, id] of tables.lookup.entries(indexPrefixes[0])) {
+    if (views.length >= limit) break;
     scanned += 1;
     if (scanned % jobsPerStep === 0) yield;
-    const nth = key.slice(key.lastIndexOf("/") + 1);
-    const matches = indexPrefixes.slice(1, -1).every((other) => c.lookup.has(other + nth));
+    const paddedNumber = key.slice(key.lastIndexOf("/") + 1);
+    const matches = indexPrefixes
+      .slice(1, -1)
+      .every((indexPrefix) => tables.lookup.has(indexPrefix + paddedNumber));
     if (!matches) continue;
-    if (minReward !== undefined && BigInt(requireJob(c, id).reward) < BigInt(minReward)) continue;
-    if (minReputation !== undefined && requireJob(c, id).minReputation < minReputation) continue;
-    if (isCompleted && !completed.includes(requireJob(c, id).status)) continue;
-    if (filter.isDue && isPostponed(c, requireJob(c, id))) continue;
-    passed += 1;
-    if (passed > skip) found.push(toJobView(c, requireJob(c, id)));
+    if (minReward !== undefined && BigInt(requireJob(tables, id).reward) < BigInt(minReward))
+      continue;
+    if (minReputation !== undefined && requireJob(tables, id).minReputation < minReputation)
+      continue;
+    if (isCompleted && !completedStatuses.includes(requireJob(tables, id).status)) continue;
+    if (filter.isDue && isPostponed(tables, requireJob(tables, id))) continue;
+    matchedCount += 1;
+    if (matchedCount > skip) views.push(toJobView(tables, requireJob(tables, id)));
   }
-  return found;
+  return views;
 }

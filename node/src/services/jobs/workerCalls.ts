@@ -15,16 +15,17 @@ import type { Job } from "./schema.ts";
 import { applyEvent, type JobTables, saveJob } from "./tables.ts";
 
 /** @returns the job with its new fence; calls with an older fence are refused from now on */
-export function claim(c: JobTables & JobCall, by: string): Job {
-  const job = findJob(c);
-  const { refuse } = c;
-  const worker = requireWorker(c, by);
+export function claim(context: JobTables & JobCall, by: string): Job {
+  const job = findJob(context);
+  const { refuse } = context;
+  const worker = requireWorker(context, by);
   if (job.status === "assigned" && job.worker !== by) {
     refuse(409, "job.taken", { detail: `it is offered to ${job.worker}` });
   }
-  const why = job.status === "open" ? explainUnfit(c, worker, job) : null;
-  if (why !== null) refuse(409, "job.unfit", { detail: `expected a worker that fits: ${why}` });
-  const strategy = findStrategy(c, "jobs");
+  const unfitReason = job.status === "open" ? explainUnfit(context, worker, job) : null;
+  if (unfitReason !== null)
+    refuse(409, "job.unfit", { detail: `expected a worker that fits: ${unfitReason}` });
+  const strategy = findStrategy(context, "jobs");
   if (job.status === "open" && job.provider === null && strategy !== undefined) {
     const detail = `jobs are placed by ${strategy} here: expected one that is offered to you, as GET /api/v1/jobs/available lists`;
     refuse(409, "job.notOffered", { detail });
@@ -32,36 +33,36 @@ export function claim(c: JobTables & JobCall, by: string): Job {
   const event = {
     kind: "claimed",
     worker: by,
-    fence: c.index,
+    fence: context.index,
     isProven: isProven(worker),
   } as const;
-  return applyEvent(c, job, event, by) ?? refuseState(c, job);
+  return applyEvent(context, job, event, by) ?? refuseState(context, job);
 }
 
-/** Finds a job that this worker has, or had last. */
-export function requireClaim(c: JobTables & JobCall, by: string, fence: number): Job {
-  const job = findJob(c);
+/** Returns the job if this worker holds its latest claim, and otherwise refuses the call. */
+export function requireClaim(context: JobTables & JobCall, by: string, fence: number): Job {
+  const job = findJob(context);
   if (job.fence === fence && job.worker === by) return job;
   const detail = `expected the fence of the claim that counts, got ${fence}`;
-  return c.refuse(409, "fence.old", { detail, state: job.status });
+  return context.refuse(409, "fence.old", { detail, state: job.status });
 }
 
 export function submit(
-  c: JobTables & JobCall,
+  context: JobTables & JobCall,
   by: string,
   { fence, result, exitCode, output, names }: Submission & { readonly fence: number },
 ): Job {
   if (names !== undefined && names.length !== result.length) {
     const detail = `body.names: expected ${result.length}, one for each file of the result, got ${names.length}`;
-    c.refuse(400, "request.invalid", { detail });
+    context.refuse(400, "request.invalid", { detail });
   }
-  const isVerified = c.workers.get(by)?.verified === true;
+  const isVerified = context.workers.get(by)?.verified === true;
   const event = { kind: "completed", result, exitCode, output, names, isVerified } as const;
-  const job = applyEventOrRefuse(c, requireClaim(c, by, fence), event, by);
+  const job = applyEventOrRefuse(context, requireClaim(context, by, fence), event, by);
   if (job.status !== "submitted") return job;
-  if (output !== undefined) c.outputs.set(job.id, output);
+  if (output !== undefined) context.outputs.set(job.id, output);
   if (names !== undefined && agreeOnNames(job))
-    c.resultNames.set(job.id, { fence, names: [...names] });
+    context.resultNames.set(job.id, { fence, names: [...names] });
   return job;
 }
 
@@ -72,19 +73,21 @@ export type JobHeartbeat = {
 };
 
 export function heartbeat(
-  c: JobTables & JobCall,
+  context: JobTables & JobCall,
   by: string,
   { fence, state, progress }: JobHeartbeat,
 ) {
-  const held = requireClaim(c, by, fence);
+  const claimedJob = requireClaim(context, by, fence);
   // The job was cancelled, or the worker was too late, and it does not know yet.
-  if (isFinal(held)) return { leaseMs: 0, wanted: "stop" } as const;
-  const isStarted = state === "running" && held.status === "preparing";
-  const job = isStarted ? applyEventOrRefuse(c, held, { kind: "started" }, by) : held;
-  if (job.status !== "preparing" && job.status !== "running") return refuseState(c, job);
-  saveJob(c, job, {
+  if (isFinal(claimedJob)) return { leaseMs: 0, wanted: "stop" } as const;
+  const isStarted = state === "running" && claimedJob.status === "preparing";
+  const job = isStarted
+    ? applyEventOrRefuse(context, claimedJob, { kind: "started" }, by)
+    : claimedJob;
+  if (job.status !== "preparing" && job.status !== "running") return refuseState(context, job);
+  saveJob(context, job, {
     ...job,
-    ...newLease({ nowMs: c.now, term: c.term }),
+    ...newLease({ nowMs: context.now, term: context.term }),
     progress: progress ?? job.progress,
   });
   return { leaseMs, wanted: job.paused ? "pause" : "run" } as const;

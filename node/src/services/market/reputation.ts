@@ -1,5 +1,6 @@
 /**
- * A worker's reputation. Only this file changes a score, and each change has a row of history. Their sum is the score.
+ * A worker's reputation. Only this file changes a score. Each change adds a row to the worker's history, and the score
+ * is the sum of those changes.
  */
 import type { TimerContext } from "../../framework/service.ts";
 import { type ClusterEventContext, recordClusterEvent } from "../events/clusterEvents.ts";
@@ -26,7 +27,7 @@ export type Judgement = {
   readonly earned?: { readonly token: string; readonly amount: string };
 } & (
   | { readonly reason: Exclude<keyof typeof deltas, "confirmed"> }
-  /** null if the creator gave none. */
+  /** `quality` is null if the creator gave no rating. */
   | { readonly reason: "confirmed"; readonly quality: number | null }
 );
 
@@ -35,11 +36,12 @@ const deltas = {
   registered: (rules: GovernedParameters) => rules.REPUTATION_FIRST,
   verified: (rules: GovernedParameters, score: number) =>
     Math.max(0, rules.REPUTATION_VERIFIED_LEAST - score),
-  // Anyone can be a creator, and name a victim as provider. So a creator's word alone never lowers a score.
+  // Anyone can create a job and name a victim as its provider. So a creator's rating alone never lowers a score.
   confirmed: (rules: GovernedParameters, _score: number, quality: number | null) =>
     gainForQuality(rules, quality ?? 0),
   rejected: (rules: GovernedParameters) => -rules.REPUTATION_LOST_REJECTED,
-  // A reported failure costs nothing: the job is retried at once, and may itself be at fault. Silence costs time.
+  // A reported failure has no penalty, because the job is retried immediately, and the job itself may be at fault. A
+  // worker that goes silent is penalized, because that wastes time.
   failed: () => 0,
   abandoned: (rules: GovernedParameters) => -rules.REPUTATION_LOST_ABANDONED,
   timedOut: (rules: GovernedParameters) => -rules.REPUTATION_LOST_TIMED_OUT,
@@ -55,14 +57,14 @@ const failures: ReadonlySet<string> = new Set(["rejected", "failed", "abandoned"
 
 /** @returns the worker after the change */
 export function updateReputation(
-  c: ReputationContext,
+  context: ReputationContext,
   worker: Worker,
   judgement: Judgement,
 ): Worker {
   const { reason, job = null, earned } = judgement;
   const quality = judgement.reason === "confirmed" ? judgement.quality : null;
   const before = worker.reputation;
-  const delta = deltas[reason](readEffectiveParameters(c.parameterChanges), before, quality);
+  const delta = deltas[reason](readEffectiveParameters(context.parameterChanges), before, quality);
   const score = Math.min(1000, Math.max(0, before + delta));
   const changes = worker.changes + 1;
   const updated = {
@@ -73,15 +75,22 @@ export function updateReputation(
     jobsFailed: worker.jobsFailed + (failures.has(reason) ? 1 : 0),
     totalEarnings: earned === undefined ? worker.totalEarnings : addEarnings(worker, earned),
   };
-  const change = { delta: score - before, reputation: score, reason, quality, job, atMs: c.now };
-  c.reputation.set(changeId(worker.address, changes), change);
-  c.workers.set(worker.address, updated);
+  const change = {
+    delta: score - before,
+    reputation: score,
+    reason,
+    quality,
+    job,
+    atMs: context.now,
+  };
+  context.reputation.set(changeId(worker.address, changes), change);
+  context.workers.set(worker.address, updated);
   const { address } = worker;
-  if (reason === "registered") recordClusterEvent(c, "WorkerRegistered", { worker: address });
+  if (reason === "registered") recordClusterEvent(context, "WorkerRegistered", { worker: address });
   if (reason === "verified")
-    recordClusterEvent(c, "WorkerVerified", { worker: address, by: worker.verifiedBy });
+    recordClusterEvent(context, "WorkerVerified", { worker: address, by: worker.verifiedBy });
   if (reason !== "registered" && score !== before) {
-    recordClusterEvent(c, "ReputationUpdated", {
+    recordClusterEvent(context, "ReputationUpdated", {
       worker: address,
       before,
       reputation: score,

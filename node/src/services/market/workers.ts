@@ -10,7 +10,7 @@ export const capabilities = z.strictObject({
   vramMb: z.int().min(0).default(0).describe("the GPU's memory, in MB"),
   docker: z.boolean(),
   wasm: z.boolean(),
-  /** Whether jobs that ask for it may use its network. */
+  /** Whether jobs that request network access may use the worker's network. */
   network: z.boolean().default(false),
 });
 export type Capabilities = z.output<typeof capabilities>;
@@ -18,7 +18,7 @@ export type Capabilities = z.output<typeof capabilities>;
 /** Decimal digits of up to 256 bits. */
 export const amount = z.string().regex(/^\d{1,78}$/, "expected a whole number, as text");
 
-/** The contract's format, in which empty texts stand for missing values. */
+/** A worker's registration in the contract's format, in which empty strings stand for missing values. */
 export const announced = z.object({
   worker: address,
   capabilities: capabilities.extend({ gpuModel: z.string().max(100).transform(orNull) }),
@@ -35,11 +35,11 @@ export const worker = z.object({
   kind: z.enum(["member", "external"]),
   verified: z.boolean(),
   /**
-   * The last verifier: `operator`, `member` for its own attestation, or the workload that its quote proved,
-   * `APP_ID/COMPOSE_HASH`. null if nobody ever did.
+   * Who last verified the worker: `operator`, `member` for a member's own attestation, or `APP_ID/COMPOSE_HASH` for a
+   * workload that proved itself with a quote. null if the worker was never verified.
    */
   verifiedBy: z.string().nullable().default(null),
-  /** The sum of its history. */
+  /** The sum of the changes in the worker's reputation history. */
   reputation: z.int().min(0).max(1000),
   jobsCompleted: z.int(),
   jobsFailed: z.int(),
@@ -53,13 +53,16 @@ export const worker = z.object({
   latencyMs: z.number().nullable().default(null),
   /** Whether its lease is valid. */
   active: z.boolean(),
-  /** Whether it is a device, which only works while its owner doesn't need the machine. */
+  /** Whether the worker is a device, which runs jobs only while its owner does not need the machine. */
   whenIdle: z.boolean(),
   /** Whether it takes jobs now: false while a device is in use. */
   free: z.boolean(),
   /** Measured by the leader's clock, like all times here that end in Ms. */
   lastSeenMs: z.number(),
-  /** When it last began or ended a job. Its use is counted up to then, or up to `lastSeenMs` if that is later. */
+  /**
+   * When the worker last started or ended a job. Its capacity usage has been counted up to this time, or up to
+   * `lastSeenMs` if that is later.
+   */
   countedMs: z.number().optional(),
   /** When it last ignored an offer; null if it never did. */
   passedMs: z.number().nullable(),
@@ -69,7 +72,10 @@ export const worker = z.object({
 });
 export type Worker = z.output<typeof worker>;
 
-/** Anyone can make a new key. So a worker without history gets little, and its failures say nothing about a job. */
+/**
+ * Anyone can create a new key. So a worker without history gets only one job at a time, and its failures do not count
+ * against a job.
+ */
 export function isProven({ verified, jobsCompleted }: Worker): boolean {
   return verified || jobsCompleted > 0;
 }

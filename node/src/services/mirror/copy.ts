@@ -1,8 +1,9 @@
 /**
- * One step of the copy to PostgreSQL: it writes rows, and how far they go, in one transaction.
+ * One step of copying to PostgreSQL. It writes a batch of rows, and the revision that the copy has reached, in one
+ * transaction.
  *
- * Safety assumes: all members read the same data at the same revision. So any of them may write it, and the others find
- * it done.
+ * Safety assumes: all members read the same data at the same revision. So any member may write a batch, and the other
+ * members then find that it is already written.
  */
 import type { Client } from "pg";
 import type { At } from "../../framework/service.ts";
@@ -11,41 +12,50 @@ import { newestFirst } from "../events/tables.ts";
 import { type fields, layout, names, schema, toPostgresJson, toRecord } from "./layout.ts";
 
 type MemberContext = Pick<At<typeof fields>, "read" | "changes">;
-type Changed = NonNullable<ReturnType<MemberContext["changes"]>>;
+type ChangeBatch = NonNullable<ReturnType<MemberContext["changes"]>>;
 
-/** Others' writes are skipped for so many revisions. Then the position is saved, before changes are compacted. */
+/**
+ * If only unrelated keys change, the position is still saved after this many revisions, so that it does not fall behind
+ * compaction.
+ */
 const revisionsBehindMax = 10_000;
-/** The timeout releases the lock of a member that is cut off or paused meanwhile. */
-const begin = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '20s'";
+/** The timeout releases the lock if a member is cut off or paused during the transaction. */
+const beginSql = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '20s'";
 /** Bound to the transaction, not the session, because connection poolers share sessions. */
-const lock = `SELECT pg_try_advisory_xact_lock(hashtext('${schema}')) AS "isMine"`;
+const lockSql = `SELECT pg_try_advisory_xact_lock(hashtext('${schema}')) AS "isMine"`;
 
 /**
  * @returns whether there is more to copy at once
  * @throws Error from the database, or if it holds another cluster's tables
  */
-export async function copyNextBatch(client: Client, at: MemberContext): Promise<boolean> {
-  // Addresses are the same on every development chain, and after each restart of one. Block hashes are not.
-  const cluster = at.read(({ events }) => events.get(newestFirst(membership, 1))?.blockHash);
+export async function copyNextBatch(client: Client, context: MemberContext): Promise<boolean> {
+  // Identify the cluster by a block hash. Contract addresses are the same on every development chain and after every
+  // restart of such a chain, but block hashes are not.
+  const cluster = context.read(({ events }) => events.get(newestFirst(membership, 1))?.blockHash);
   if (cluster === undefined) {
     await createEmptyTables(client);
     return false;
   }
-  const before = await readPosition(client, cluster);
-  const ahead = before === null ? null : at.changes(before);
-  if (before !== null && ahead !== null && !isWorthWriting(ahead, before.revision)) return false;
-  await client.query(begin);
-  if (!(await client.query(lock)).rows[0].isMine) {
+  const savedPosition = await readPosition(client, cluster);
+  const pendingChanges = savedPosition === null ? null : context.changes(savedPosition);
+  if (
+    savedPosition !== null &&
+    pendingChanges !== null &&
+    !isWorthWriting(pendingChanges, savedPosition.revision)
+  )
+    return false;
+  await client.query(beginSql);
+  if (!(await client.query(lockSql)).rows[0].isMine) {
     // Another member is writing.
     await client.query("ROLLBACK");
     return false;
   }
-  if (before === null) await client.query(layout);
+  if (savedPosition === null) await client.query(layout);
   // Another member may have written since.
   const since = await readPosition(client, cluster);
-  const next = since === null ? null : at.changes(since);
+  const next = since === null ? null : context.changes(since);
   const { revision } =
-    next === null ? await copyFromScratch(client, at) : await write(client, next);
+    next === null ? await copyFromScratch(client, context) : await writeChanges(client, next);
   await client.query(`DELETE FROM ${schema}.mirror`);
   await client.query(`INSERT INTO ${schema}.mirror VALUES ($1, $2)`, [cluster, revision]);
   await client.query("COMMIT");
@@ -53,12 +63,13 @@ export async function copyNextBatch(client: Client, at: MemberContext): Promise<
 }
 
 /**
- * A new cluster reads no events until somebody needs them. Its tables can be queried all the same, and a database that is unreachable is noticed.
+ * A new cluster reads no events until somebody needs them. Creating the tables anyway lets users query them, and
+ * reveals an unreachable database.
  */
 async function createEmptyTables(client: Client): Promise<void> {
   if (await hasTables(client)) return;
-  await client.query(begin);
-  if ((await client.query(lock)).rows[0].isMine) await client.query(layout);
+  await client.query(beginSql);
+  if ((await client.query(lockSql)).rows[0].isMine) await client.query(layout);
   await client.query("COMMIT");
 }
 
@@ -67,7 +78,7 @@ async function hasTables(client: Client): Promise<boolean> {
   return rows[0].is;
 }
 
-function isWorthWriting({ changes, reached, isNewest }: Changed, revision: number): boolean {
+function isWorthWriting({ changes, reached, isNewest }: ChangeBatch, revision: number): boolean {
   // If more follows, the position is saved even without changes: otherwise the same part would be read again.
   return changes.length > 0 || !isNewest || reached.revision - revision > revisionsBehindMax;
 }
@@ -85,24 +96,30 @@ async function readPosition(client: Client, cluster: string): Promise<{ revision
 }
 
 /** Readers see the previous rows until the commit. */
-async function copyFromScratch(client: Client, at: MemberContext): Promise<Changed["reached"]> {
+async function copyFromScratch(
+  client: Client,
+  context: MemberContext,
+): Promise<ChangeBatch["reached"]> {
   for (const name of names) await client.query(`DELETE FROM ${schema}.${name}`);
-  let reached: Changed["reached"] | null = null;
+  let reached: ChangeBatch["reached"] | null = null;
   do {
-    const page: Changed | null = at.changes(reached);
+    const page: ChangeBatch | null = context.changes(reached);
     if (page === null) throw new Error("the tables cannot be read from their beginning");
-    reached = await write(client, page);
+    reached = await writeChanges(client, page);
   } while (reached.key !== undefined);
   return reached;
 }
 
-async function write(client: Client, { changes, reached }: Changed): Promise<Changed["reached"]> {
+async function writeChanges(
+  client: Client,
+  { changes, reached }: ChangeBatch,
+): Promise<ChangeBatch["reached"]> {
   for (const name of names) {
-    const ofTable = changes.filter(({ table }) => table === name);
-    if (ofTable.length === 0) continue;
-    const ids = ofTable.map(({ id }) => id);
+    const tableChanges = changes.filter(({ table }) => table === name);
+    if (tableChanges.length === 0) continue;
+    const ids = tableChanges.map(({ id }) => id);
     await client.query(`DELETE FROM ${schema}.${name} WHERE id = ANY ($1)`, [ids]);
-    const rows = ofTable.map(toRecord).filter((row) => row !== null);
+    const rows = tableChanges.map(toRecord).filter((row) => row !== null);
     await client.query(
       `INSERT INTO ${schema}.${name} SELECT * FROM jsonb_populate_recordset(NULL::${schema}.${name}, $1)`,
       [toPostgresJson(rows)],

@@ -68,7 +68,7 @@ function flattenRow(change: Change<typeof fields>): object {
   return { ...row, ...times, status: displayStatus(change.row) };
 }
 
-/** Converts names to columns. For example, `leaseEndsMs` becomes the time `lease_ends`. */
+/** Converts field names to column names. For example, `leaseEndsMs` becomes the timestamp column `lease_ends`. */
 function toColumns(row: object): object {
   return Object.fromEntries(
     Object.entries(row).map(([name, value]) => {
@@ -79,16 +79,16 @@ function toColumns(row: object): object {
   );
 }
 
-const lastMs = Date.UTC(9999, 11, 31);
+const timestampMsMax = Date.UTC(9999, 11, 31);
 
-/** A job's creator may set a deadline beyond any calendar. */
+/** A job's creator may set a deadline beyond the year 9999, which is stored as infinity. */
 function formatTimestamp(ms: number): string {
-  return ms > lastMs ? "infinity" : new Date(ms).toISOString();
+  return ms > timestampMsMax ? "infinity" : new Date(ms).toISOString();
 }
 
 /** JSON for PostgreSQL, whose texts can hold neither the character 0 nor lone surrogates. */
 export function toPostgresJson(rows: readonly object[]): string {
-  return JSON.stringify(rows).replace(/\\(u0000|ud[89a-f]..|.)/g, (all, escaped: string) =>
-    escaped.length > 1 ? "\\ufffd" : all,
+  return JSON.stringify(rows).replace(/\\(u0000|ud[89a-f]..|.)/g, (match, escaped: string) =>
+    escaped.length > 1 ? "\\ufffd" : match,
   );
 }

@@ -49,9 +49,9 @@ const paddedBytesMin = 1_024;
 export function padMessage(message: Bytes, bytesMax: number): Bytes {
   let length = paddedBytesMin;
   while (length < message.length) length *= 2;
-  const whole = new Uint8Array(Math.max(message.length, Math.min(length, bytesMax)));
-  whole.set(message);
-  return whole;
+  const padded = new Uint8Array(Math.max(message.length, Math.min(length, bytesMax)));
+  padded.set(message);
+  return padded;
 }
 
 /** @throws Error that says what was expected */
@@ -97,46 +97,50 @@ export function readResponse(bytes: Uint8Array): BinaryResponse {
 }
 
 type Reader = {
-  /** @param what names the value in errors */
-  number(what: string): number;
-  /** Reads a length, and then so many bytes. */
-  part(what: string): Uint8Array;
+  /** @param description names the value in errors */
+  number(description: string): number;
+  /** Reads a length prefix, and then that many bytes. */
+  part(description: string): Uint8Array;
   isAtEnd(): boolean;
   rest(): Uint8Array;
 };
 
 function createReader(bytes: Uint8Array): Reader {
-  let at = 0;
-  const take = (length: number, what: string): Uint8Array => {
-    if (length > bytes.length - at) throw malformed(`${what}, got the end`);
-    at += length;
-    return bytes.subarray(at - length, at);
+  let offset = 0;
+  const take = (length: number, description: string): Uint8Array => {
+    if (length > bytes.length - offset) throw malformed(`${description}, got the end`);
+    offset += length;
+    return bytes.subarray(offset - length, offset);
   };
   /** An integer as in QUIC (RFC 9000 §16): its first two bits give its length. */
-  const readNumber = (what: string): number => {
-    const [first = 0] = take(1, what);
-    const rest = take(2 ** (first >> 6) - 1, what);
+  const readNumber = (description: string): number => {
+    const [first = 0] = take(1, description);
+    const rest = take(2 ** (first >> 6) - 1, description);
     return rest.reduce((value, byte) => value * 256 + byte, first & 0x3f);
   };
   return {
     number: readNumber,
-    part: (what) => take(readNumber(what), what),
-    isAtEnd: () => at === bytes.length,
-    rest: () => bytes.subarray(at),
+    part: (description) => take(readNumber(description), description),
+    isAtEnd: () => offset === bytes.length,
+    rest: () => bytes.subarray(offset),
   };
 }
 
-function readFramingIndicator(reader: Reader, expected: readonly number[], what: string): number {
+function readFramingIndicator(
+  reader: Reader,
+  expected: readonly number[],
+  description: string,
+): number {
   const kind = reader.number("a framing indicator");
   if (expected.includes(kind)) return kind;
-  throw malformed(`${what} (framing indicator ${expected.join(" or ")}), got ${kind}`);
+  throw malformed(`${description} (framing indicator ${expected.join(" or ")}), got ${kind}`);
 }
 
 /** Empty parts at the end may be left out. Then zeros may follow, to hide the length (RFC 9292 §3.8). */
 function readContent(reader: Reader): { readonly fields: Fields; readonly body: Bytes } {
   const fields = reader.isAtEnd() ? [] : readFields(reader);
   const body = reader.isAtEnd() ? new Uint8Array() : concatBytes(reader.part("a body"));
-  // Trailers, which nobody here uses.
+  // Skip the trailers, which are not used here.
   if (!reader.isAtEnd()) reader.part("fields");
   expectPadding(reader);
   return { fields, body };
@@ -163,18 +167,18 @@ function* readStreamedFields(reader: Reader): Generator<readonly [Uint8Array, Ui
   }
 }
 
-/** A megabyte of parts with one byte each would hold up the node. */
+/** Limits the number of parts, because a megabyte of one-byte parts would block the node. */
 const partsMax = 10_000;
 
-/** Reads parts up to an empty one. At the end of the message, that one may be missing. */
-function* readStreamedParts(reader: Reader, what: string): Generator<Uint8Array> {
+/** Reads parts until an empty part terminates them. The terminator may be omitted at the end of the message. */
+function* readStreamedParts(reader: Reader, description: string): Generator<Uint8Array> {
   if (reader.isAtEnd()) return;
   for (let count = 0; count <= partsMax; count += 1) {
-    const part = reader.part(what);
+    const part = reader.part(description);
     if (part.length === 0) return;
     yield part;
   }
-  throw malformed(`at most ${partsMax} parts, each ${what}`);
+  throw malformed(`at most ${partsMax} parts, each ${description}`);
 }
 
 function expectPadding(reader: Reader): void {

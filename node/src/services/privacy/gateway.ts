@@ -1,4 +1,7 @@
-/** Decrypts a request, has this node answer it, and encrypts the response. It learns the request, but not its origin. */
+/**
+ * Decrypts a request, handles it at this node, and encrypts the response. The gateway sees the request, but not the
+ * client that sent it.
+ */
 import type { At } from "../../framework/service.ts";
 import { concatBytes } from "../hpke.ts";
 import {
@@ -11,7 +14,9 @@ import {
 } from "./binaryHttp.ts";
 import type { KeyRing } from "./keys.ts";
 
-/** The same limit as for plain HTTP requests. Routes rely on it, because long queries take seconds to read. */
+/**
+ * The same limit as for plain HTTP requests. Routes rely on it, because very long query strings take seconds to parse.
+ */
 const headBytesMax = 16 * 1024;
 const responseBytesMax = 4 * 1_048_576;
 /** Bounds the memory for open requests. */
@@ -23,7 +28,7 @@ export type Declined = "unknown" | "repeated" | "busy";
 export type Gateway = {
   handle(
     sealed: Uint8Array,
-    at: Pick<At<never>, "endpoint" | "serve">,
+    context: Pick<At<never>, "endpoint" | "serve">,
   ): Promise<Uint8Array | Declined>;
   /** Whether a request arrived encrypted. */
   isSealed(request: Request): boolean;
@@ -32,17 +37,17 @@ export type Gateway = {
 };
 
 export function createGateway(ring: Pick<KeyRing, "open">): Gateway {
-  const served = new WeakSet<Request>();
+  const decryptedRequests = new WeakSet<Request>();
   let [inFlight, answered] = [0, 0];
 
   async function serve(
     request: Request,
     { serve }: Pick<At<never>, "serve">,
   ): Promise<BinaryResponse> {
-    served.add(request);
+    decryptedRequests.add(request);
     const response = await serve(request);
-    const isEndless = response.headers.get("content-type")?.startsWith("text/event-stream");
-    const body = isEndless === true ? null : await readBody(response);
+    const isStream = response.headers.get("content-type")?.startsWith("text/event-stream");
+    const body = isStream === true ? null : await readBody(response);
     if (body !== null) return { status: response.status, fields: [...response.headers], body };
     await response.body?.cancel();
     const detail = `expected a response that is not a stream, of at most ${responseBytesMax} bytes`;
@@ -50,17 +55,17 @@ export function createGateway(ring: Pick<KeyRing, "open">): Gateway {
   }
 
   return {
-    isSealed: (request) => served.has(request),
+    isSealed: (request) => decryptedRequests.has(request),
     answered: () => answered,
-    async handle(sealed, at) {
+    async handle(sealed, context) {
       if (inFlight >= inFlightMax) return "busy";
       inFlight += 1;
       try {
         const opened = await ring.open(sealed);
         if (typeof opened === "string") return opened;
         answered += 1;
-        const request = decodeRequest(opened.request, at.endpoint);
-        const response = request instanceof Request ? await serve(request, at) : request;
+        const request = decodeRequest(opened.request, context.endpoint);
+        const response = request instanceof Request ? await serve(request, context) : request;
         return await opened.sealResponse(padMessage(writeResponse(response), responseBytesMax));
       } finally {
         inFlight -= 1;
@@ -77,18 +82,18 @@ function decodeRequest(bytes: Uint8Array, endpoint: string): Request | BinaryRes
       return problem(431, "request.headersTooLarge", detail);
     }
     const request = readRequest(bytes);
-    const own = new URL(endpoint);
+    const ownUrl = new URL(endpoint);
     const host = findHost(request);
-    if (host !== "" && URL.parse(`${own.protocol}//${host}`)?.host !== own.host) {
-      return problem(421, "privacy.elsewhere", `this member answers for ${own.host} alone`);
+    if (host !== "" && URL.parse(`${ownUrl.protocol}//${host}`)?.host !== ownUrl.host) {
+      return problem(421, "privacy.elsewhere", `this member answers for ${ownUrl.host} alone`);
     }
     if (!request.path.startsWith("/")) throw new Error(`expected a path, got "${request.path}"`);
     const { method, body } = request;
     const headers = new Headers(request.fields.map(([name, value]) => [name, value]));
-    // Routes rely on this header, and no HTTP parser has checked the client's own.
+    // Routes rely on this header, so overwrite the client's value, which no HTTP parser has checked.
     headers.set("content-length", String(body.length));
     const content = body.length === 0 ? {} : { body };
-    return new Request(`${own.origin}${request.path}`, { method, headers, ...content });
+    return new Request(`${ownUrl.origin}${request.path}`, { method, headers, ...content });
   } catch (error) {
     return problem(400, "privacy.malformed", error instanceof Error ? error.message : "");
   }

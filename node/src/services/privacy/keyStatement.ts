@@ -13,7 +13,9 @@ export type KeyStatement = {
   readonly eventLog: string;
 };
 
-/** The text that a member signs for its key. Without it, somebody in between could substitute their own key. */
+/**
+ * The text that a member signs for its key. Without the signature, a man in the middle could substitute their own key.
+ */
 export function keyStatementText({
   chainId,
   contract,

@@ -1,8 +1,8 @@
 /**
- * The keys for encrypted requests to this member, and the list of requests already received.
+ * Manages this member's keys for encrypted requests, and records received requests in order to reject replays.
  *
- * Safety assumes: the keys are only in this process's memory. No host has them, and they end with the process. So no
- * old request can be replayed after that.
+ * Safety assumes: the keys exist only in this process's memory. No host has them, and they are lost when the process
+ * exits. So old requests cannot be replayed after a restart.
  */
 import { bytesToHex } from "@noble/hashes/utils";
 import type { At } from "../../framework/service.ts";
@@ -22,23 +22,26 @@ export type KeySigner = Pick<
 
 export type KeyRing = {
   /** The statement for the newest key. Rejects with an Error while there is no quote for it */
-  statement(at: KeySigner): Promise<KeyStatement>;
-  /** Opens each request only once. */
+  statement(signer: KeySigner): Promise<KeyStatement>;
+  /** Decrypts a request. A replayed request is rejected. */
   open(sealed: Uint8Array): Promise<OpenedRequest | "unknown" | "repeated">;
 };
 
 type Key = KeyPair & {
   readonly id: number;
   readonly sinceMs: number;
-  /** The ephemeral keys of all requests encrypted to it, each as a text of 32 characters. */
+  /**
+   * The ephemeral keys of all requests that were encrypted to this key, each as a string of 32 characters. They are
+   * used to detect replays.
+   */
   readonly seen: Set<string>;
   statement: Promise<KeyStatement> | null;
 };
 
-const renewMs = 3_600_000;
+const rotationIntervalMs = 3_600_000;
 /** Clients may continue to use a known key for this long. */
-const validMs = 2 * renewMs;
-/** Bounds the list of requests to some five megabytes for each key. A flood makes the key change sooner. */
+const validMs = 2 * rotationIntervalMs;
+/** Limits the replay set to about five megabytes per key. A flood of requests causes an earlier key rotation. */
 const requestsMax = 50_000;
 const keysMax = 4;
 
@@ -48,18 +51,24 @@ export function createKeyRing(nowMs: () => number): KeyRing {
   let pendingKey: Promise<Key> | null = null;
 
   async function createKey(): Promise<Key> {
-    const [last] = keys;
-    const id = ((last?.id ?? 0) + 1) % 256;
-    const made = { ...(await generateKeyPair()), id, sinceMs: nowMs(), seen: new Set<string>() };
-    const key: Key = { ...made, statement: null };
+    const [previousKey] = keys;
+    const id = ((previousKey?.id ?? 0) + 1) % 256;
+    const keyFields = {
+      ...(await generateKeyPair()),
+      id,
+      sinceMs: nowMs(),
+      seen: new Set<string>(),
+    };
+    const key: Key = { ...keyFields, statement: null };
     keys = [key, ...keys].slice(0, keysMax);
     return key;
   }
 
-  async function newest(): Promise<Key> {
+  async function getCurrentKey(): Promise<Key> {
     keys = keys.filter(({ sinceMs }) => nowMs() - sinceMs < validMs);
     const [key] = keys;
-    const isUsable = key && nowMs() - key.sinceMs < renewMs && key.seen.size < requestsMax;
+    const isUsable =
+      key && nowMs() - key.sinceMs < rotationIntervalMs && key.seen.size < requestsMax;
     if (isUsable) return key;
     pendingKey ??= createKey().finally(() => {
       pendingKey = null;
@@ -68,35 +77,35 @@ export function createKeyRing(nowMs: () => number): KeyRing {
   }
 
   return {
-    async statement(at) {
-      const key = await newest();
-      // Quotes take long, so there is one for each key.
-      key.statement ??= signKeyStatement(key, at).catch((error: unknown) => {
+    async statement(signer) {
+      const key = await getCurrentKey();
+      // Quotes are slow, so each key's statement is cached.
+      key.statement ??= signKeyStatement(key, signer).catch((error: unknown) => {
         key.statement = null;
         throw error;
       });
       return key.statement;
     },
     async open(sealed) {
-      const parts = parseSealedHeader(sealed);
-      if (parts === null) return "unknown";
-      const { keyId, ephemeral } = parts;
+      const header = parseSealedHeader(sealed);
+      if (header === null) return "unknown";
+      const { keyId, ephemeral } = header;
       const key = keys.find(({ id, sinceMs }) => id === keyId && nowMs() - sinceMs < validMs);
       if (key === undefined || key.seen.size >= 2 * requestsMax) return "unknown";
       const opened = await openRequest(key.privateKey, sealed).catch(() => null);
       if (opened === null) return "unknown";
       // Checked last, and without an await before `add`: of two concurrent copies, only one passes.
-      const name = Buffer.from(ephemeral).toString("latin1");
-      if (key.seen.has(name)) return "repeated";
-      key.seen.add(name);
+      const requestId = Buffer.from(ephemeral).toString("latin1");
+      if (key.seen.has(requestId)) return "repeated";
+      key.seen.add(requestId);
       return opened;
     },
   };
 }
 
-async function signKeyStatement(key: Key, at: KeySigner): Promise<KeyStatement> {
-  const { member, endpoint, chain } = at;
+async function signKeyStatement(key: Key, signer: KeySigner): Promise<KeyStatement> {
+  const { member, endpoint, chain } = signer;
   const config = bytesToHex(writeKeyConfig(key));
   const text = keyStatementText({ ...chain, member, config });
-  return { member, endpoint, config, signature: at.sign(text), ...(await at.quote(text)) };
+  return { member, endpoint, config, signature: signer.sign(text), ...(await signer.quote(text)) };
 }

@@ -7,9 +7,9 @@ import type { KeyStatement } from "./keyStatement.ts";
 import type { KeyRing } from "./keys.ts";
 
 export const privacyTables = {
-  /** Members that should not relay, by their wallets. */
+  /** Members on which relaying is turned off, keyed by wallet. */
   resting: table(z.literal(true), { guarded: true }),
-  /** Where an operator says that members are, by their wallets. Nothing checks it. */
+  /** Each member's region as labelled by an operator, keyed by wallet. The label is not verified. */
   regions: table(z.string(), { guarded: true }),
 };
 export type MemberContext = At<typeof privacyTables>;
@@ -25,30 +25,38 @@ export type Traffic = {
   readonly answered: number;
 };
 
-/** The first byte of a request between members. An encrypted client request follows its own. */
+/**
+ * The first byte of a message between members. For the type `request`, the client's encrypted request follows that
+ * byte.
+ */
 const messageType = { key: 0, traffic: 1, request: 2 } as const;
-/** The response to a request: 0 and the encrypted response, or the number of a reason, from 1. */
-const reasons: readonly Declined[] = ["unknown", "repeated", "busy"];
+/**
+ * The response to a forwarded request is either a 0 byte followed by the encrypted response, or one byte with the
+ * 1-based index of a reason in this list.
+ */
+const declineReasons: readonly Declined[] = ["unknown", "repeated", "busy"];
 
 type PeerDependencies = {
   readonly ring: KeyRing;
   readonly gateway: Gateway;
-  readonly traffic: (at: MemberContext) => Traffic;
+  readonly traffic: (context: MemberContext) => Traffic;
 };
 
 export async function handlePeerRequest(
   request: Uint8Array,
-  at: MemberContext,
+  context: MemberContext,
   dependencies: PeerDependencies,
 ): Promise<Uint8Array> {
   switch (request[0]) {
     case messageType.key:
-      return Buffer.from(JSON.stringify(await dependencies.ring.statement(at)));
+      return Buffer.from(JSON.stringify(await dependencies.ring.statement(context)));
     case messageType.traffic:
-      return Buffer.from(JSON.stringify({ endpoint: at.endpoint, ...dependencies.traffic(at) }));
+      return Buffer.from(
+        JSON.stringify({ endpoint: context.endpoint, ...dependencies.traffic(context) }),
+      );
     case messageType.request: {
-      const response = await dependencies.gateway.handle(request.subarray(1), at);
-      if (typeof response === "string") return Uint8Array.of(1 + reasons.indexOf(response));
+      const response = await dependencies.gateway.handle(request.subarray(1), context);
+      if (typeof response === "string") return Uint8Array.of(1 + declineReasons.indexOf(response));
       return Buffer.concat([Uint8Array.of(0), response]);
     }
     default:
@@ -60,21 +68,21 @@ export async function handlePeerRequest(
 export async function forwardToGateway(
   member: string,
   sealed: Uint8Array,
-  at: MemberContext,
+  context: MemberContext,
 ): Promise<Uint8Array<ArrayBuffer> | Declined> {
-  const response = await at.ask(
+  const response = await context.ask(
     member,
     Buffer.concat([Uint8Array.of(messageType.request), sealed]),
   );
-  return reasons[(response[0] ?? 0) - 1] ?? new Uint8Array(response.subarray(1));
+  return declineReasons[(response[0] ?? 0) - 1] ?? new Uint8Array(response.subarray(1));
 }
 
 /** @returns null if the member does not answer now */
 export const fetchKeyStatement = (
   member: string,
-  at: MemberContext,
+  context: MemberContext,
 ): Promise<KeyStatement | null> =>
-  queryMember<KeyStatement>(member, messageType.key, at).catch(() => null);
+  queryMember<KeyStatement>(member, messageType.key, context).catch(() => null);
 
 type MemberTraffic = { readonly member: string } & (
   | ({ readonly isHealthy: true; readonly endpoint: string } & Traffic)
@@ -82,24 +90,32 @@ type MemberTraffic = { readonly member: string } & (
 );
 
 /** Only the first call waits for members that are unreachable. Later ones get the last known state. */
-export function createTrafficFetcher(): (at: MemberContext) => Promise<readonly MemberTraffic[]> {
-  let known: readonly MemberTraffic[] | null = null;
+export function createTrafficFetcher(): (
+  context: MemberContext,
+) => Promise<readonly MemberTraffic[]> {
+  let cachedReports: readonly MemberTraffic[] | null = null;
   let pending: Promise<readonly MemberTraffic[]> | null = null;
-  return (at) => {
-    pending ??= fetchAllTraffic(at).then((reports) => {
-      [known, pending] = [reports, null];
+  return (context) => {
+    pending ??= fetchAllTraffic(context).then((reports) => {
+      [cachedReports, pending] = [reports, null];
       return reports;
     });
-    const last = known;
-    return last === null ? pending : Promise.race([pending, pause(knownAfterMs, last)]);
+    const lastReports = cachedReports;
+    return lastReports === null
+      ? pending
+      : Promise.race([pending, pause(cacheFallbackMs, lastReports)]);
   };
 }
-const knownAfterMs = 300;
+const cacheFallbackMs = 300;
 
-const fetchAllTraffic = (at: MemberContext): Promise<readonly MemberTraffic[]> =>
+const fetchAllTraffic = (context: MemberContext): Promise<readonly MemberTraffic[]> =>
   Promise.all(
-    at.members().map((member) =>
-      queryMember<Traffic & { readonly endpoint: string }>(member, messageType.traffic, at).then(
+    context.members().map((member) =>
+      queryMember<Traffic & { readonly endpoint: string }>(
+        member,
+        messageType.traffic,
+        context,
+      ).then(
         (counts): MemberTraffic => ({ member, isHealthy: true, ...counts }),
         (error: unknown): MemberTraffic => ({
           member,
@@ -110,13 +126,13 @@ const fetchAllTraffic = (at: MemberContext): Promise<readonly MemberTraffic[]> =
     ),
   );
 
-export const doesRelay = (at: MemberContext): boolean =>
-  !at.read(({ resting }) => resting.has(at.member));
+export const doesRelay = (context: MemberContext): boolean =>
+  !context.read(({ resting }) => resting.has(context.member));
 
 export function sumTraffic(reports: readonly MemberTraffic[]) {
-  const healthy = reports.flatMap((each) => (each.isHealthy ? each : []));
+  const healthy = reports.flatMap((report) => (report.isHealthy ? report : []));
   const sum = (counter: "relayed" | "failed" | "answered") =>
-    healthy.reduce((total, each) => total + each[counter], 0);
+    healthy.reduce((total, report) => total + report[counter], 0);
   return {
     members: reports.length,
     healthy: healthy.length,
@@ -129,7 +145,7 @@ export function sumTraffic(reports: readonly MemberTraffic[]) {
 
 /** Each relay, paired with each member that can answer what it relays. */
 export function listCircuits(reports: readonly MemberTraffic[]) {
-  const healthy = reports.flatMap((each) => (each.isHealthy ? each : []));
+  const healthy = reports.flatMap((report) => (report.isHealthy ? report : []));
   return healthy
     .filter(({ relays }) => relays)
     .flatMap((relay) =>
@@ -156,15 +172,15 @@ const peerTimeoutMs = 3_000;
 async function queryMember<Result>(
   member: string,
   type: number,
-  at: MemberContext,
+  context: MemberContext,
 ): Promise<Result> {
-  const late = Promise.withResolvers<never>();
+  const timeout = Promise.withResolvers<never>();
   const timer = setTimeout(
-    () => late.reject(new Error(`no answer in ${peerTimeoutMs} ms`)),
+    () => timeout.reject(new Error(`no answer in ${peerTimeoutMs} ms`)),
     peerTimeoutMs,
   );
   try {
-    const reply = await Promise.race([at.ask(member, Uint8Array.of(type)), late.promise]);
+    const reply = await Promise.race([context.ask(member, Uint8Array.of(type)), timeout.promise]);
     return JSON.parse(Buffer.from(reply).toString("utf8")) as Result;
   } finally {
     clearTimeout(timer);

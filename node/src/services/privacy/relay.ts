@@ -1,4 +1,7 @@
-/** Relays encrypted requests from clients to other members, and to nobody else. It learns who asks, but not what. */
+/**
+ * Relays clients' encrypted requests to other members, and nowhere else. The relay sees the client's address, but not
+ * the request.
+ */
 import { getErrorMessage } from "../../errors.ts";
 import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import type { Served } from "../../framework/service.ts";
@@ -9,11 +12,14 @@ import { doesRelay, forwardToGateway, type MemberContext, type Traffic } from ".
 type RelayCall = Served<{ readonly member: string }>;
 
 export type Relay = {
-  handle(call: RelayCall, at: MemberContext): Promise<Response>;
+  handle(call: RelayCall, context: MemberContext): Promise<Response>;
   traffic(): Pick<Traffic, "relayed" | "failed">;
 };
 
-/** Bounds the memory for open requests. Only complete ones count, or slow senders would block all others. */
+/**
+ * Bounds the memory for requests in flight. A request counts only once it is fully received, or slow senders could
+ * block all other clients.
+ */
 const inFlightMax = 64;
 
 export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
@@ -23,11 +29,11 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
   async function forward(
     { params, refuse, unavailable }: RelayCall,
     sealed: Uint8Array,
-    at: MemberContext,
+    context: MemberContext,
   ): Promise<Response> {
     const { member } = params;
     relayed += 1;
-    const response = await forwardToGateway(member, sealed, at).catch((error: unknown) => {
+    const response = await forwardToGateway(member, sealed, context).catch((error: unknown) => {
       failed += 1;
       return unavailable("privacy.away", { detail: getErrorMessage(error), outcome: "indefinite" });
     });
@@ -53,22 +59,23 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
 
   return {
     traffic: () => ({ relayed, failed }),
-    async handle(call, at) {
-      if (!doesRelay(at)) {
+    async handle(call, context) {
+      if (!doesRelay(context)) {
         call.unavailable("privacy.resting", { detail: "this member relays nothing: ask another" });
       }
-      validateRelayRequest(call, at);
-      // Otherwise a single request, encrypted several times, could go round many times.
+      validateRelayRequest(call, context);
+      // Refuse nested requests. Otherwise one request with several layers of encryption could be relayed many times.
       if (isSealed(call.request)) {
         call.refuse(400, "privacy.nested", { detail: "a sealed request: expected none in it" });
       }
       const sealed = await call.read(sealedBytesMax);
-      // All other members relay to that member too, and it has no more slots than one of them.
+      // Every other member relays to the same gateway, which has only as many slots as one relay. So the per-client
+      // limit is divided among the relays.
       const release =
-        limiter.take(call.address, at.members().length - 1) ??
+        limiter.take(call.address, context.members().length - 1) ??
         call.unavailable("privacy.busy", { detail: "too many requests are in flight here" });
       try {
-        return await forward(call, sealed, at);
+        return await forward(call, sealed, context);
       } finally {
         release();
       }
@@ -76,16 +83,19 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
   };
 }
 
-function validateRelayRequest({ request, params, refuse }: RelayCall, at: MemberContext): void {
+function validateRelayRequest(
+  { request, params, refuse }: RelayCall,
+  context: MemberContext,
+): void {
   const type = request.headers.get("content-type");
   if (type !== mediaTypes.request) {
     const detail = `the content type: expected ${mediaTypes.request}, got ${type ?? "none"}`;
     refuse(415, "privacy.mediaType", { detail });
   }
-  // A member that both relays and answers would know who asks what.
-  const others = at.members().filter((member) => member !== at.member);
-  if (!others.includes(params.member)) {
-    const detail = `expected a member other than this one: ${others.join(" or ")}`;
+  // A member that relayed to itself would see both the client and the request.
+  const otherMembers = context.members().filter((member) => member !== context.member);
+  if (!otherMembers.includes(params.member)) {
+    const detail = `expected a member other than this one: ${otherMembers.join(" or ")}`;
     refuse(404, "privacy.unknown", { detail });
   }
 }

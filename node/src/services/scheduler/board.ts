@@ -1,4 +1,7 @@
-/** The workers and jobs of one plan, in a fixed order, and how jobs are assigned to them. */
+/**
+ * The board is the working state of one plan: its workers and jobs in a fixed order, and the capacity that is left as
+ * jobs are assigned.
+ */
 
 import { findEligibleHosts } from "./requirements.ts";
 import { type Amounts, allocate, createRoom, type Room, resetRoom, toAmounts } from "./room.ts";
@@ -6,7 +9,7 @@ import { createMeritCalculator, type Host } from "./score.ts";
 import type { Job, Worker } from "./types.ts";
 
 export type Board = {
-  /** The first task chooses first. */
+  /** Tasks are placed in this order. */
   readonly tasks: readonly Task[];
   readonly rooms: readonly Room[];
 };
@@ -14,25 +17,25 @@ export type Board = {
 export type Task = {
   readonly job: Job;
   readonly needs: Amounts;
-  /** The workers able to do it, busy or not, by address; or why there are none. */
+  /** The eligible workers, busy or not, sorted by address; or the reason why there are none. */
   readonly hosts: readonly Host[] | string;
 };
 
-/** The host for each task; null if it waits. */
+/** The host of each task, by task index; null if the task has to wait. */
 export type Layout = readonly (Host | null)[];
 
 export function createBoard(workers: readonly Worker[], jobs: readonly Job[]): Board {
-  const inOrder = workers.toSorted((a, b) => compare(a.address, b.address));
-  const merits = createMeritCalculator(inOrder);
+  const sortedWorkers = workers.toSorted((a, b) => compare(a.address, b.address));
+  const computeMerits = createMeritCalculator(sortedWorkers);
   const groups = new Map(
-    [...Map.groupBy(inOrder, ({ group }) => group)].map(([name, members]) => [
+    [...Map.groupBy(sortedWorkers, ({ group }) => group)].map(([name, members]) => [
       name,
       createRoom(members),
     ]),
   );
-  const hosts = inOrder.map((worker): Host => {
+  const hosts = sortedWorkers.map((worker): Host => {
     const own = createRoom([worker]);
-    return { worker, merits: merits(worker), own, group: groups.get(worker.group) ?? own };
+    return { worker, merits: computeMerits(worker), own, group: groups.get(worker.group) ?? own };
   });
   const tasks = jobs
     .toSorted((a, b) => b.priority - a.priority || a.startByMs - b.startByMs || compare(a.id, b.id))
@@ -43,9 +46,9 @@ export function createBoard(workers: readonly Worker[], jobs: readonly Job[]): B
 export type Choose = (task: Task, hosts: readonly Host[], index: number) => Host | null;
 
 /**
- * Places one task after the other. The rooms keep the resulting state until the next call.
+ * Places the tasks one after another. The remaining capacity stays in `rooms` until the next call.
  *
- * @param choose returns one of the hosts with room for the task
+ * @param choose returns one of the hosts that have room for the task
  */
 export function layOut({ tasks, rooms }: Board, choose: Choose): Layout {
   for (const room of rooms) resetRoom(room);

@@ -7,7 +7,7 @@
 export type Solution<Genes> = Fitness & { readonly genes: Genes };
 
 export type Fitness = {
-  /** Failures, the most important first. Fewer failures are better, whatever the merits. */
+  /** Constraint violations, most important first. Fewer violations always beat higher merits. */
   readonly violations: readonly number[];
   /** Higher is better. */
   readonly merits: readonly number[];
@@ -30,29 +30,30 @@ type Search<Genes> = {
 export function evolve<Genes>(search: Search<Genes>): readonly Solution<Genes>[] {
   const { evaluate, breed, random, populationSize, evaluationsMax } = search;
   const seeds = search.seeds.map(evaluate);
-  let left = evaluationsMax - seeds.length;
+  let evaluationsLeft = evaluationsMax - seeds.length;
   let population = rankSolutions(seeds);
-  while (left > 0) {
+  while (evaluationsLeft > 0) {
     const parents = population;
-    const parent = (): Genes => tournament(parents, random).solution.genes;
-    const children = Array.from({ length: Math.min(left, populationSize) }, () =>
-      evaluate(breed(parent(), parent())),
+    const selectParent = (): Genes => tournament(parents, random).solution.genes;
+    const children = Array.from({ length: Math.min(evaluationsLeft, populationSize) }, () =>
+      evaluate(breed(selectParent(), selectParent())),
     );
-    left -= children.length;
-    const all = [...parents.map(({ solution }) => solution), ...children];
-    population = rankSolutions(all).slice(0, populationSize);
+    evaluationsLeft -= children.length;
+    const candidates = [...parents.map(({ solution }) => solution), ...children];
+    population = rankSolutions(candidates).slice(0, populationSize);
   }
-  // A seed may be displaced, and a solution that it dominates may return. So the seeds are compared once more.
+  // A seed may drop out of the population, and a solution that it dominates may then enter. So the seeds are included
+  // in the final comparison.
   const [front = []] = sortIntoFronts([...population.map(({ solution }) => solution), ...seeds]);
   return [...new Map(front.map((solution) => [solution.merits.join(), solution])).values()];
 }
 
 /** Draws two solutions, and returns the one with the better rank. */
 function tournament<Genes>(population: readonly Ranked<Genes>[], random: () => number) {
-  const drawn = (): number => Math.floor(random() * population.length);
-  const ahead = population[Math.min(drawn(), drawn())];
-  if (ahead === undefined) throw new Error("expected at least one seed");
-  return ahead;
+  const drawIndex = (): number => Math.floor(random() * population.length);
+  const winner = population[Math.min(drawIndex(), drawIndex())];
+  if (winner === undefined) throw new Error("expected at least one seed");
+  return winner;
 }
 
 type Ranked<Genes> = { readonly solution: Solution<Genes>; readonly distance: number };
@@ -67,7 +68,10 @@ function rankSolutions<Genes>(solutions: readonly Solution<Genes>[]): readonly R
   });
 }
 
-/** The distance between each solution's neighbours, over all merits. The outermost lack one. */
+/**
+ * The distance between each solution's two neighbors, summed over all merits. A solution at either end has only one
+ * neighbor, and gets an infinite distance.
+ */
 function crowdingDistances<Genes>(
   front: readonly Solution<Genes>[],
 ): ReadonlyMap<Solution<Genes>, number> {
@@ -76,11 +80,13 @@ function crowdingDistances<Genes>(
   for (let axis = 0; axis < axisCount; axis += 1) {
     const getMerit = (solution: Solution<Genes> | undefined): number =>
       solution?.merits[axis] ?? Number.POSITIVE_INFINITY;
-    const along = front.toSorted((a, b) => getMerit(a) - getMerit(b));
-    const range = getMerit(along.at(-1)) - getMerit(along[0]);
+    const sortedByAxis = front.toSorted((a, b) => getMerit(a) - getMerit(b));
+    const range = getMerit(sortedByAxis.at(-1)) - getMerit(sortedByAxis[0]);
     if (range === 0) continue;
-    for (const [position, solution] of along.entries()) {
-      const gap = Math.abs(getMerit(along[position + 1]) - getMerit(along[position - 1]));
+    for (const [position, solution] of sortedByAxis.entries()) {
+      const gap = Math.abs(
+        getMerit(sortedByAxis[position + 1]) - getMerit(sortedByAxis[position - 1]),
+      );
       distances.set(solution, (distances.get(solution) ?? 0) + gap / range);
     }
   }
@@ -102,8 +108,8 @@ function sortIntoFronts<Genes>(
   );
   for (const [index, entry] of entries.entries()) {
     for (const other of entries.slice(index + 1)) {
-      if (dominates(entry.solution, other.solution)) defeat(entry, other);
-      else if (dominates(other.solution, entry.solution)) defeat(other, entry);
+      if (dominates(entry.solution, other.solution)) recordDomination(entry, other);
+      else if (dominates(other.solution, entry.solution)) recordDomination(other, entry);
     }
   }
   const fronts: Solution<Genes>[][] = [];
@@ -120,12 +126,12 @@ function sortIntoFronts<Genes>(
   return fronts;
 }
 
-function defeat<Genes>(winner: Entry<Genes>, loser: Entry<Genes>): void {
+function recordDomination<Genes>(winner: Entry<Genes>, loser: Entry<Genes>): void {
   winner.dominated.push(loser);
   loser.dominators += 1;
 }
 
-/** Whether `a` is better than `b` in something, and worse in nothing. */
+/** Whether `a` is better than `b` in at least one objective, and worse in none. */
 export function dominates(a: Fitness, b: Fitness): boolean {
   const differing = a.violations.findIndex((violation, index) => violation !== b.violations[index]);
   if (differing >= 0) return (a.violations[differing] ?? 0) < (b.violations[differing] ?? 0);

@@ -1,6 +1,6 @@
 /**
- * Compares many layouts of one board, instead of placing one job after the other. So a job can make room for a later
- * one, and a loss in one place can be a gain in another.
+ * Searches over whole placements (layouts), instead of placing jobs greedily. So one job can leave room for a later
+ * job, and a worse choice for one job can allow a better choice for another.
  */
 
 import { type Board, type Choose, type Layout, layOut, type Task } from "./board.ts";
@@ -40,21 +40,21 @@ export function bestOfFront(
   return { layout: best?.genes ?? [], front: front.length };
 }
 
-/** Follows a preferred layout. Jobs whose host is full go to the next one with room. */
+/** Follows a preferred layout. A job whose preferred host is full goes to the next host with room. */
 function choosePreferredOrNext(preferredLayout: Layout): Choose {
   return ({ needs }, hosts, index) => {
     const preferred = preferredLayout[index] ?? null;
     if (preferred !== null && fits(needs, preferred.own)) return preferred;
-    const from = preferred === null ? 0 : hosts.indexOf(preferred);
+    const startIndex = preferred === null ? 0 : hosts.indexOf(preferred);
     for (let step = 0; step < hosts.length; step += 1) {
-      const host = hosts[(from + step) % hosts.length];
+      const host = hosts[(startIndex + step) % hosts.length];
       if (host !== undefined && fits(needs, host.own)) return host;
     }
     return null;
   };
 }
 
-/** Evaluates the layout that is on the board. */
+/** Evaluates a layout, which must be the one that was last applied to the board. */
 function computeFitness({ tasks }: Board, layout: Layout, weights: Weights): Fitness {
   const waiting = new Map<number, number>();
   let [penalty, placed, latency, load, trust, cost] = [0, 0, 0, 0, 0, 0];
@@ -69,7 +69,8 @@ function computeFitness({ tasks }: Board, layout: Layout, weights: Weights): Fit
     trust += host.merits.trust;
     cost += host.merits.cost;
   }
-  const mean = (weighed: number): number => Math.round((weighed / (placed || 1)) * 1e9) / 1e9;
+  const mean = (weightedSum: number): number =>
+    Math.round((weightedSum / (placed || 1)) * 1e9) / 1e9;
   return {
     // Tasks are sorted by priority, so these entries are too.
     violations: [...waiting.values(), penalty],

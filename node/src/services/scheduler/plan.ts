@@ -1,12 +1,12 @@
 /**
- * Assigns jobs to workers: a pure function of the workers, the jobs and the options, independent of their order. Jobs
- * and containers use the same planner.
+ * Assigns jobs to workers. The plan is a pure function of the workers, the jobs and the options, and does not depend on
+ * their order. Jobs and containers use the same planner.
  *
- * Requirements and capacity are hard limits: a job that nobody can take waits, with a reason. Among the able workers,
- * latency, load, trust and cost are weighed; a strategy is just a set of weights. Only `pareto` compares whole plans.
- * The others give each job in turn the best worker that is left.
+ * Requirements and capacity are hard limits: a job that no worker can take waits, with a reason. Eligible workers are
+ * scored by latency, load, trust and cost, and a strategy is just a set of weights for these merits. Only `pareto`
+ * compares whole plans. The other strategies are greedy: each job in turn gets the best remaining worker.
  *
- * Nothing is reserved for waiting jobs: small ones can overtake a large one for as long as they come.
+ * No capacity is reserved for waiting jobs, so a steady stream of small jobs can starve a large job.
  */
 import { type Board, type Choose, createBoard, type Layout, layOut } from "./board.ts";
 import { bestOfFront } from "./pareto.ts";
@@ -24,8 +24,9 @@ export type Options = {
   /** For `pareto`: the same seed gives the same plan. */
   readonly seed?: number | undefined;
   /**
-   * For `pareto`: how many plans it may evaluate, which bounds its time. The default of 500 was measured to take 20 ms
-   * for 100 jobs on 20 workers, and 150 to 300 ms for 1,000 on 200, where the other strategies take 12.
+   * For `pareto`: how many plans it may evaluate, which bounds its running time. With the default of 500, it was
+   * measured at 20 ms for 100 jobs on 20 workers. For 1,000 jobs on 200 workers it took 150 to 300 ms, while the other
+   * strategies took 12 ms.
    */
   readonly evaluationsMax?: number | undefined;
 };
@@ -41,7 +42,7 @@ export type Assignment = {
 
 export type Waiting = {
   readonly job: string;
-  /** The requirements that nobody meets, or that all able workers are busy. */
+  /** Why the job waits: either the requirements that no worker meets, or that all eligible workers are busy. */
   readonly why: string;
 };
 
@@ -94,11 +95,11 @@ export function plan(
 /** Says in one sentence why the plan chose this worker. */
 export function explainAssignment({ strategy, front }: Plan, { merits }: Assignment): string {
   const { latency, load, trust, cost } = merits;
-  const rule = strategy === "pareto" ? describeFront(front) : rules[strategy];
+  const rule = strategy === "pareto" ? describeFront(front) : strategyDescriptions[strategy];
   return `${strategy}: ${rule}; merits from 0 to 1: speed ${latency}, room ${load}, trust ${trust}, price ${cost}`;
 }
 
-const rules = {
+const strategyDescriptions = {
   spread: "most room counts most",
   binpack: "least room counts most",
   trust: "trust counts most",
@@ -151,15 +152,15 @@ function describeBusy(hostCount: number): string {
 function bestHost(weights: Weights): Choose {
   return ({ job, needs }, hosts) => {
     let best: Host | null = null;
-    let fewest = Number.POSITIVE_INFINITY;
-    let highest = Number.NEGATIVE_INFINITY;
+    let lowestPenalty = Number.POSITIVE_INFINITY;
+    let highestScore = Number.NEGATIVE_INFINITY;
     for (const host of hosts) {
       if (!fits(needs, host.own)) continue;
       const penalty = colocationPenalty(host, job);
       const score = computeScore(host, needs, weights);
-      // Among equals the first one is kept. Hosts are sorted by address.
-      if (penalty < fewest || (penalty === fewest && score > highest)) {
-        [best, fewest, highest] = [host, penalty, score];
+      // On a tie, the first host wins. Hosts are sorted by address.
+      if (penalty < lowestPenalty || (penalty === lowestPenalty && score > highestScore)) {
+        [best, lowestPenalty, highestScore] = [host, penalty, score];
       }
     }
     return best;

@@ -1,4 +1,4 @@
-/** The requirements that a worker must meet for a job, even if it has nothing else to do. */
+/** The requirements that a worker must meet to be eligible for a job, regardless of its current load. */
 
 import { milli } from "./room.ts";
 import type { Job, Worker } from "./types.ts";
@@ -27,7 +27,7 @@ export function isAnyEligible(job: Job, workers: readonly Worker[]): boolean {
 
 function listRequirements(job: Job): readonly Requirement[] {
   const { needs, provider, minReputation, gpuModel, vramMb, avoid, reward } = job;
-  const all: readonly (Requirement & { readonly applies: boolean })[] = [
+  const requirements: readonly (Requirement & { readonly applies: boolean })[] = [
     { applies: true, description: `runs ${job.kind}`, isMet: (worker) => worker[job.kind] },
     {
       applies: provider !== null,
@@ -68,20 +68,23 @@ function listRequirements(job: Job): readonly Requirement[] {
       isMet: ({ address }) => !avoid.includes(address),
     },
   ];
-  return all.filter(({ applies: isAsked }) => isAsked);
+  return requirements.filter(({ applies: isAsked }) => isAsked);
 }
 
-/** Names only the requirements that matter: without any one of them, somebody could do it. */
+/**
+ * Names a minimal set of requirements that no worker meets: if any one of them were dropped, some worker would meet the
+ * rest.
+ */
 function explainNoneEligible(
   requirements: readonly Requirement[],
   hosts: readonly { readonly worker: Worker }[],
 ): string {
   if (hosts.length === 0) return "there are no workers";
-  let named = requirements;
+  let essential = requirements;
   for (const requirement of requirements) {
-    const others = named.filter((other) => other !== requirement);
-    const isAnyMatch = hosts.some(({ worker }) => others.every(({ isMet }) => isMet(worker)));
-    if (!isAnyMatch) named = others;
+    const remaining = essential.filter((other) => other !== requirement);
+    const isAnyMatch = hosts.some(({ worker }) => remaining.every(({ isMet }) => isMet(worker)));
+    if (!isAnyMatch) essential = remaining;
   }
-  return `nobody ${named.map(({ description }) => description).join(" and ")}`;
+  return `nobody ${essential.map(({ description }) => description).join(" and ")}`;
 }

@@ -1,4 +1,4 @@
-/** The remaining capacity of a worker or a group of them, while a plan is made. */
+/** Tracks the remaining capacity of a worker, or of a group of workers, during planning. */
 import type { Job, Worker } from "./types.ts";
 
 /** Whole numbers, so that ten times a tenth of a CPU fits exactly into one. */

@@ -1,4 +1,4 @@
-/** Scores a worker for a job among those able to do it: four merits, each from 0 to 1, and their weights. */
+/** Scores an eligible worker for a job, as a weighted sum of four merits that each range from 0 to 1. */
 
 import { type Amounts, countReplicas, freeShare, type Room } from "./room.ts";
 import type { Job, Weights, Worker } from "./types.ts";
@@ -11,7 +11,10 @@ export type Host = {
   readonly group: Room;
 };
 
-/** The latency in milliseconds that halves a worker's merit. It also stands for an unknown one. */
+/**
+ * The latency in milliseconds at which the latency merit is one half. It is also assumed for workers whose latency is
+ * unknown.
+ */
 const referenceLatencyMs = 100;
 
 /** @param workers the workers whose prices are compared */
@@ -21,16 +24,16 @@ export function createMeritCalculator(
   const prices = workers.flatMap(({ price }) => (price > 0 ? [price] : [])).sort((a, b) => a - b);
   // The median, so that one absurd price does not make all others look equal.
   const median = prices[Math.floor(prices.length / 2)] ?? 1;
-  const highest = prices.at(-1) ?? 1;
+  const highestPrice = prices.at(-1) ?? 1;
   return ({ latencyMs, verified, reputation, price }) => ({
     latency: 1 / (1 + (latencyMs ?? referenceLatencyMs) / referenceLatencyMs),
     // Reputation alone never reaches the trust with which a verified worker begins.
     trust: ((verified ? 1 : 0) + reputation / 1000) / 2,
-    cost: 1 / (1 + (price > 0 ? price : highest) / median),
+    cost: 1 / (1 + (price > 0 ? price : highestPrice) / median),
   });
 }
 
-/** @param needs what is still to be taken from the worker */
+/** @param needs the resources that are about to be allocated on the worker */
 export function loadMerit({ own, group }: Host, needs: Amounts): number {
   return (freeShare(own, needs) + freeShare(group, needs)) / 2;
 }
@@ -50,7 +53,10 @@ function totalWeight({ latency, load, trust, cost }: Weights): number {
   return Math.abs(latency) + Math.abs(load) + Math.abs(trust) + Math.abs(cost) || 1;
 }
 
-/** Counts replicas of the same thing: those in the group once, and those at the worker itself twice. */
+/**
+ * The anti-affinity penalty. Each replica of the same workload counts once if it is in the worker's group, and twice if
+ * it is on the worker itself.
+ */
 export function colocationPenalty({ own, group }: Host, { replicaOf }: Job): number {
   return replicaOf === undefined
     ? 0

@@ -18,6 +18,9 @@ export function readStrategyChoices({ strategies: chosen }: WithStrategies): Cho
 }
 
 /** undefined until an operator chooses one. */
-export function findStrategy(c: WithStrategies, placed: keyof Choices): Strategy | undefined {
-  return readStrategyChoices(c)[placed] ?? undefined;
+export function findStrategy(
+  tables: WithStrategies,
+  workloadKind: keyof Choices,
+): Strategy | undefined {
+  return readStrategyChoices(tables)[workloadKind] ?? undefined;
 }

@@ -27,7 +27,7 @@ export type Worker = {
    * over the others.
    */
   readonly price: number;
-  /** Workers that may fail together, such as those of one machine or zone. */
+  /** The failure domain. Workers in one group may fail together, such as the workers of one machine or zone. */
   readonly group: string;
   /** The names of its running replicas, with one entry for each replica. */
   readonly replicas?: readonly string[];
@@ -42,17 +42,17 @@ export type Job = {
   readonly network: boolean;
   readonly minReputation: number;
   readonly verifiedOnly: boolean;
-  /** Higher ones come first. Among equals, the one that is due first does. */
+  /** Jobs with a higher priority are placed first. On a tie, the job with the earlier `startByMs` is placed first. */
   readonly priority: number;
-  /** The time by which it should begin, in milliseconds since any time that all jobs share. */
+  /** The time by which the job should start, in milliseconds. Any epoch works, as long as all jobs use the same one. */
   readonly startByMs: number;
   /** Its reward, in the unit of prices. */
   readonly reward: number;
-  /** The only worker that may have it. */
+  /** The only worker that may run the job; null for any worker. */
   readonly provider: string | null;
-  /** Workers that had their turn. */
+  /** Workers to exclude, because they have already tried or declined the job. */
   readonly avoid: readonly string[];
-  /** Replicas of the same thing go to different groups if possible, or at least to different workers. */
+  /** Jobs with the same value are placed in different groups if possible, or at least on different workers. */
   readonly replicaOf?: string;
 };
 

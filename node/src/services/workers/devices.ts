@@ -14,7 +14,7 @@ type DeviceCall = {
 
 /** Handles a worker's heartbeat. */
 export type HandleHeartbeat = (
-  c: WorkerTables & Pick<DeviceCall, "refuse"> & { readonly caller: string | null },
+  context: WorkerTables & Pick<DeviceCall, "refuse"> & { readonly caller: string | null },
   by: string,
   free: boolean,
 ) => { readonly leaseMs: number };
@@ -58,8 +58,8 @@ export function withDevices<Calls>(
         };
       },
     )
-    .query("GET /api/v1/devices/:address", { open, about: "one device" }, (c) =>
-      toDeviceView(c.given, requireDevice(c)),
+    .query("GET /api/v1/devices/:address", { open, about: "one device" }, (context) =>
+      toDeviceView(context.given, requireDevice(context)),
     )
     .command(
       "POST /api/v1/devices/:address/heartbeat",
@@ -68,7 +68,12 @@ export function withDevices<Calls>(
         about: "a device's heartbeat, which says whether it is free for jobs",
         body: heartbeatBody,
       },
-      (c) => handleHeartbeat(c, requireOwnDevice(c, authenticateCall(c)).address, c.body.free),
+      (context) =>
+        handleHeartbeat(
+          context,
+          requireOwnDevice(context, authenticateCall(context)).address,
+          context.body.free,
+        ),
     )
     .command(
       "DELETE /api/v1/devices/:address",
@@ -77,10 +82,10 @@ export function withDevices<Calls>(
         about: "the owner takes the device back: it gets no jobs until it reports free again",
         body: z.strictObject(signatureFields),
       },
-      (c) => {
-        const device = requireOwnDevice(c, authenticateCall(c));
-        // Its lease ends by itself.
-        c.workers.set(device.address, { ...device, whenIdle: false, free: false });
+      (context) => {
+        const device = requireOwnDevice(context, authenticateCall(context));
+        // The device's lease is left to expire.
+        context.workers.set(device.address, { ...device, whenIdle: false, free: false });
         return { address: device.address };
       },
     );
@@ -89,16 +94,16 @@ export function withDevices<Calls>(
 type Workers = { readonly workers: { get(address: string): Worker | undefined } };
 
 function requireDevice({ workers, params, refuse }: Workers & DeviceCall): Worker {
-  const known = workers.get(params.address.toLowerCase());
-  return known?.whenIdle === true ? known : refuse(404, "device.unknown");
+  const worker = workers.get(params.address.toLowerCase());
+  return worker?.whenIdle === true ? worker : refuse(404, "device.unknown");
 }
 
 /** A device can only change itself. */
-function requireOwnDevice(c: Workers & DeviceCall, by: string): Worker {
-  const device = requireDevice(c);
+function requireOwnDevice(context: Workers & DeviceCall, by: string): Worker {
+  const device = requireDevice(context);
   if (device.address === by) return device;
   const detail = `expected the signature of ${device.address} itself, got that of ${by}`;
-  return c.refuse(403, "device.foreign", { detail });
+  return context.refuse(403, "device.foreign", { detail });
 }
 
 function toDeviceView(given: Rows<number>, worker: Worker) {
@@ -111,7 +116,7 @@ function toDeviceView(given: Rows<number>, worker: Worker) {
     jobsCompleted,
     lastSeenMs,
     hoursGiven: days.reduce((sum, [, hours]) => sum + hours, 0),
-    /** The last 30 days on which it gave any hours. */
+    /** The last 30 days on which the device was available for jobs. */
     hoursByDay: Object.fromEntries(days.slice(-30)),
   };
 }

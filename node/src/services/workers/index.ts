@@ -1,5 +1,6 @@
 /**
- * The workers that do jobs, with their capabilities and reputations. Presence is a lease: a silent worker gets no jobs.
+ * Manages the workers that run jobs, with their capabilities and reputations. Each worker holds a lease, and gets no
+ * jobs once it stops sending heartbeats.
  */
 
 import { service, z } from "../../framework/service.ts";
@@ -16,7 +17,10 @@ import { count, page, type WorkerTables, workerTables } from "./tables.ts";
 import { isOnline, leaseMs, toWorkerView, type WorkerView } from "./view.ts";
 
 const deleteAfterMs = 600_000;
-/** How long a worker that registered on the chain, which costs next to nothing, may take until it is first heard. */
+/**
+ * How long a worker that registered on the chain is kept without a first heartbeat. It is limited because registering
+ * costs almost nothing.
+ */
 const firstHeartbeatTimeoutMs = 86_400_000;
 const open = true;
 const operator = "operator";
@@ -25,109 +29,125 @@ const vramMb = count.default(0).describe("of the GPU's memory, in MB: 8192 for 8
 const base = service("workers", workerTables);
 
 /**
- * Updates whether a worker is verified. An operator's verification is permanent, but a quote only until the next heartbeat. So a workload is no longer verified once it loses its certificate, or its place on the contract's list, or
- * falls silent.
+ * Updates whether a worker is verified. An operator's verification is permanent, but verification by a quote lasts only
+ * until the next heartbeat. So a workload stops being verified once it loses its certificate, is removed from the
+ * contract's list, or stops sending heartbeats.
  */
 function updateVerification(
-  c: WorkerTables & { readonly caller: string | null },
+  context: WorkerTables & { readonly caller: string | null },
   worker: Worker,
 ): Worker {
   const { address, verifiedBy } = worker;
   if (verifiedBy === operator) return worker;
-  if (c.cluster.members.includes(address)) return verified(c, worker, "member");
-  if (c.caller !== null && isWorkload(c.caller)) return verified(c, worker, c.caller);
+  if (context.cluster.members.includes(address)) return verified(context, worker, "member");
+  if (context.caller !== null && isWorkload(context.caller))
+    return verified(context, worker, context.caller);
   return { ...worker, verified: false };
 }
 
 /** One timer is set for each active worker. */
-const leaseTimer = base.timer("leave", z.object({ address }), (c) => {
-  const worker = c.workers.get(c.input.address);
+const leaseTimer = base.timer("leave", z.object({ address }), (context) => {
+  const worker = context.workers.get(context.input.address);
   if (worker === undefined) return;
   const endsMs = worker.lastSeenMs + leaseMs;
-  if (c.now < endsMs) c.at(endsMs, leaseTimer, c.input);
+  if (context.now < endsMs) context.at(endsMs, leaseTimer, context.input);
   else {
     const isVerified = worker.verifiedBy === operator;
-    c.workers.set(worker.address, { ...worker, active: false, verified: isVerified });
-    if (isNew(c, worker)) c.at(worker.lastSeenMs + deleteAfterMs, deleteTimer, c.input);
+    context.workers.set(worker.address, { ...worker, active: false, verified: isVerified });
+    if (isUnused(context, worker))
+      context.at(worker.lastSeenMs + deleteAfterMs, deleteTimer, context.input);
   }
 });
 
 /** Creating keys costs nothing, so workers that never did anything must not fill the store. */
-const deleteTimer = base.timer("forget", z.object({ address }), (c) => {
-  const worker = c.workers.get(c.input.address);
-  const isBack = worker !== undefined && c.now < worker.lastSeenMs + deleteAfterMs;
-  if (worker === undefined || isBack || !isNew(c, worker)) return;
-  for (const rows of [c.given, c.reputation]) {
+const deleteTimer = base.timer("forget", z.object({ address }), (context) => {
+  const worker = context.workers.get(context.input.address);
+  const wasSeenRecently = worker !== undefined && context.now < worker.lastSeenMs + deleteAfterMs;
+  if (worker === undefined || wasSeenRecently || !isUnused(context, worker)) return;
+  for (const rows of [context.given, context.reputation]) {
     for (const [id] of rows.entries(`${worker.address}/`)) rows.delete(id);
   }
-  c.workers.delete(worker.address);
+  context.workers.delete(worker.address);
   // Its nonce is kept, so that nobody can repeat its signed calls, to whichever service.
 });
 
-/** Whether nobody verified it, and it never had a job. */
-function isNew({ lookup }: WorkerTables, { address, verifiedBy }: Worker): boolean {
+/** Whether the worker was never verified, and never had a job. */
+function isUnused({ lookup }: WorkerTables, { address, verifiedBy }: Worker): boolean {
   return verifiedBy === null && lookup.entries(`worker/${address}/`).next().done === true;
 }
 
-function markPresent(c: WorkerTables, worker: Worker): Worker {
+function markPresent(context: WorkerTables, worker: Worker): Worker {
   if (!worker.active) {
-    c.at(c.now + leaseMs, leaseTimer, { address: worker.address });
-    schedulePlanning(c);
+    context.at(context.now + leaseMs, leaseTimer, { address: worker.address });
+    schedulePlanning(context);
   }
-  const before = c.workers.get(worker.address) ?? worker;
-  countDeviceTime(c, before);
-  countUse(c, before);
-  const present = { ...worker, active: true, lastSeenMs: c.now };
-  c.workers.set(worker.address, present);
-  return present;
+  const previous = context.workers.get(worker.address) ?? worker;
+  countDeviceTime(context, previous);
+  countUse(context, previous);
+  const activeWorker = { ...worker, active: true, lastSeenMs: context.now };
+  context.workers.set(worker.address, activeWorker);
+  return activeWorker;
 }
 
-/** Counts the time since the device's last heartbeat. Time after its final one does not count. */
+/**
+ * Adds the time for which a device was available since its previous heartbeat. The time after its final heartbeat is
+ * never counted.
+ */
 function countDeviceTime(
-  c: WorkerTables,
+  context: WorkerTables,
   { address, whenIdle, active, free, lastSeenMs }: Worker,
 ): void {
   if (!whenIdle || !active || !free) return;
-  const day = `${address}/${new Date(c.now).toISOString().slice(0, 10)}`;
-  c.given.set(day, (c.given.get(day) ?? 0) + c.now - lastSeenMs);
+  const day = `${address}/${new Date(context.now).toISOString().slice(0, 10)}`;
+  context.given.set(day, (context.given.get(day) ?? 0) + context.now - lastSeenMs);
 }
 
-/** Registering on the chain lists a worker, even if that is reverted. It is present once it is heard. */
-function onJobBook(c: WorkerTables, { name, state, args, nth }: ChainEvent): void {
+/**
+ * Adds a worker that has registered on the chain. It stays listed even if the registration is reverted. It becomes
+ * active with its first heartbeat.
+ */
+function onJobBook(context: WorkerTables, { name, state, args, nth }: ChainEvent): void {
   if (name !== "WorkerRegistered" || state !== "confirmed") return;
-  const read = announced.safeParse(args);
-  if (!read.success) {
-    console.warn(`workers: passed over event ${nth}, ${name}: ${z.prettifyError(read.error)}`);
+  const parsed = announced.safeParse(args);
+  if (!parsed.success) {
+    console.warn(`workers: passed over event ${nth}, ${name}: ${z.prettifyError(parsed.error)}`);
     return;
   }
-  const { worker, ...fields } = read.data;
-  if (!c.workers.has(worker))
-    c.at(c.now + firstHeartbeatTimeoutMs, deleteTimer, { address: worker });
-  c.workers.set(worker, applyRegistration(c, worker, fields));
+  const { worker, ...fields } = parsed.data;
+  if (!context.workers.has(worker))
+    context.at(context.now + firstHeartbeatTimeoutMs, deleteTimer, { address: worker });
+  context.workers.set(worker, applyRegistration(context, worker, fields));
 }
 
-onEvents(base, "jobbook", (event, c) => onJobBook(c, event), { forgets: true });
+onEvents(base, "jobbook", (event, context) => onJobBook(context, event), { forgets: true });
 
 /** @param fields the worker's own description @returns the worker, which the caller has to write */
 function applyRegistration(
-  c: WorkerTables,
+  context: WorkerTables,
   by: string,
   fields: Pick<Worker, "capabilities" | "contact">,
 ): Worker {
-  // Jobs use the chain's time, and from now on somebody may do some.
-  if (c.chainWanted.get() !== true) c.chainWanted.set(true);
-  schedulePlanning(c);
-  const known =
-    c.workers.get(by) ??
-    updateReputation(c, createWorker(c, by, fields.capabilities), { reason: "registered" });
-  return { ...known, ...fields, kind: c.cluster.members.includes(by) ? "member" : "external" };
+  // Jobs need the chain's time, so start following the chain now that there is a worker.
+  if (context.chainWanted.get() !== true) context.chainWanted.set(true);
+  schedulePlanning(context);
+  const existing =
+    context.workers.get(by) ??
+    updateReputation(context, createWorker(context, by, fields.capabilities), {
+      reason: "registered",
+    });
+  return {
+    ...existing,
+    ...fields,
+    kind: context.cluster.members.includes(by) ? "member" : "external",
+  };
 }
 
-const handleHeartbeat: HandleHeartbeat = (c, by, free) => {
+const handleHeartbeat: HandleHeartbeat = (context, by, free) => {
   const detail = `${by} has not registered: expected POST /api/v1/workers/register first`;
-  const known = c.workers.get(by) ?? c.refuse(404, "worker.unknown", { worker: by, detail });
-  if (free && !known.free) schedulePlanning(c);
-  markPresent(c, updateVerification(c, { ...known, free }));
+  const existing =
+    context.workers.get(by) ?? context.refuse(404, "worker.unknown", { worker: by, detail });
+  if (free && !existing.free) schedulePlanning(context);
+  markPresent(context, updateVerification(context, { ...existing, free }));
   return { leaseMs };
 };
 
@@ -145,12 +165,15 @@ export const workers = withDevices(base, handleHeartbeat)
         minReward: amount.default("0"),
       }),
     },
-    (c) => {
-      const { capabilities, contact = null, whenIdle, minReward } = c.body;
-      const worker = applyRegistration(c, authenticateCall(c), { capabilities, contact });
+    (context) => {
+      const { capabilities, contact = null, whenIdle, minReward } = context.body;
+      const worker = applyRegistration(context, authenticateCall(context), {
+        capabilities,
+        contact,
+      });
       return markPresent(
-        c,
-        updateVerification(c, { ...worker, whenIdle, free: !whenIdle, minReward }),
+        context,
+        updateVerification(context, { ...worker, whenIdle, free: !whenIdle, minReward }),
       );
     },
   )
@@ -161,7 +184,7 @@ export const workers = withDevices(base, handleHeartbeat)
       about: "a worker's heartbeat; a device adds whether it is free for jobs",
       body: heartbeatBody,
     },
-    (c) => handleHeartbeat(c, authenticateCall(c), c.body.free),
+    (context) => handleHeartbeat(context, authenticateCall(context), context.body.free),
   )
   .query(
     "GET /api/v1/workers",
@@ -178,24 +201,24 @@ export const workers = withDevices(base, handleHeartbeat)
         gpuModel: z.string().optional(),
       }),
     },
-    function* (c) {
-      const { skip, limit, verifiedOnly, activeOnly, onlineOnly, minReputation } = c.query;
-      const { minVramMb, gpuModel } = c.query;
-      const found = [...c.workers.entries()]
+    function* (context) {
+      const { skip, limit, verifiedOnly, activeOnly, onlineOnly, minReputation } = context.query;
+      const { minVramMb, gpuModel } = context.query;
+      const matching = [...context.workers.entries()]
         .map(([, worker]) => worker)
         .filter(({ verified }) => verified || verifiedOnly !== true)
         .filter(({ active }) => active || activeOnly !== true)
-        .filter((worker) => onlineOnly !== true || isOnline(worker, c.now))
+        .filter((worker) => onlineOnly !== true || isOnline(worker, context.now))
         .filter(({ reputation }) => reputation >= minReputation)
         .filter(({ capabilities: offered }) => offered.vramMb >= minVramMb)
         .filter(
           ({ capabilities: offered }) => gpuModel === undefined || offered.gpuModel === gpuModel,
         );
       const views: WorkerView[] = [];
-      for (const worker of found.slice(skip, skip + limit)) {
+      for (const worker of matching.slice(skip, skip + limit)) {
         // Each view reads all jobs of its worker.
         if (views.length > 0) yield;
-        views.push(toWorkerView(c, worker));
+        views.push(toWorkerView(context, worker));
       }
       return views;
     },
@@ -208,25 +231,27 @@ export const workers = withDevices(base, handleHeartbeat)
     "GET /api/v1/workers/stats/overview",
     { open, about: "the number of workers, and their reputations" },
     ({ workers }) => {
-      const all = [...workers.entries()].map(([, worker]) => worker);
+      const allWorkers = [...workers.entries()].map(([, worker]) => worker);
       const sum = (select: (worker: Worker) => number) =>
-        all.reduce((total, worker) => total + select(worker), 0);
+        allWorkers.reduce((total, worker) => total + select(worker), 0);
       return {
-        workers: all.length,
+        workers: allWorkers.length,
         active: sum(({ active }) => Number(active)),
         verified: sum((worker) => Number(worker.verified)),
         members: sum(({ kind }) => Number(kind === "member")),
         jobsCompleted: sum(({ jobsCompleted }) => jobsCompleted),
         jobsFailed: sum(({ jobsFailed }) => jobsFailed),
         /** null if there are no workers. */
-        reputationMean: all.length === 0 ? null : sum((worker) => worker.reputation) / all.length,
+        reputationMean:
+          allWorkers.length === 0 ? null : sum((worker) => worker.reputation) / allWorkers.length,
       };
     },
   )
-  .query("GET /api/v1/workers/:address", { open, about: "one worker" }, (c) => {
+  .query("GET /api/v1/workers/:address", { open, about: "one worker" }, (context) => {
     return toWorkerView(
-      c,
-      c.workers.get(c.params.address.toLowerCase()) ?? c.refuse(404, "worker.unknown"),
+      context,
+      context.workers.get(context.params.address.toLowerCase()) ??
+        context.refuse(404, "worker.unknown"),
     );
   })
   .query(
@@ -237,19 +262,26 @@ export const workers = withDevices(base, handleHeartbeat)
         ([, row]) => row,
       ),
   )
-  .command("POST /api/v1/workers/:address/verify", { about: "marks a worker as verified" }, (c) => {
-    const known = c.workers.get(c.params.address.toLowerCase());
-    schedulePlanning(c);
-    const worker = verified(c, known ?? c.refuse(404, "worker.unknown"), operator);
-    c.workers.set(worker.address, worker);
-    return worker;
-  });
+  .command(
+    "POST /api/v1/workers/:address/verify",
+    { about: "marks a worker as verified" },
+    (context) => {
+      const existing = context.workers.get(context.params.address.toLowerCase());
+      schedulePlanning(context);
+      const worker = verified(context, existing ?? context.refuse(404, "worker.unknown"), operator);
+      context.workers.set(worker.address, worker);
+      return worker;
+    },
+  );
 
-/** This raises its reputation only once. Otherwise a worker could improve it by falling silent and coming back. */
-function verified(c: WorkerTables, worker: Worker, verifiedBy: string): Worker {
+/**
+ * Marks a worker as verified. Only the first verification raises its reputation. Otherwise a worker could raise its
+ * score by repeatedly going offline and returning.
+ */
+function verified(context: WorkerTables, worker: Worker, verifiedBy: string): Worker {
   const verified = { ...worker, verified: true, verifiedBy };
   return worker.verifiedBy === null
-    ? updateReputation(c, verified, { reason: "verified" })
+    ? updateReputation(context, verified, { reason: "verified" })
     : verified;
 }
 

@@ -3,7 +3,7 @@ import type { Rows } from "../../framework/service.ts";
 import type { Job } from "../jobs/schema.ts";
 import type { Worker } from "../market/workers.ts";
 
-/** How long a heartbeat counts. */
+/** How long a worker stays active after a heartbeat. */
 export const leaseMs = 30_000;
 
 type Tables = { readonly jobs: Rows<Job>; readonly lookup: Rows<string>; readonly now: number };
@@ -22,14 +22,17 @@ export function toWorkerView({ jobs, lookup, now }: Tables, worker: Worker) {
   return {
     ...worker,
     isOnline: isOnline(worker, now),
-    /** What the jobs need that it has, or was offered. */
+    /** The resources of the jobs that the worker has claimed or was offered. */
     taken,
-    /** From 0 to 1: the share that is taken of its cores or its memory, whichever is larger. */
+    /** The worker's utilization from 0 to 1: the used share of its cores or of its memory, whichever is larger. */
     load: Math.min(1, Math.max(taken.cpu / cpu, taken.memoryMb / memoryMb)),
   };
 }
 
-/** A first registration on the chain is a heartbeat here, though the worker gets no jobs until it is heard. */
+/**
+ * A worker also counts as online just after its first registration on the chain, although it gets no jobs until its
+ * first heartbeat.
+ */
 export function isOnline({ active, lastSeenMs }: Worker, now: number): boolean {
   return active || now < lastSeenMs + leaseMs;
 }
