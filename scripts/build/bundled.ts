@@ -65,7 +65,7 @@ function rewriteModuleUrls(code: string, path: string): string {
   };
   return code
     .replaceAll("fileURLToPath(import.meta.url)", `fileURLToPath(${programUrl(path)})`)
-    .replaceAll(/new URL\("([^"]+\.ts)", import\.meta\.url\)/g, (_, target: string) => {
+    .replaceAll(/new URL\(\s*"([^"]+\.ts)",\s*import\.meta\.url,?\s*\)/g, (_, target: string) => {
       return `new URL(${programUrl(resolve(dirname(path), target))})`;
     })
     .replaceAll("import.meta.url", toUrlLiteral(path))

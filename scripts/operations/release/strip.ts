@@ -15,14 +15,14 @@ import { dirname, join, normalize } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 
 /**
- * Matches double quotes only, because Biome formats imports that way. The URL form is used for the programs of worker
- * threads.
+ * Matches double quotes only, because Biome formats imports that way. It may break the line after a parenthesis. The
+ * URL form is used for the programs of worker threads.
  */
 const relativeImport =
-  /(?<keyword>\b(?:from |import |import\(|new URL\())"(?<path>\.{1,2}\/[^"\n]+)\.ts"/g;
+  /(?<keyword>\b(?:from |import |import\(\s*|new URL\(\s*))"(?<path>\.{1,2}\/[^"\n]+)\.ts"/g;
 
 /** Files that the module reads or runs, and never imports. */
-const namedFile = /\bnew URL\("(\.{1,2}\/[^"\n]+\.(?:html|css|js|wasm|yaml))"/g;
+const namedFile = /\bnew URL\(\s*"(\.{1,2}\/[^"\n]+\.(?:html|css|js|wasm|yaml))"/g;
 
 export type StrippedModule = {
   readonly code: string;

@@ -33,6 +33,7 @@ test("every form of a relative import is followed, resolved against its file", (
     'import "../b.ts";',
     'export { c } from "../d/c.ts";',
     'const e = await import("./e.ts");',
+    'const { f } = await import(\n  "./f.ts"\n);',
     'new Worker(new URL("./thread.ts", import.meta.url));',
     'import { z } from "zod";',
   ].join("\n");
@@ -42,6 +43,7 @@ test("every form of a relative import is followed, resolved against its file", (
     "node/b.ts",
     "node/d/c.ts",
     "node/src/e.ts",
+    "node/src/f.ts",
     "node/src/thread.ts",
   ]);
   expect(code).toBe(source.replaceAll('.ts"', '.js"'));
