@@ -16,6 +16,7 @@ const sources = [
   ".dockerignore",
   ".npmrc",
   "compose",
+  "node/client",
   "node/src",
   "package-lock.json",
   "package.json",
