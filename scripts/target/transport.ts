@@ -58,7 +58,9 @@ export function createTransport({ keepAlive = false, ...tls }: TransportOptions)
   async function send(url: URL, request: HttpRequest): Promise<IncomingMessage> {
     const { method = "GET", headers, body, signal } = request;
     signal?.throwIfAborted();
-    const options = { method, headers, signal };
+    // For DELETE, node:http would send the body with neither a length nor chunked encoding.
+    const length = body === undefined ? {} : { "content-length": Buffer.byteLength(body) };
+    const options = { method, headers: { ...headers, ...length }, signal };
     const secureOptions: SecureRequestOptions = {
       ...options,
       agent,

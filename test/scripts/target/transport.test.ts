@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:https";
 import { createServer as createTcpServer } from "node:net";
+import { text as readText } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { get, postPinned } from "../../../scripts/target/request.ts";
@@ -71,3 +72,14 @@ test("cancelling a streamed response closes its connection", async () => {
   await reader?.cancel();
   await expect(closed).resolves.toEqual([]);
 });
+
+test.each(["POST", "PUT", "PATCH", "DELETE"])(
+  "the body of a %s request arrives",
+  async (method) => {
+    const url = await serveHttp(async (request, response) => {
+      response.end(await readText(request));
+    });
+    const response = await defaultTransport.fetch(url, { method, body: "größer" });
+    expect(await response.text()).toBe("größer");
+  },
+);
