@@ -57,7 +57,7 @@ export function buildTemplate(composeFile: string, image: string): string {
     // secrets.
     public_logs: true,
     public_sysinfo: false,
-    // Whoever admits a node needs to fetch this file, to compare it with the compose hash.
+    // An operator who admits a node needs to fetch this file, to compare it with the compose hash.
     public_tcbinfo: true,
     allowed_envs: listVariables(docker_compose_file),
     // The instance id tells members apart.

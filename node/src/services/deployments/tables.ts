@@ -26,7 +26,7 @@ const deployment = z.object({
   generation: z.int(),
   createdMs: time,
   changedMs: time,
-  /** Who made the last change: a user of the store, or `contract`; null for anyone else. */
+  /** The author of the last change: a user of the store, or `contract`; null for anyone else. */
   by: z.string().nullable(),
   /**
    * Whether a replica of this template has ever been healthy. Only then may the template's replicas replace older

@@ -35,7 +35,7 @@ export const worker = z.object({
   kind: z.enum(["member", "external"]),
   verified: z.boolean(),
   /**
-   * Who last verified the worker: `operator`, `member` for a member's own attestation, or `APP_ID/COMPOSE_HASH` for a
+   * The worker's last verifier: `operator`, `member` for a member's own attestation, or `APP_ID/COMPOSE_HASH` for a
    * workload that proved itself with a quote. null if the worker was never verified.
    */
   verifiedBy: z.string().nullable().default(null),
