@@ -121,7 +121,7 @@ test("a release becomes three members that serve and pass verification", async (
     run("verify", contract, ...trust),
     run("doctor", "--dir", deployment),
   ]);
-  expect(third).toMatchObject({ code: 0, stdout: "Nothing is missing on the chain.\n" });
+  expect(third).toMatchObject({ code: 0, stdout: "No transactions are needed.\n" });
   expect(verified).toMatchObject({ code: 0, stderr: "" });
   expect(diagnosis).toMatchObject({ code: 0, stderr: "" });
   expect(diagnosis.stdout).toMatch(/^(?:ok {2}.*\n)+\nAll checks passed\.\n$/);
@@ -161,7 +161,7 @@ async function expectTokenReclaimed(tokenId: number): Promise<void> {
   const runDryRun = async () => (await deploy("--dry-run")).stdout;
   await expect.poll(runDryRun, patience).toContain(`take back token ${tokenId}, of`);
   expect(await deploy()).toMatchObject({ code: 0, stderr: "" });
-  expect(await runDryRun()).toBe("Nothing is missing on the chain.\n");
+  expect(await runDryRun()).toBe("No transactions are needed.\n");
 }
 
 test("a member that lost its disk is replaced by one command", async () => {
@@ -201,7 +201,7 @@ test("a compose hash in use is not pruned, and a lost folder is recreated", asyn
     ...assignments,
     "--dry-run",
   );
-  expect(again).toMatchObject({ code: 0, stdout: "Nothing is missing on the chain.\n" });
+  expect(again).toMatchObject({ code: 0, stdout: "No transactions are needed.\n" });
 });
 
 test("doctor reports each failed check on one line with a remedy, also in a node's environment", async () => {

@@ -33,9 +33,15 @@ export async function openAdapter(options: AdapterOptions, say: (sentence: strin
     ...options,
     members: await findMembers(options),
     address: parts.market.address,
-    writes: createWriteHandlers({ parts, program: options, leases, payments, say }),
+    writes: createWriteHandlers({
+      jobContext: parts,
+      program: options,
+      leases,
+      payments,
+      log: say,
+    }),
     onPoll: leases.showPresence,
-    ending: ending.signal,
+    stopSignal: ending.signal,
   });
   await reportHalfPostedJobs(parts.market, say);
   await listen(server, options.port);

@@ -56,7 +56,14 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   }
   const identity = cert === undefined || key === undefined ? null : { cert, key };
   // A quorum is enough: one member that is down must not cut clients off from the other members.
-  return { ...readVerifyOptions(connect), port, identity, own, quorum: true, verbose: false };
+  return {
+    ...readVerifyOptions(connect),
+    port,
+    identity,
+    ownNode: own,
+    quorum: true,
+    verbose: false,
+  };
 }
 
 function rejectMixedOptions(connect: Command, isOwn: boolean): void {

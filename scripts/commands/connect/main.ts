@@ -6,7 +6,7 @@ import { parseConnectOptions } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseConnectOptions(args);
-  const { port, own } = options;
+  const { port, ownNode: own } = options;
   const url = `http://${host}:${port}`;
   const buildResult = (text: string) => ({
     exitCode: exitCodes.done,

@@ -112,7 +112,11 @@ async function deploy(options: DeployOptions): Promise<Result> {
     signer: signer?.address ?? null,
   });
   const voter = { deployment, rpc: rpcUrl, founderSigns };
-  const { forVotes, others, proposal } = splitStepsBySender(voter, steps);
+  const {
+    governanceSteps: forVotes,
+    otherSteps: others,
+    proposal,
+  } = splitStepsBySender(voter, steps);
   const planSummary = formatPlan(steps, price);
   if (dryRun) {
     const extraLines = deployment.creation === undefined ? proposal : [addressText];

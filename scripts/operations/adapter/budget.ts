@@ -11,9 +11,9 @@ import { refuse } from "./fields.ts";
  * mined, its value counts as spent.
  *
  * @param budget in wei
- * @param stopping once it is aborted, transactions with a value are refused
+ * @param stopSignal once it is aborted, transactions with a value are refused
  */
-export function withBudget(account: Account, budget: bigint, stopping?: AbortSignal): Account {
+export function withBudget(account: Account, budget: bigint, stopSignal?: AbortSignal): Account {
   let remaining = budget;
   let queue: Promise<unknown> = Promise.resolve();
 
@@ -39,7 +39,7 @@ export function withBudget(account: Account, budget: bigint, stopping?: AbortSig
     const balanceBefore = await account
       .balance()
       .catch((error: unknown) => refuseUnsent(describeError(error)));
-    if (stopping?.aborted) refuseUnsent("the adapter is stopping");
+    if (stopSignal?.aborted) refuseUnsent("the adapter is stopping");
     requireValueWithin(balanceBefore, "account.poor", `the balance of ${account.address}`);
     remaining -= value;
     try {

@@ -17,7 +17,7 @@ export function createLeaseRenewer(
   stopSignal.addEventListener("abort", () => timers.forEach(clearTimeout));
 
   /** Failures are ignored here: the client's own calls will report them. */
-  async function showPresence(): Promise<void> {
+  async function sendWorkerHeartbeat(): Promise<void> {
     if (Date.now() < lastHeartbeatMs + heartbeatMs) return;
     lastHeartbeatMs = Date.now();
     await market.signedCall("POST /api/v1/workers/heartbeat").catch(() => undefined);
@@ -41,14 +41,14 @@ export function createLeaseRenewer(
     try {
       const route = "POST /api/v1/jobs/:id/heartbeat";
       const { wanted } = await market.signedCall<{ wanted: string }>(route, { fence }, { id });
-      void showPresence();
+      void sendWorkerHeartbeat();
       return wanted !== "stop";
     } catch (error) {
       if (error instanceof RefusedError) return false;
-      log(`${id}: its claim is not renewed yet: ${describeError(error)}`);
+      log(`${id}: could not renew the claim: ${describeError(error)}`);
       return true;
     }
   }
 
-  return { showPresence, renew };
+  return { sendWorkerHeartbeat, renew };
 }

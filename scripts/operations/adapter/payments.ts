@@ -64,7 +64,7 @@ export function createPayments(account: Account, log: Log) {
     },
     /** Waits for the job submissions that are in flight. */
     async finish(): Promise<void> {
-      if (postsInFlight.size > 0) log("it ends once the jobs that it has paid for are posted");
+      if (postsInFlight.size > 0) log("waiting for paid jobs to be posted before exiting");
       await Promise.allSettled(postsInFlight);
     },
   };
@@ -88,6 +88,6 @@ export async function reportHalfPostedJobs(market: Pick<Market, "ask" | "address
       if (jobs.length < pageSize) return;
     }
   } catch (error) {
-    log(`it is not known whether earlier posts are whole: ${describeError(error)}`);
+    log(`could not check for partly posted jobs: ${describeError(error)}`);
   }
 }

@@ -37,7 +37,7 @@ export type ServerOptions = Program & {
   readonly writes: Readonly<Record<string, WriteHandler>>;
   /** Called when the worker that uses the adapter's key polls for jobs. */
   readonly onPoll: () => Promise<void>;
-  readonly ending: AbortSignal;
+  readonly stopSignal: AbortSignal;
 };
 
 type ServerContext = ServerOptions & { readonly failover: Failover };
@@ -89,7 +89,7 @@ export function createServer(settings: ServerOptions): Server {
   const server = createAdaptorServer({ fetch: app.fetch, overrideGlobalObjects: false }) as Server;
   const sockets = new WebSocketServer({ noServer: true, maxPayload: 1_024 });
   // Open WebSockets would keep the process from ending.
-  options.ending.addEventListener("abort", () => {
+  options.stopSignal.addEventListener("abort", () => {
     server.close().closeAllConnections();
     for (const client of sockets.clients) client.terminate();
   });
@@ -196,7 +196,10 @@ async function forward(
   async function sendToMember(member: string, unhealthy: AbortSignal): Promise<Response> {
     // Only the wait for the headers is limited: a stream or a file may take longer.
     const timeout = new AbortController();
-    const timer = setTimeout(() => timeout.abort(new Error("no answer in time")), responseMsMax);
+    const timer = setTimeout(
+      () => timeout.abort(new Error("the request timed out")),
+      responseMsMax,
+    );
     const signal = AbortSignal.any([timeout.signal, unhealthy]);
     try {
       const url = new URL(member).origin + path + search;
@@ -218,7 +221,7 @@ async function forward(
   const response = await failover.send(sendToMember).catch((cause: unknown) => {
     const lastUnavailable = unavailable.at(-1);
     if (lastUnavailable !== undefined) return lastUnavailable;
-    throw new Error(`no member answers: ${describeError(cause)}`, { cause });
+    throw new Error(`no member responded: ${describeError(cause)}`, { cause });
   });
   const { status, ok } = response;
   const type = response.headers.get("content-type") ?? "application/octet-stream";

@@ -20,11 +20,11 @@ import type { Program } from "./program.ts";
 export type WriteHandler = (input: Fields, id: string, key?: string) => Promise<object>;
 
 type Adapter = {
-  readonly parts: JobContext;
+  readonly jobContext: JobContext;
   readonly program: Program;
   readonly leases: Pick<Leases, "renew">;
   readonly payments: Pick<Payments, "once">;
-  readonly say: (sentence: string) => void;
+  readonly log: (sentence: string) => void;
 };
 type Job = ReturnType<typeof toJobView>;
 
@@ -72,7 +72,7 @@ function requireOwnAddress({ address }: Market, name: string, input = address): 
 }
 
 function workerWrites({
-  parts: { market },
+  jobContext: { market },
   program,
 }: Adapter): Readonly<Record<string, WriteHandler>> {
   const kinds = { docker: program.module === undefined, wasm: program.module !== undefined };
@@ -131,19 +131,19 @@ function workerWrites({
 }
 
 function createPostHandler({
-  parts,
+  jobContext,
   program: { image, module },
   payments,
-  say,
+  log,
 }: Adapter): WriteHandler {
-  const { market } = parts;
+  const { market } = jobContext;
   return defineWrite(fields.job, async (input, _id, key) => {
     requireOwnAddress(market, "creator_address", input.creator_address);
     if (image === undefined && module === undefined) {
       refuse(
         409,
         "program.none",
-        "a job names no program: expected the adapter's --image or --module",
+        "jobs have no program to run: start the adapter with --image or --module",
       );
     }
     const body = {
@@ -169,7 +169,7 @@ function createPostHandler({
     ];
     const funded = { body, reward, files: new Map() };
     return await payments.once(names, async (account) => {
-      const { id } = await postFunded({ ...parts, account }, funded, say);
+      const { id } = await postFunded({ ...jobContext, account }, funded, log);
       // An error here would make the client pay again.
       return await fetchJob(market, id).catch(() => ({ id, jobId: id }));
     });
@@ -181,7 +181,7 @@ const fetchJob = (market: Market, id: string): Promise<Job> =>
 
 /** A status change translates to different calls for the job's creator and for its worker. The adapter may be both. */
 async function changeJobStatus(
-  { parts: { market }, leases }: Adapter,
+  { jobContext: { market }, leases }: Adapter,
   jobId: string,
   input: Change,
 ) {

@@ -10,7 +10,7 @@ import { printError } from "../../lib/terminal.ts";
 export type Identity = {
   readonly secureContext: SecureContext;
   /** When the certificate expires, in ms since the Unix epoch. */
-  readonly endsMs: number;
+  readonly expiresAtMs: number;
 };
 export type IdentityFiles = { readonly cert: string; readonly key: string };
 
@@ -33,7 +33,7 @@ export function createIdentityLoader(files: IdentityFiles): () => Identity {
     try {
       lastValidIdentity = readIdentity(files);
     } catch (error) {
-      printError(`${files.cert} is not read again: ${describeError(error)}`);
+      printError(`could not reload ${files.cert}: ${describeError(error)}`);
     }
     return lastValidIdentity;
   };
@@ -45,6 +45,6 @@ function readIdentity(files: IdentityFiles): Identity {
 
 /** `cert` and `key` are both in PEM format. */
 export function parseIdentity(cert: string, key: string): Identity {
-  const endsMs = Date.parse(new X509Certificate(cert).validTo);
-  return { secureContext: createSecureContext({ cert, key }), endsMs };
+  const expiresAtMs = Date.parse(new X509Certificate(cert).validTo);
+  return { secureContext: createSecureContext({ cert, key }), expiresAtMs };
 }

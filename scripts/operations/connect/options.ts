@@ -7,7 +7,7 @@ export type ConnectOptions = VerifyOptions & {
   /** The client certificate and key; null if none is presented to members. */
   readonly identity: IdentityFiles | null;
   /** The options for a tunnel to the node in the same CVM; null for a tunnel to all members that pass verification. */
-  readonly own: OwnOptions | null;
+  readonly ownNode: OwnOptions | null;
 };
 
 export type OwnOptions = {

@@ -37,7 +37,7 @@ const renewBeforeMs = 1_800_000;
 export async function connectToOwn(
   port: number,
   options: OwnOptions,
-  againMs = checkEveryMs,
+  reverifyAfterMs = checkEveryMs,
 ): Promise<Server> {
   await writeSecrets(options);
   const node = new URL(`https://${host}:${options.nodePort}`);
@@ -46,7 +46,7 @@ export async function connectToOwn(
   let lastProblem: string | null = null;
 
   async function signIn(): Promise<void> {
-    const needsRenewal = identity !== null && identity.endsMs - Date.now() < renewBeforeMs;
+    const needsRenewal = identity !== null && identity.expiresAtMs - Date.now() < renewBeforeMs;
     const presentedIdentity = needsRenewal ? null : identity;
     // While access control is disabled, no certificates are issued, and none is needed.
     if (await isAccepted(node, presentedIdentity)) {
@@ -68,7 +68,7 @@ export async function connectToOwn(
     if (currentProblem !== lastProblem) {
       printError(
         currentProblem === null
-          ? "the node answers"
+          ? "connected to the node"
           : `waiting for a node with TLS: ${currentProblem}`,
       );
     }
@@ -77,7 +77,7 @@ export async function connectToOwn(
   }
 
   while (!(await trySignIn())) await pause(retryMs);
-  const trusted = { members: [{ endpoint: node.origin, pin: anyKey }], againMs };
+  const trusted = { members: [{ endpoint: node.origin, pin: anyKey }], againMs: reverifyAfterMs };
   const reverify = () => trySignIn().then(() => trusted);
   const server = await openTunnel(port, trusted, reverify, () => identity);
   return server.on("connection", (client) => {

@@ -40,7 +40,7 @@ export function createRotation(report: (message: string) => void): Rotation {
         if (failures.delete(endpoint))
           report(`${endpoint} is healthy again, and gets connections.`);
       } else {
-        if (previousFailures === undefined) report(`${endpoint} is left out: ${reason}`);
+        if (previousFailures === undefined) report(`${endpoint} is excluded: ${reason}`);
         failures.set(endpoint, (previousFailures ?? 0) + 1);
       }
     }

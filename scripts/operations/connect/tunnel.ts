@@ -60,27 +60,27 @@ export async function openTunnel(
   const rotation = createRotation((message) => health?.report(message));
   /** The last unexpected TLS key of each member. Each such key triggers only one verification. */
   const unexpectedKeys = new Map<string, string>();
-  let { members, againMs } = initialMembers;
+  let { members, againMs: reverifyAfterMs } = initialMembers;
   let roundRobinIndex = 0;
   let verifying: Promise<void> | null = null;
-  let timer = setTimeout(reverify, againMs).unref();
+  let timer = setTimeout(reverify, reverifyAfterMs).unref();
 
   /** Concurrent callers share one verification. */
   function reverify(): Promise<void> {
     verifying ??= verify(members)
       .then(updateTrusted, (error: unknown) =>
-        printError(`not verified again: ${describeError(error)}`),
+        printError(`could not re-verify the members: ${describeError(error)}`),
       )
       .finally(() => {
         verifying = null;
         clearTimeout(timer);
-        timer = setTimeout(reverify, againMs).unref();
+        timer = setTimeout(reverify, reverifyAfterMs).unref();
       });
     return verifying;
   }
 
   function updateTrusted(trusted: TrustedMembers): void {
-    ({ members, againMs } = trusted);
+    ({ members, againMs: reverifyAfterMs } = trusted);
     for (const [socket, { pin }] of openConnections) if (!isTrusted(pin)) socket.destroy();
   }
 
@@ -98,7 +98,7 @@ export async function openTunnel(
           unexpectedKeys.set(member.endpoint, error.message);
           void reverify();
         }
-        return "it has another TLS key, which is not verified yet";
+        return "its TLS key has changed, and is not verified yet";
       });
       return [member.endpoint, reason] as const;
     });
@@ -193,7 +193,7 @@ async function checkPinned(
 }
 
 /** Members refuse an expired certificate. The client reconnects with the next one. */
-function closeOnExpiry({ endsMs }: Identity, socket: Socket): void {
+function closeOnExpiry({ expiresAtMs: endsMs }: Identity, socket: Socket): void {
   const remainingMs = endsMs - Date.now();
   if (remainingMs <= 0) return;
   const timer = setTimeout(() => socket.destroy(), Math.min(remainingMs, timerMsMax)).unref();

@@ -9,7 +9,7 @@ import type { ConnectOptions } from "./options.ts";
 import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
 
 /** Time between two verifications. Members re-attest one another equally often. */
-const againMs = 300_000;
+const reverifyAfterMs = 300_000;
 /** Time between two verifications while a member fails verification, for example during a restart. */
 const retryMs = 30_000;
 const healthEveryMs = 1_000;
@@ -26,13 +26,13 @@ export async function connectToVerified({
   if (!isAccepted(report)) throw new Error(formatRefusal(report));
   const initialMembers = selectTrusted(report, []);
   if (initialMembers.members.length === 0) {
-    throw new Error("no member has a TLS key of its enclave: expected nodes with TLS=attested");
+    throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
   }
-  const reverify = async (before: readonly Member[]) => {
+  const reverify = async (previousMembers: readonly Member[]) => {
     const newReport = await verifyAndNameFailures(options);
     if (formatSummary(newReport) !== summary) printError(formatSummary(newReport));
     summary = formatSummary(newReport);
-    return selectTrusted(newReport, before);
+    return selectTrusted(newReport, previousMembers);
   };
   await openTunnel(port, initialMembers, reverify, identity, {
     everyMs: healthEveryMs,
@@ -41,17 +41,19 @@ export async function connectToVerified({
   return summary;
 }
 
-/** @param before the members trusted until now */
-function selectTrusted({ verdict }: Report, before: readonly Member[]): TrustedMembers {
+/** @param previousMembers the members trusted until now */
+function selectTrusted({ verdict }: Report, previousMembers: readonly Member[]): TrustedMembers {
   const { members, logs } = verdict;
   const trusted = members.flatMap((member) => {
     const { endpoint, pin } = member;
     if (pin !== null) return [{ endpoint, pin }];
     // While a leader is replaced, members may disagree about it. Their enclaves are still the same.
-    return mayPassSoon(member) ? before.filter((known) => known.endpoint === endpoint) : [];
+    return mayPassSoon(member)
+      ? previousMembers.filter((known) => known.endpoint === endpoint)
+      : [];
   });
   return {
     members: logs.forks.length === 0 ? trusted : [],
-    againMs: members.every(({ passes }) => passes) ? againMs : retryMs,
+    againMs: members.every(({ passes }) => passes) ? reverifyAfterMs : retryMs,
   };
 }

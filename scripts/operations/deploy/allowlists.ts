@@ -57,8 +57,11 @@ export function isNarrower(after: Allowlists, before: Allowlists): boolean {
  * Lists what the allowlists lack for these measurements, as the `deploy` options (with values) that would add the
  * entries.
  */
-export function findMissingEntries(run: Measurements, lists: Allowlists): readonly string[] {
-  const { composeHash, deviceId, osImageHash } = run;
+export function findMissingEntries(
+  measurements: Measurements,
+  lists: Allowlists,
+): readonly string[] {
+  const { composeHash, deviceId, osImageHash } = measurements;
   const isImageAllowed =
     !lists.restrictsOsImages || (osImageHash !== null && lists.osImages.includes(osImageHash));
   return [
@@ -75,20 +78,20 @@ export function findMembersAtRisk(
   members: readonly RunningMember[],
 ): readonly string[] {
   if (!isNarrower(after, before)) return [];
-  return members.flatMap(({ name, runs }) => {
-    if ("unknown" in runs) {
+  return members.flatMap(({ name, runs: measurements }) => {
+    if ("unknown" in measurements) {
       return [
-        `${name} does not report what it runs, and an allowlist would get shorter: ${runs.unknown}; ` +
-          "expected it to answer, or --despite-silence",
+        `${name} does not report what it runs, and an allowlist would get shorter: ${measurements.unknown}; ` +
+          "wait until it responds, or pass --despite-silence",
       ];
     }
-    const alreadyMissing = findMissingEntries(runs, before);
-    const newlyMissing = findMissingEntries(runs, after).filter(
+    const alreadyMissing = findMissingEntries(measurements, before);
+    const newlyMissing = findMissingEntries(measurements, after).filter(
       (entry) => !alreadyMissing.includes(entry),
     );
     if (newlyMissing.length === 0) return [];
     return [
-      `${name} would be removed for what it runs: expected ${newlyMissing.join(" ")} as well`,
+      `${name} would be removed from the cluster: expected ${newlyMissing.join(" ")} as well`,
     ];
   });
 }

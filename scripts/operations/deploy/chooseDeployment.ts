@@ -10,34 +10,36 @@ const memberCount = 3;
 
 /** @throws UsageError naming what is missing or not possible */
 export function chooseDeployment(
-  before: Deployment | null,
+  previous: Deployment | null,
   options: DeployOptions,
   chainId: number,
 ): Deployment {
-  if (before !== null && before.chainId !== chainId) {
+  if (previous !== null && previous.chainId !== chainId) {
     throw new UsageError(
-      `--rpc leads to chain ${chainId}, and ${options.dir} is of chain ${before.chainId}`,
+      `--rpc is on chain ${chainId}, but ${options.dir} is for chain ${previous.chainId}`,
     );
   }
-  const isSameContract = options.contract === undefined || options.contract === before?.contract;
+  const isSameContract = options.contract === undefined || options.contract === previous?.contract;
   return {
     chainId,
-    kms: options.kms ?? before?.kms ?? throwMissing("--kms, dstack's KMS contract"),
-    contract: options.contract ?? before?.contract ?? null,
-    ...(options.contract === undefined && before?.creation ? { creation: before.creation } : {}),
-    release: options.release ?? before?.release ?? throwMissing("--release, what the nodes run"),
-    values: checkValues({ ...before?.values, ...options.values }),
-    ...chooseFurtherServices(before, options),
-    gateway: chooseGateway(before, options),
-    devices: chooseDevices(before?.devices ?? [], options),
-    osImages: union(before?.osImages ?? [], options.osImage),
-    composeHashes: union(before?.composeHashes ?? [], options.composeHash),
-    members: chooseMembers(before?.members ?? {}, options),
-    instances: before?.instances ?? {},
-    jobBook: options.jobBook || (before?.jobBook ?? false),
-    founder: chooseFounder(before?.founder ?? null, options),
-    contracts: isSameContract ? (before?.contracts ?? {}) : {},
-    lost: union(before?.lost ?? [], findWallets(before?.members ?? {}, options.remove)),
+    kms: options.kms ?? previous?.kms ?? throwMissing("--kms, dstack's KMS contract"),
+    contract: options.contract ?? previous?.contract ?? null,
+    ...(options.contract === undefined && previous?.creation
+      ? { creation: previous.creation }
+      : {}),
+    release: options.release ?? previous?.release ?? throwMissing("--release, what the nodes run"),
+    values: checkValues({ ...previous?.values, ...options.values }),
+    ...chooseFurtherServices(previous, options),
+    gateway: chooseGateway(previous, options),
+    devices: chooseDevices(previous?.devices ?? [], options),
+    osImages: union(previous?.osImages ?? [], options.osImage),
+    composeHashes: union(previous?.composeHashes ?? [], options.composeHash),
+    members: chooseMembers(previous?.members ?? {}, options),
+    instances: previous?.instances ?? {},
+    jobBook: options.jobBook || (previous?.jobBook ?? false),
+    founder: chooseFounder(previous?.founder ?? null, options),
+    contracts: isSameContract ? (previous?.contracts ?? {}) : {},
+    lost: union(previous?.lost ?? [], findWallets(previous?.members ?? {}, options.remove)),
   };
 }
 
@@ -47,7 +49,7 @@ export function union<Entry>(first: readonly Entry[], second: readonly Entry[]):
 
 function checkValues(values: ClusterValues): Deployment["values"] {
   if ("CONTRACT_ADDRESS" in values) {
-    throw new UsageError("CONTRACT_ADDRESS follows from the deployment; expected --contract");
+    throw new UsageError("CONTRACT_ADDRESS is set by the deployment; use --contract instead");
   }
   // Any valid address will do here, because the contract's real address is determined later.
   const problems = findValueProblems({ ...values, CONTRACT_ADDRESS: `0x${"11".repeat(20)}` });
@@ -56,41 +58,41 @@ function checkValues(values: ClusterValues): Deployment["values"] {
 }
 
 function chooseFurtherServices(
-  before: Deployment | null,
+  previous: Deployment | null,
   { with: file }: DeployOptions,
 ): Pick<Deployment, "furtherServices"> {
   if (typeof file === "string") return { furtherServices: readFurtherServices(file) };
-  const { furtherServices } = before ?? {};
+  const { furtherServices } = previous ?? {};
   return file === false || furtherServices === undefined ? {} : { furtherServices };
 }
 
 /**
  * The first deployment must name a gateway or opt out. Otherwise no node would accept the members' environment files.
  */
-function chooseGateway(before: Deployment | null, { gateway }: DeployOptions): string | null {
+function chooseGateway(previous: Deployment | null, { gateway }: DeployOptions): string | null {
   if (gateway === false) return null;
   if (gateway !== undefined) return gateway;
-  return before === null
-    ? throwMissing("--gateway, the domain of the gateway before the CVMs, or --no-gateway")
-    : before.gateway;
+  return previous === null
+    ? throwMissing("--gateway, the domain of the gateway in front of the CVMs, or --no-gateway")
+    : previous.gateway;
 }
 
 function chooseDevices(
-  before: Deployment["devices"],
+  previous: Deployment["devices"],
   { anyDevice, device }: DeployOptions,
 ): "any" | Bytes32[] {
   if (anyDevice === true && device.length > 0) {
-    throw new UsageError("--any-device allows each --device already: expected one of them");
+    throw new UsageError("--any-device and --device conflict: expected only one of them");
   }
-  const listedDevices = before === "any" ? [] : before;
-  return (anyDevice ?? before === "any") ? "any" : union(listedDevices, device);
+  const listedDevices = previous === "any" ? [] : previous;
+  return (anyDevice ?? previous === "any") ? "any" : union(listedDevices, device);
 }
 
 function chooseMembers(
-  before: Deployment["members"],
+  previous: Deployment["members"],
   { members, member, remove }: DeployOptions,
 ): Deployment["members"] {
-  const known = Object.keys(before);
+  const known = Object.keys(previous);
   const unknownName = remove.find((name) => !known.includes(name));
   if (unknownName !== undefined) {
     throw new UsageError(`--remove names ${unknownName}: expected one of ${known.join(", ")}`);
@@ -113,14 +115,14 @@ function chooseMembers(
   if (unknown !== undefined) {
     throw new UsageError(`--member names ${unknown}: expected one of ${names.join(", ")}`);
   }
-  return Object.fromEntries(names.map((name) => [name, before[name] ?? null]));
+  return Object.fromEntries(names.map((name) => [name, previous[name] ?? null]));
 }
 
 /** The founder cannot change, because the voting tokens are handed out only once. */
-function chooseFounder(before: Address | null, { governed }: DeployOptions): Address | null {
-  if (governed === undefined || before === null || governed === before)
-    return before ?? governed ?? null;
-  throw new UsageError(`--governed names ${governed}, and ${before} got the tokens already`);
+function chooseFounder(previous: Address | null, { governed }: DeployOptions): Address | null {
+  if (governed === undefined || previous === null || governed === previous)
+    return previous ?? governed ?? null;
+  throw new UsageError(`--governed names ${governed}, and ${previous} got the tokens already`);
 }
 
 function findWallets(members: Deployment["members"], names: readonly string[]): readonly Address[] {

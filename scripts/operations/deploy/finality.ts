@@ -34,7 +34,7 @@ export type WaitOptions = {
 };
 
 /** The longest poll interval is Ethereum's block time. */
-const pollMs = { first: 250, most: 12_000 } as const;
+const pollMs = { first: 250, max: 12_000 } as const;
 /** More than twice the usual time. */
 const timeoutMsDefault = 45 * 60_000;
 
@@ -88,7 +88,7 @@ export async function awaitFinality(
   const latestView = await readKmsView(rpc, app, "latest");
   const targetBlock = await viemAt(rpc).getBlock();
   let lastText = "";
-  for (let waitMs: number = pollMs.first; ; waitMs = Math.min(2 * waitMs, pollMs.most)) {
+  for (let waitMs: number = pollMs.first; ; waitMs = Math.min(2 * waitMs, pollMs.max)) {
     let obstacle: string;
     try {
       const finalizedBlock = await viemAt(rpc).getBlock({ blockTag: "finalized" });
@@ -96,12 +96,11 @@ export async function awaitFinality(
       if (finalizedBlock.number >= targetBlock.number || view === latestView) break;
       obstacle = `the final block is ${finalizedBlock.number}, expected ${targetBlock.number}`;
       const timeLeft = formatTimeLeft(Number(targetBlock.timestamp - finalizedBlock.timestamp));
-      if (timeLeft !== lastText)
-        log(`Waiting until the changes are final, for the KMS: ${timeLeft}.`);
+      if (timeLeft !== lastText) log(`Waiting for finality, which the KMS requires: ${timeLeft}.`);
       lastText = timeLeft;
     } catch (error) {
       obstacle = describeError(error);
-      if (lastText === "") log(`Waiting until the changes are final, for the KMS: ${obstacle}.`);
+      if (lastText === "") log(`Waiting for finality, which the KMS requires: ${obstacle}.`);
       lastText ||= obstacle;
     }
     if (performance.now() - startMs >= timeoutMs) return `the changes are not final: ${obstacle}`;

@@ -61,7 +61,7 @@ export function requireAffordable(price: bigint, values: ClusterValues): void {
   const priceMax = transactionCostMax(values) / nodeGas.register;
   if (price <= priceMax) return;
   throw new Error(
-    `the endpoint's gas price asks for a bid of ${price / weiPerGwei} gwei: expected at most ` +
+    `the endpoint's gas price requires a bid of ${price / weiPerGwei} gwei: expected at most ` +
       `${priceMax / weiPerGwei}, for which a node can register within its TRANSACTION_GWEI_MAX`,
   );
 }

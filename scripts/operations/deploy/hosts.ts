@@ -49,7 +49,7 @@ cd "$(dirname "$0")"
 : "\${1:?the member, such as node1}"
 refuse() { echo "error: $member.env: $1" >&2; exit 2; }
 member="$1"
-[ -r "$1.env" ] || refuse "there is no such file to read"
+[ -r "$1.env" ] || refuse "the file is missing or unreadable"
 case "$(od -An -tx1 -N2 "$1.env" | tr -d ' ')" in
   efbb | fffe | feff) refuse "it begins with a byte-order mark; expected UTF-8 without one" ;;
 esac
@@ -78,7 +78,7 @@ function vmmScript(deployment: Deployed): string {
   const { memory, disk } = chooseMachineSize(deployment.values);
   return `#!/bin/sh
 # Starts a member's CVM on a dstack host of your own: sh vmm.sh node1
-# vmm-cli.py is dstack's, vmm/src/vmm-cli.py; DSTACK_VMM_URL is where the host's VMM answers.
+# vmm-cli.py is dstack's, vmm/src/vmm-cli.py; DSTACK_VMM_URL is the URL of the host's VMM.
 # CVM_MEMORY and CVM_DISK choose another size.
 ${memberCheck(deployment)}
 exec vmm-cli.py deploy --name "$1" --app-id ${deployment.contract.slice(2)} \\
@@ -109,7 +109,7 @@ phala deploy --name "$1" --custom-app-id ${deployment.contract} \\
   --kms ${chain} --kms-contract ${deployment.kms} -c docker-compose.yaml -e "$1.env" \\
   --no-pre-launch-script --no-dev-os --no-public-sysinfo --secure-time || {
   echo "If the KMS does not know the app: it sees a change some 20 minutes after it was mined." >&2
-  echo "npx dstack-cluster doctor --wait ends once it does. Then run this again." >&2
+  echo "npx dstack-cluster doctor --wait exits once it does. Then run this again." >&2
   exit 1
 }
 exec phala api "/cvms/$1/is-allowed" -X POST -d '{}'

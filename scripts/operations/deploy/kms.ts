@@ -40,7 +40,7 @@ export function kmsReader(
   const contract = { address: kms, abi, blockTag };
   const refuse = (error: unknown): never => {
     if (!lacksFunction(error)) throw error;
-    const reason = error instanceof RpcRefusal ? error.message : "no such contract answers there";
+    const reason = error instanceof RpcRefusal ? error.message : "the address has no such contract";
     throw new Error(`${kms} is not dstack's KMS contract on this chain: ${reason}`);
   };
   return {

@@ -22,7 +22,7 @@ export type Membership = Allowlists & {
   /** By wallet. */
   readonly nodes: ReadonlyMap<Address, NodeOnChain>;
   /** Wallets of the registered nodes whose removal nobody has requested. */
-  readonly staying: readonly string[];
+  readonly remainingWallets: readonly string[];
 };
 
 /** The entries to read. */
@@ -69,7 +69,7 @@ export async function readMembership(
     tokenCount: await reader.tokenCount(),
     tokens: await Promise.all(ids.map((id) => reader.token(id))),
     nodes: new Map(nodes),
-    staying: [...members, ...pending]
+    remainingWallets: [...members, ...pending]
       .filter(({ departing, revoked }) => !departing && !revoked)
       .map(({ wallet }) => wallet),
   };
@@ -114,7 +114,7 @@ export function newMembership(owner: Address, kmsRoot: Address, contract: Addres
     composeHashes: [],
     devices: [],
     osImages: [],
-    staying: [],
+    remainingWallets: [],
     tokenCount: 0n,
     tokens: [],
     nodes: new Map(),

@@ -40,7 +40,7 @@ export type ChainState = {
   readonly spareTokens: readonly bigint[];
   readonly balances: ReadonlyMap<Address, bigint>;
   /** The members that could be removed if the allowlists get shorter. */
-  readonly running: readonly RunningMember[];
+  readonly runningMembers: readonly RunningMember[];
   /** The other wanted contracts that do not exist yet. */
   readonly contractsMissing: readonly (JobContract | GovernanceContract)[];
 };
@@ -171,8 +171,8 @@ function fundSteps({ deployment, funds }: DesiredState, { balances }: ChainState
 const contractNames = {
   receiptVerifier: "receipt verifier",
   jobBook: "job book",
-  token: "token that votes",
-  governance: "contracts that count its votes",
+  token: "voting token",
+  governance: "governance contracts",
 } as const;
 
 function contractStep({ kind, address, data }: ChainState["contractsMissing"][number]): Step {
@@ -193,7 +193,7 @@ function ownershipOfferSteps(
   if (timelock === undefined) return [];
   if ([membership.owner, membership.pendingOwner].includes(timelock)) return [];
   const data = AbiFunction.encodeData(functions.transferOwnership, [timelock]);
-  const what = `offer it to the votes' timelock, ${timelock}`;
+  const what = `offer ownership to the governance timelock, ${timelock}`;
   return [ownerStep(deployment, membership, { what, data, gas: gasLimits.transferOwnership })];
 }
 
@@ -206,21 +206,21 @@ function ownerStep(
 }
 
 function findRefusals(desired: DesiredState, chainState: ChainState): readonly string[] {
-  const { membership, osImagesRefused, running } = chainState;
-  const responding = running.filter(({ runs }) => !("unknown" in runs));
+  const { membership, osImagesRefused, runningMembers } = chainState;
+  const responding = runningMembers.filter(({ runs }) => !("unknown" in runs));
   const refusedNewImages = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
   return [
     ...refusedNewImages.map(imageRefusal),
     ...findMembersAtRisk(
       applyToAllowlists(desired, membership),
       membership,
-      desired.despiteSilence ? responding : running,
+      desired.despiteSilence ? responding : runningMembers,
     ),
   ];
 }
 
 function imageRefusal(hash: Bytes32): string {
-  return `dstack's KMS lets nobody boot on the OS image ${hash}: expected one that it allows`;
+  return `dstack's KMS does not allow the OS image ${hash}: expected one that it allows`;
 }
 
 function findProblems({ deployment }: DesiredState, chainState: ChainState): readonly string[] {
@@ -230,8 +230,8 @@ function findProblems({ deployment }: DesiredState, chainState: ChainState): rea
     .map(imageRefusal);
   if (membership.mandate > 0 && membership.kmsRoot !== kmsRoot) {
     problems.push(
-      `the cluster began with keys of the KMS root ${membership.kmsRoot}, and the KMS contract names ` +
-        `${kmsRoot}: expected the KMS that it began with`,
+      `the cluster was created with keys of the KMS root ${membership.kmsRoot}, and the KMS contract names ` +
+        `${kmsRoot}: expected the original KMS`,
     );
   }
   if (membership.appId !== deployment.contract) {
@@ -240,7 +240,7 @@ function findProblems({ deployment }: DesiredState, chainState: ChainState): rea
     );
   }
   if (deployment.devices.length === 0) {
-    problems.push("no device may run it: expected --device for each machine, or --any-device");
+    problems.push("no device is allowed: expected --device for each machine, or --any-device");
   }
   for (const [name, wallet] of Object.entries(deployment.members)) {
     if (wallet === null || membership.nodes.get(wallet)?.standing !== "revoked") continue;

@@ -50,7 +50,7 @@ export async function readChain(
     membership,
     spareTokens: await findSpareTokens(rpc, deployment, membership),
     balances: new Map(balances),
-    running: isAtRisk ? await fetchRunningMembers(rpc, deployment) : [],
+    runningMembers: isAtRisk ? await fetchRunningMembers(rpc, deployment) : [],
     contractsMissing: await missingContracts(rpc, deployment),
   };
 }

@@ -35,7 +35,7 @@ export function describeTransactionError(error: unknown): string {
   if (data !== null)
     return `the contract refused: ${describePhaseError(data) ?? decodeRevert(data)}`;
   if (!/nonce too low/i.test(reason)) return reason;
-  return "the account has sent something else meanwhile: run this command again, it skips what is already done";
+  return "the account has sent another transaction in the meantime: run this command again, it skips what is already done";
 }
 
 const decodeRevert = (data: string) => revertText(data, [...knownErrors, ...timelockErrors]);

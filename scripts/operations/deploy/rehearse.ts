@@ -57,7 +57,9 @@ export async function rehearse(
       trezor: false,
       calldata: false,
     });
-    const chainText = startsOwnChain ? "its chain is gone" : "its contracts stay on your chain";
+    const chainText = startsOwnChain
+      ? "its chain has been discarded"
+      : "its contracts stay on your chain";
     const closingMessage = `This was a rehearsal: ${chainText}, and its files are in ${dir}.`;
     const { record } = recorded;
     const continueHint = startsOwnChain
@@ -76,7 +78,7 @@ export async function rehearse(
 function formatContinueHint({ dir, record, rpc, unlocked = "" }: ContinueOptions): string {
   const options = formatFollowUpOptions({ rpc, dataDir: "" }, { unlocked: unlocked as Address });
   const pathOptions = `--dir ${shellWord(dir)} --record ${shellWord(record)}`;
-  return `To go on with it: npx dstack-cluster deploy ${pathOptions}${options}`;
+  return `To continue it: npx dstack-cluster deploy ${pathOptions}${options}`;
 }
 
 type ContinueOptions = Pick<DeployOptions, "dir" | "record" | "rpc"> & {
@@ -93,7 +95,7 @@ async function startChain(): Promise<{ readonly url: string; readonly stop: () =
     anvil.stdout.resume();
     return { url: `http://${hostAndPort}`, stop: () => anvil.kill() };
   }
-  throw new Error("anvil ended before it listened");
+  throw new Error("anvil exited before it started listening");
 }
 
 function placeholderWallets(count: number): DeployOptions["member"] {

@@ -9,7 +9,7 @@ import { formatGovernanceHint, type Voter } from "./votes.ts";
 
 /** @param price wei per gas @param heading describes the steps, before their cost */
 export function formatPlan(steps: readonly Step[], price: bigint, heading = "Missing"): string {
-  if (steps.length === 0) return "Nothing is missing on the chain.";
+  if (steps.length === 0) return "No transactions are needed.";
   const rows = steps.map((step, index) => [
     `${index + 1}`,
     step.what,
@@ -17,8 +17,8 @@ export function formatPlan(steps: readonly Step[], price: bigint, heading = "Mis
     formatEther(stepCost(step, price)),
   ]);
   return [
-    `${heading}, and what it costs at most:`,
-    ...columns([...rows, ["", "together", "", formatEther(totalCost(steps, price))]]).map(
+    `${heading}, with maximum costs:`,
+    ...columns([...rows, ["", "total", "", formatEther(totalCost(steps, price))]]).map(
       (line) => `  ${line}`,
     ),
   ].join("\n");
@@ -68,18 +68,18 @@ export function formatNextSteps(outcome: DeployOutcome): string {
   const { dir, deployment, unknown, membership } = outcome;
   const { contract, members, contracts } = deployment;
   const rows = Object.entries(members).map(([name, wallet]) => {
-    const { [name]: why } = unknown;
-    if (wallet === null) return [name, why ?? "its wallet is not known"];
+    const { [name]: problem } = unknown;
+    if (wallet === null) return [name, problem ?? "its wallet is not known"];
     const { standing, tokenId } = membership.nodes.get(wallet) ?? { standing: "none", tokenId: 0n };
     const lacksToken = standing === "none" && tokenId === 0n;
     return [
       name,
-      `${lacksToken ? "lacks a token" : standingLabels[standing]}, ${wallet}${why === undefined ? "" : `; ${why}`}`,
+      `${lacksToken ? "lacks a token" : standingLabels[standing]}, ${wallet}${problem === undefined ? "" : `; ${problem}`}`,
     ];
   });
   const clusterHint =
     membership.mandate === 0
-      ? "it begins once its first members have registered"
+      ? "the cluster starts once its founding members have registered"
       : `check it: npx dstack-cluster verify ${contract} --rpc …`;
   const memberWithoutWallet = Object.keys(members).find((name) => members[name] === null);
   return [
@@ -102,7 +102,7 @@ const standingLabels = {
 } as const;
 
 const formatStartHint = (dir: string, name: string) => [
-  `Look through ${dir}/${name}.env, and start its CVM: sh ${dir}/vmm.sh ${name}`,
+  `Review ${dir}/${name}.env, and start its CVM: sh ${dir}/vmm.sh ${name}`,
   "(on Phala Cloud's chains there is phala.sh too). Do so for each member without a wallet.",
   `Then run this again, with each one's instance id: --member ${name}=…`,
 ];

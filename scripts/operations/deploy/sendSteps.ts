@@ -28,10 +28,10 @@ export async function sendSteps(
   if (signer !== null) await send(rpc, sendableSteps, signer, log);
   const unsentSteps = steps.filter((step) => !sendableSteps.includes(step));
   const unsentBySender = unsentSteps.map(
-    (step) => [signer === null ? "whoever signs" : step.by, step] as const,
+    (step) => [signer === null ? "the signer" : step.by, step] as const,
   );
   for (const sender of new Set(unsentBySender.map(([by]) => by))) {
-    log(`\nLeft for ${sender}:`);
+    log(`\nTo be sent by ${sender}:`);
     for (const [by, step] of unsentBySender) if (by === sender) log(formatCall(step));
   }
   return unsentSteps;

@@ -92,7 +92,7 @@ export async function openSigner(
   };
 }
 
-/** Whether this development chain holds the account's key, so that `--unlocked` can have it sign. */
+/** Whether the account is unlocked on this development chain, so that `--unlocked` can use it. */
 export async function isUnlocked(rpc: Endpoint, account: Address): Promise<boolean> {
   const accounts = await viemAt(rpc)
     .getAddresses()
@@ -216,5 +216,5 @@ export async function cast(args: readonly string[]): Promise<string> {
       "there is no terminal to ask for the keystore's password: expected --password-file",
     );
   }
-  throw new Error(stderr.trim().replace(/^Error: /, "") || `cast ended with ${code}`);
+  throw new Error(stderr.trim().replace(/^Error: /, "") || `cast exited with code ${code}`);
 }

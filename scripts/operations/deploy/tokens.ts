@@ -25,7 +25,7 @@ const functions = {
  */
 export function lossSteps(deployment: Deployment, membership: Membership): readonly Step[] {
   const { contract, lost } = deployment;
-  const { staying, nodes, tokens, owner } = membership;
+  const { remainingWallets: staying, nodes, tokens, owner } = membership;
   const call = { to: contract, value: 0n } as const;
   const removals = lost
     .filter((wallet) => staying.includes(wallet))
@@ -33,7 +33,7 @@ export function lossSteps(deployment: Deployment, membership: Membership): reado
       const id = nodes.get(wallet)?.tokenId ?? 0n;
       const by = (tokens.find((token) => token.id === id)?.holder ?? owner) as Address;
       const data = AbiFunction.encodeData(functions.retire, [id]);
-      return { what: `ask for the removal of ${wallet}`, by, ...call, data, gas: gasLimits.retire };
+      return { what: `request the removal of ${wallet}`, by, ...call, data, gas: gasLimits.retire };
     });
   const takeBacks = findLoans(deployment, membership)
     .filter(({ isMember }) => !isMember)
@@ -154,7 +154,7 @@ function planGrants(
   spareTokenIds: readonly bigint[],
 ): { readonly holder: Address; readonly grants: readonly Grant[] } {
   const { members, lost } = deployment;
-  const { owner, nodes, staying, tokenCount } = membership;
+  const { owner, nodes, remainingWallets: staying, tokenCount } = membership;
   const holder = chooseHolder(deployment, membership);
   const loans = findLoans(deployment, membership).filter((loan) => loan.holder === holder);
   // A vote to mint may take days, and a removal takes seconds. But the last member cannot be removed.

@@ -41,7 +41,7 @@ export function formatGovernanceHint(voter: Voter, { owner }: Pick<Membership, "
   if (voteContracts === null) return [];
   const { governance, timelock } = voteContracts;
   const followUpOptions = formatFollowUpOptions({ rpc, dataDir: "" }, {});
-  const followHint = `Have the members follow it: npx dstack-cluster governance ${governance} --cluster …${followUpOptions}`;
+  const followHint = `Make the members follow it: npx dstack-cluster governance ${governance} --cluster …${followUpOptions}`;
   if (owner === timelock) return [`It belongs to its governance, ${governance}. ${followHint}`];
   const { contract, founder } = deployment;
   return [
@@ -54,26 +54,33 @@ export function formatGovernanceHint(voter: Voter, { owner }: Pick<Membership, "
 
 type StepsBySender = {
   /** Steps that only a governance vote can execute. */
-  readonly forVotes: readonly Step[];
-  readonly others: readonly Step[];
+  readonly governanceSteps: readonly Step[];
+  readonly otherSteps: readonly Step[];
   /** Lines that explain how to put all of these steps into one proposal. */
   readonly proposal: readonly string[];
 };
 
 export function splitStepsBySender(voter: Voter, steps: readonly Step[]): StepsBySender {
   const voteContracts = findVoteContracts(voter.deployment);
-  const forVotes = steps.filter(({ by }) => by === voteContracts?.timelock);
-  if (voteContracts === null || forVotes.length === 0)
-    return { forVotes, others: steps, proposal: [] };
+  const governanceSteps = steps.filter(({ by }) => by === voteContracts?.timelock);
+  if (voteContracts === null || governanceSteps.length === 0)
+    return { governanceSteps, otherSteps: steps, proposal: [] };
   const proposal = [
-    `Votes own the contract: ${forVotes.map(({ what }) => what).join("; ")}. Propose it:`,
-    `  ${formatProposeCommand(forVotes, formatVoterOptions(voter, voteContracts.governance))}`,
-    "Once that proposal has passed and is executed, run this again: it goes on from there.",
+    `These steps need a governance vote: ${governanceSteps.map(({ what }) => what).join("; ")}. Propose it:`,
+    `  ${formatProposeCommand(governanceSteps, formatVoterOptions(voter, voteContracts.governance))}`,
+    "Once that proposal has passed and is executed, run this command again to continue.",
   ];
-  return { forVotes, others: steps.filter((step) => !forVotes.includes(step)), proposal };
+  return {
+    governanceSteps,
+    otherSteps: steps.filter((step) => !governanceSteps.includes(step)),
+    proposal,
+  };
 }
 
-function formatVoterOptions({ rpc, founderSigns }: Voter, governance: Address): string {
-  const options = formatFollowUpOptions({ rpc, dataDir: "" }, { governance, ...founderSigns });
-  return `${options}${founderSigns === null ? " --account …" : ""}`;
+function formatVoterOptions(
+  { rpc, founderSigns: founderSigner }: Voter,
+  governance: Address,
+): string {
+  const options = formatFollowUpOptions({ rpc, dataDir: "" }, { governance, ...founderSigner });
+  return `${options}${founderSigner === null ? " --account …" : ""}`;
 }

@@ -47,7 +47,7 @@ export async function findWallets(
         if (identifier === undefined && knownWallet !== null)
           return [name, { wallet: knownWallet }];
         const location = await resolveMemberUrl(folder, deployment, name, identifier);
-        return [name, "why" in location ? location : await fetchWallet(location.url)];
+        return [name, "reason" in location ? location : await fetchWallet(location.url)];
       },
     ),
   );
@@ -55,7 +55,7 @@ export async function findWallets(
     return [name, "wallet" in lookup ? lookup.wallet : (deployment.members[name] ?? null)];
   });
   const reasons = lookups.flatMap(([name, lookup]) =>
-    "why" in lookup ? [[name, lookup.why]] : [],
+    "reason" in lookup ? [[name, lookup.why]] : [],
   );
   const members = Object.fromEntries(wallets);
   requireDistinct(members);
@@ -70,7 +70,7 @@ function requireDistinct(members: Deployment["members"]): void {
     const otherName = names.get(wallet);
     if (otherName !== undefined) {
       throw new UsageError(
-        `${otherName} and ${name} have one wallet, ${wallet}: expected --member with another for one of them`,
+        `${otherName} and ${name} have the same wallet, ${wallet}: use --member to give one of them a different wallet`,
       );
     }
     names.set(wallet, name);
@@ -98,6 +98,7 @@ async function fetchWallet(url: string): Promise<WalletLookup> {
   const status = await createNodeClient(url, responseTimeoutMs).fetchJson(statusSchema, "/status");
   if (status.kind === "none") return { why: `${url} does not report its wallet: ${status.reason}` };
   const { node, waitingFor = "its guest agent" } = status.value;
-  if (node.wallet === null) return { why: `${url} has no wallet yet: it waits for ${waitingFor}` };
+  if (node.wallet === null)
+    return { why: `${url} has no wallet yet: it is waiting for ${waitingFor}` };
   return { wallet: node.wallet };
 }

@@ -8,7 +8,7 @@ import { openJobs } from "../jobs/open.ts";
 import type { Market } from "../worker/market.ts";
 import type { OpenClusterOptions } from "./open.ts";
 
-/** In the form that `PUT /api/v1/events/sources/deploymentbook` takes. */
+/** In the form that `PUT /api/v1/events/sources/deploymentbook` accepts. */
 const events = deploymentBookAbi.filter(({ type }) => type === "event");
 
 /**
@@ -18,14 +18,14 @@ const events = deploymentBookAbi.filter(({ type }) => type === "event");
  */
 export async function followBook(
   options: OpenClusterOptions,
-  { owner: chosen, key }: { readonly owner?: string; readonly key: string },
+  { owner: chosenOwner, key }: { readonly owner?: string; readonly key: string },
 ) {
   const { market, account, rpc } = await openJobs({ ...options, key });
   const chainId = Number(await rpc.call("eth_chainId", []));
   if (chainId !== market.chainId) {
     throw new Error(`expected --rpc of the cluster's chain ${market.chainId}, got ${chainId}`);
   }
-  const owner = chosen ?? (await membershipReader(rpc, market.contract).owner());
+  const owner = chosenOwner ?? (await membershipReader(rpc, market.contract).owner());
   const creation = deploymentBookCreation(market.contract, owner);
   const developmentBook = (await findDevelopmentBook(rpc, market.contract)).address;
   if (creation.address !== developmentBook) await unfollowUnusedBook(market, developmentBook);

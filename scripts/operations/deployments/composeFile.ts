@@ -149,7 +149,10 @@ export function parseComposeProject(content: unknown): readonly (SpecInput & { n
   const services = new Map(Object.entries(parsed.data.services ?? {}));
   const problems = [...findProblems(services)];
   if (problems.length > 0) throw unsupportedError(problems);
-  return sortByDependencies(services).map(([name, each]) => ({ name, ...toSpec(each) }));
+  return sortByDependencies(services).map(([name, composeService]) => ({
+    name,
+    ...toSpec(composeService),
+  }));
 }
 
 function unsupportedError(problems: readonly string[]): UsageError {
@@ -166,9 +169,9 @@ function formatIssue(issue: z.core.$ZodIssue): readonly string[] {
 function* findProblems(services: ReadonlyMap<string, Service>) {
   if (services.size === 0) yield "services: expected at least one";
   const serviceByVolume = new Map<string, string>();
-  for (const [name, each] of services) {
-    if (each.image === undefined) yield `services.${name}.image: expected one`;
-    for (const volume of listVolumes(each)) {
+  for (const [name, composeService] of services) {
+    if (composeService.image === undefined) yield `services.${name}.image: expected one`;
+    for (const volume of listVolumes(composeService)) {
       const firstUser = serviceByVolume.get(volume.name) ?? name;
       if (firstUser !== name) {
         yield `services.${name}.volumes: sharing ${volume.name} with ${firstUser} is ${unsupported}`;

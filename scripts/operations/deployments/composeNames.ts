@@ -16,7 +16,9 @@ type Service = {
 export function findHostNameWarnings(services: readonly Service[]): readonly string[] {
   const mentions = services.flatMap(findHostMentions);
   const hasNeighbours = services.some(({ neighbours = [] }) => neighbours.length > 0);
-  const isLinked = services.some(({ whole }) => whole.front?.length || whole.uses?.length);
+  const isLinked = services.some(
+    ({ whole: fullSpec }) => fullSpec.front?.length || fullSpec.uses?.length,
+  );
   if (mentions.length === 0 && (isLinked || !hasNeighbours)) return [];
   return [
     "Services do not find each other by their Compose names.",
@@ -26,8 +28,8 @@ export function findHostNameWarnings(services: readonly Service[]): readonly str
   ];
 }
 
-function findHostMentions({ name, neighbours = [], whole }: Service): readonly string[] {
-  const { env = {}, entrypoint = [], command = [] } = whole;
+function findHostMentions({ name, neighbours = [], whole: fullSpec }: Service): readonly string[] {
+  const { env = {}, entrypoint = [], command = [] } = fullSpec;
   const texts = [...Object.entries(env), ["its command", [...entrypoint, ...command].join(" ")]];
   return texts.flatMap(([setting = "", text = ""]) =>
     neighbours

@@ -42,7 +42,7 @@ async function serve({ isFirstCutOff = false, members = null as readonly string[
     image: "a",
     writes: { "POST /api/v1/jobs": async (input) => ({ count: written.push(input) }) },
     onPoll: async () => void written.push("poll"),
-    ending: shutdown.signal,
+    stopSignal: shutdown.signal,
   });
   const port = await listenLocally(adapter);
   async function sendRequest(route: string, headers = {}, body = "") {

@@ -30,7 +30,7 @@ test.each<readonly [change: Partial<Allowlists>, expected: string]>([
   [{ composeHashes: [makeHash("c2")] }, `--compose-hash ${makeHash("c1")}`],
 ])("the change %j would remove a member that runs something else", (change, expected) => {
   expect(losses(change)).toEqual([
-    `node1 would be removed for what it runs: expected ${expected} as well`,
+    `node1 would be removed from the cluster: expected ${expected} as well`,
   ]);
 });
 

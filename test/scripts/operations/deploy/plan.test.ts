@@ -189,7 +189,7 @@ test("an empty device list is reported, and an OS image that the KMS refuses is 
   const misconfigured = { ...deployment, devices: [], osImages: [makeHash("05")] };
   expect(await planMissingSteps({ ...desired, deployment: misconfigured })).toMatchObject({
     refusals: [expect.stringContaining(`nobody boot on the OS image ${makeHash("05")}`)],
-    problems: [expect.stringContaining("no device may run it: expected --device")],
+    problems: [expect.stringContaining("no device is allowed: expected --device")],
   });
 });
 
@@ -206,7 +206,7 @@ test("a member that returns with a new wallet has its old wallet removed once", 
   const listSteps = (staying: readonly Address[]) =>
     planDeployment(
       { ...desired, deployment: replaced },
-      { ...found, membership: { ...found.membership, nodes, staying } },
+      { ...found, membership: { ...found.membership, nodes, remainingWallets: staying } },
     ).steps.map(({ what }) => what);
   expect(listSteps([old])).toContain(`ask for the removal of ${old}`);
   expect(listSteps([])).toEqual(listSteps([old]).filter((what) => !what.startsWith("ask")));

@@ -44,7 +44,9 @@ const payMyself = () =>
 test("another transaction from the account stops a deployment, which can then be resumed", async () => {
   const { send } = await signerAt();
   await payMyself();
-  await expect(send()).rejects.toThrow("cannot pay: the account has sent something else meanwhile");
+  await expect(send()).rejects.toThrow(
+    "cannot pay: the account has sent another transaction in the meantime",
+  );
   expect(await (await signerAt()).send()).toBe("sent");
 });
 
@@ -71,7 +73,9 @@ test("a keystore signs each transaction as planned, in order", async () => {
     transactions: [{ to: wallet, value: "0x1", nonce: "0x1", maxFeePerGas: "0x2540be400" }],
   });
   await anvil.rpc("eth_sendTransaction", [{ from: await secondAccount(), to: wallet }]);
-  await expect(send()).rejects.toThrow("cannot pay: the account has sent something else meanwhile");
+  await expect(send()).rejects.toThrow(
+    "cannot pay: the account has sent another transaction in the meantime",
+  );
 });
 
 test.each<Partial<SignerOptions>>([

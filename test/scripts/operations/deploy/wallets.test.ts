@@ -84,7 +84,9 @@ test("a node that reports no wallet keeps its known one", async () => {
   expect(await find(makeAddress("a1"), { node1: instance })).toMatchObject({
     members: { node1: makeAddress("a1") },
     unknown: {
-      node1: expect.stringMatching(/has no wallet yet: it waits for the guest agent: no answer$/),
+      node1: expect.stringMatching(
+        /has no wallet yet: it is waiting for the guest agent: no answer$/,
+      ),
     },
   });
 });
