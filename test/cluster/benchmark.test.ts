@@ -30,7 +30,7 @@ async function countKeys(position: number): Promise<number> {
   return Number(((await response.json()) as { readonly count?: string }).count ?? 0);
 }
 
-test("a benchmark survives a leader failure, and ends even if the measuring member is lost", async () => {
+test("a benchmark survives a leader failure, and ends even if the member that runs it is lost", async () => {
   const leading = await leaderPosition(cluster);
   const [one, other] = [0, 1, 2].filter((position) => position !== leading) as [number, number];
   const firstId = await startBenchmark(one);

@@ -70,7 +70,7 @@ test("receipts and proofs verify against the contract's roster, and forged ones 
   expect(proven).toMatchObject({ holds: true, proof });
 });
 
-test("pages of any origin can read and watch, and a member's own pages can also write", async ({
+test("web pages of any origin can read and watch, and a member's own web pages can also write", async ({
   skip,
 }) => {
   if (noBrowser !== null) return skip(noBrowser);

@@ -38,7 +38,7 @@ const large = Array.from({ length: 72 }, (_, number) => ({
 const inRange = large.slice(0, 24);
 const rangeEnd = "large/24";
 
-test("every node takes an increment, and every node reads them all", async () => {
+test("every node accepts an increment, and every node reads all increments", async () => {
   const before = await read(0);
   for (const url of urls()) await increment(url, { by: 2, key: randomUUID() });
   for (const position of positions) expect((await read(position)).value).toBe(before.value + 6);
@@ -101,7 +101,7 @@ test("a follower that was stopped for 10 s catches up", async () => {
   await waitForCatchUp(follower);
 });
 
-test("large values go to files, which every member's snapshot names", async () => {
+test("large values are stored in files, which every member's snapshot lists", async () => {
   for (const { key, value } of large) {
     const body = { key: btoa(key), value: value.toString("base64") };
     // A put may fail while the leader changes, and can be repeated.
@@ -112,7 +112,7 @@ test("large values go to files, which every member's snapshot names", async () =
   }
 });
 
-test("a restart of all three keeps the value", async () => {
+test("the counter keeps its value when all three members restart", async () => {
   const before = await read(0);
   await Promise.all(positions.map((position) => cluster.kill(position, "SIGKILL")));
   await Promise.all(positions.map((position) => cluster.restart(position)));
@@ -121,7 +121,7 @@ test("a restart of all three keeps the value", async () => {
   expect((await increment(url(2), { key: randomUUID() })).value).toBe(before.value + 1);
 });
 
-test("an empty member fetches the files of the leader's snapshot", async () => {
+test("a member with an empty disk fetches the files of the leader's snapshot", async () => {
   // Since the restart, every member's log begins at its snapshot.
   const follower = await restartFollower(emptyFolder);
   const fetched = await readMetric(follower, "snapshot_fetched_bytes_total");
@@ -132,7 +132,7 @@ test("an empty member fetches the files of the leader's snapshot", async () => {
 test.for([
   ["has a flipped bit", (file: string, offset: number) => flipBit(file, offset)],
   ["is deleted", (file: string) => rmSync(file)],
-] as const)("a file of values that %s is repaired from the other members", async ([, damage]) => {
+] as const)("a value file that %s is repaired from the other members", async ([, damage]) => {
   const { value } = large[0] ?? expect.fail();
   let [file, offset] = ["", -1];
   const follower = await restartFollower(async (disk) => {
@@ -149,24 +149,27 @@ test.for([
   await expectLargeValues(follower);
 });
 
-test.skipIf(!hasEtcdctl)("etcdctl gets a range and a snapshot of values in files", async () => {
-  const range = await etcdctl("get", "large/", rangeEnd, "--write-out=json");
-  expectRange(JSON.parse(range));
+test.skipIf(!hasEtcdctl)(
+  "etcdctl can get a range and save a snapshot when the values are stored in files",
+  async () => {
+    const range = await etcdctl("get", "large/", rangeEnd, "--write-out=json");
+    expectRange(JSON.parse(range));
 
-  const file = join(cluster.layout.dataDir, "copy.db");
-  await etcdctl("snapshot", "save", file);
-  const saved = readFileSync(file);
-  const padded = saved.subarray(0, -32);
-  expect(saved.subarray(-32)).toEqual(hash("sha256", padded, "buffer"));
-  // The state ends in the counter's digits and one zero. More zeros fill the last sector.
-  const state = padded.subarray(0, padded.findLastIndex((byte) => byte !== 0) + 2);
-  const { data } = finish(decodeStore(state)) ?? expect.fail();
-  const wrong = large.filter(
-    ({ key, value }) =>
-      versionAt(data, toBytes(key), data.revision)?.value !== value.toString("latin1"),
-  );
-  expect(wrong.map(({ key }) => key)).toEqual([]);
-});
+    const file = join(cluster.layout.dataDir, "copy.db");
+    await etcdctl("snapshot", "save", file);
+    const saved = readFileSync(file);
+    const padded = saved.subarray(0, -32);
+    expect(saved.subarray(-32)).toEqual(hash("sha256", padded, "buffer"));
+    // The state ends in the counter's digits and one zero. More zeros fill the last sector.
+    const state = padded.subarray(0, padded.findLastIndex((byte) => byte !== 0) + 2);
+    const { data } = finish(decodeStore(state)) ?? expect.fail();
+    const wrong = large.filter(
+      ({ key, value }) =>
+        versionAt(data, toBytes(key), data.revision)?.value !== value.toString("latin1"),
+    );
+    expect(wrong.map(({ key }) => key)).toEqual([]);
+  },
+);
 
 const getDataDir = (position: number): string => cluster.nodes[position]?.dataDir ?? "";
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";

@@ -128,7 +128,7 @@ test("the console fails over to another member, and returns to its own node", as
   await expect.poll(source, patience).toBe(new URL(url(first)).host);
 });
 
-test("the leader hands over from its own console", async () => {
+test("leadership can be transferred from the leader's console", async () => {
   // On a busy machine, another member may lead before the page has loaded.
   const [first, page] = await vi.waitFor(async () => {
     const at = await leader();
@@ -154,7 +154,7 @@ test("a benchmark shows its results, and can be stopped early", async () => {
   expect(running).toBeNull();
 });
 
-test("the console reports a starting node, and shows all members once it serves", async () => {
+test("the console reports that its node is starting, and shows all members once the node is ready", async () => {
   const follower = pickFollower(await leader());
   await cluster.signalAgents("SIGKILL");
   await cluster.kill(follower, "SIGKILL");
@@ -222,7 +222,7 @@ test("the console reports an unreachable chain while writes continue", async () 
   await cluster.startChain();
 });
 
-test("a key is saved only if it is unchanged, and its history is shown", async () => {
+test("the console saves a key only if nobody else has changed it, and shows the key's history", async () => {
   const page = await open(0, "#store/shop%2Fanna");
   await page.getByLabel("Value").fill("one");
   await page.getByRole("button", { name: "Save" }).click();
@@ -242,7 +242,7 @@ test("a key is saved only if it is unchanged, and its history is shown", async (
   expect(file.suggestedFilename()).toBe("proof.json");
 });
 
-test("a value whose line ends the field would change cannot be saved", async () => {
+test("the console cannot save a value whose line endings the text field would change", async () => {
   const body = JSON.stringify({ key: btoa("shop/windows"), value: btoa("one\r\ntwo") });
   expect((await fetch(`${url(0)}/v3/kv/put`, { method: "POST", body })).status).toBe(200);
   const page = await open(0, "#store/shop%2Fwindows");
@@ -251,7 +251,7 @@ test("a value whose line ends the field would change cannot be saved", async () 
   expect(await page.getByRole("button", { name: "Save" }).isDisabled()).toBe(true);
 });
 
-test("a job is followed from its funding to the proof that pays for it", async () => {
+test("the console shows a job from its funding until its settlement by proof", async () => {
   const page = await open(0, "#jobs");
   await page.getByText("npm run demo -- work").waitFor();
   await page.evaluate("globalThis.isSame = true");
@@ -370,7 +370,7 @@ test.each(["light", "dark"] as const)(
   },
 );
 
-test("the console asks for a sign-in when permissions are on", async () => {
+test("the console asks for a sign-in when authentication is enabled", async () => {
   const page = await open(0, "#store");
   await postV3("auth/user/add", { name: "root", password: "secret" });
   await postV3("auth/user/grant", { user: "root", role: "root" });

@@ -72,7 +72,7 @@ const run = (...args: readonly string[]) => runWith({ ETH_RPC_URL: anvil.url }, 
 const runWith = (environment: Readonly<Record<string, string>>, ...args: readonly string[]) =>
   tryCli(args, environment);
 
-test("a rehearsal needs no chain, KMS or release, and keeps its files for inspection", async () => {
+test("a rehearsal of `deploy` needs no chain, KMS or release, and keeps its files for inspection", async () => {
   const dir = join(folder, "tried");
   const none = ["--dir", dir, "--record", join(folder, "none.json")];
   const rehearsed = await runWith({ ETH_RPC_URL: "" }, "deploy", "--rehearse", ...none);
@@ -83,7 +83,7 @@ test("a rehearsal needs no chain, KMS or release, and keeps its files for inspec
   expect(await readdir(dir)).toEqual(["rehearsal"]);
 });
 
-test("a release becomes three members that serve and pass verification", async () => {
+test("deploying a release starts three members that serve requests and pass verification", async () => {
   const decisions = [
     ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
     ...[`RPC_URLS=${anvil.url}`, `PCCS_URL=${pccs.pccs}`],

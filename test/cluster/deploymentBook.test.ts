@@ -15,7 +15,7 @@ import { patienceMs } from "../support/patience.ts";
 
 const run = (...args: readonly string[]) => runCliJson<Record<string, string>>(args);
 
-test("members apply the book owner's deploy, scale and remove calls in order", async () => {
+test("members apply the deploy, scale and remove calls of the deployment book's owner in order", async () => {
   const place = await reserveLocation(1);
   const started = await run("start", ...startArgs(place, "--nodes", "1", "--detach"));
   const { deploymentBook: book = "", owner = "", rpcUrl = "" } = started;

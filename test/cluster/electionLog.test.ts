@@ -41,7 +41,7 @@ async function namesAt(position: number, route: string): Promise<readonly string
   return rows.map(({ name }) => name).sort();
 }
 
-test("members have the names by which commands know them", async () => {
+test("members report the same names that the commands use for them", async () => {
   for (const position of cluster.positions()) {
     const own = { name: nameAt(position), tokenId: `${position + 1}` };
     await expect.poll(async () => (await statusAt(position)).node, patience).toMatchObject(own);
@@ -102,7 +102,7 @@ test("the survivors of a killed leader log their suspicion, their vote and the n
   expect(repeated).toEqual([]);
 });
 
-test("members log who leaves and who joins, and a newcomer does not inherit a name", async () => {
+test("members log which members leave and join, and a new member does not reuse a name", async () => {
   await cluster.leave(2);
   const newcomer = await cluster.join();
   const expectedMessages = [

@@ -48,7 +48,7 @@ test("a member that signed two roots for one index is revoked and removed", asyn
   await expect.poll(() => waitsFor(2), patience).toMatch(/revoked token \d+/);
 });
 
-test("the same root signed twice is not equivocation", async () => {
+test("signing the same checkpoint root twice is not equivocation", async () => {
   const same = [checkpointWith("11"), checkpointWith("11")] as const;
   await expect(reportFor(1, same)).rejects.toThrow("reverted");
   expect(await slotsAt(0)).toHaveLength(2);

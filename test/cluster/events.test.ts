@@ -122,7 +122,7 @@ async function killOne(): Promise<void> {
 }
 
 test(
-  `nodes killed at random during reorgs report the same events as a fresh index (FUZZ_SEED=${seed})`,
+  `nodes killed at random during reorgs report the same events as a fresh read of the chain (FUZZ_SEED=${seed})`,
   async () => {
     for (let killed = 0; killed < kills; ) {
       const ending = new AbortController();

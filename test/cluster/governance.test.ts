@@ -52,7 +52,7 @@ async function startVoting({ at, rpcUrl }: Awaited<ReturnType<typeof startGovern
   return { rpc, pass, act };
 }
 
-test("members refuse another chain's governance, and switch governance only by replacing it", async () => {
+test("members refuse a governance contract of another chain, and switch governance contracts only by an explicit replacement", async () => {
   const { local, at, urls, followed, rpcUrl } = await startGoverned();
   const { governance = "", contract = "" } = local;
   const fetchGovernance = async () => await getJson(`${urls[0]}/api/v1/governance`);

@@ -50,7 +50,7 @@ test("doctor reports the local cluster healthy", async () => {
     .toMatchObject(checks.map((check) => ({ check, result: "well" })));
 });
 
-test("a member can be a worker, by its own wallet, and its attestation vouches for it", async () => {
+test("a member can register as a worker with its own wallet, and is verified by its attestation", async () => {
   const { socketDir } = readRecord(cluster.layout.record) ?? { socketDir: "" };
   const signer = await openMemberWallet(guestSocket(socketDir, "node1"), undefined);
   const members = cluster.nodes.map(({ url }) => url);
@@ -64,7 +64,7 @@ test("a member can be a worker, by its own wallet, and its attestation vouches f
   });
 });
 
-test("a job's variables reach its worker, and stay sealed in transit", async () => {
+test("a job's environment variables reach its worker, and stay encrypted in transit", async () => {
   const target = {
     cluster: cluster.nodes.map(({ url }) => url),
     rpc: cluster.rpcUrl,
@@ -118,7 +118,7 @@ test("a job's variables reach its worker, and stay sealed in transit", async () 
   expect(await market.ask("GET /api/v1/workers/:address", itself)).toMatchObject({ free: false });
 });
 
-test("variables are sealed only to a key that a member has signed", async () => {
+test("a job's variables are encrypted only to a key that a member has signed", async () => {
   const members = cluster.nodes.map(({ url }) => url);
   const privateKey = `0x${"c1".repeat(32)}`;
   const market = await openMarket({ members, signer: privateKey, contract: null });
@@ -193,7 +193,7 @@ test("a job abandoned in any state is finished elsewhere or refunded, and settle
   expect(await chain.balanceOfBook()).toBe(0n);
 });
 
-test("with permissions on, a user without any can still post and cancel a job", async () => {
+test("with authentication enabled, a user without permissions can still post and cancel a job", async () => {
   const [member = "", ...others] = cluster.nodes.map(({ url }) => url);
   const target = {
     cluster: [member, ...others],

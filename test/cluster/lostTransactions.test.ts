@@ -30,7 +30,7 @@ const dropTransactions: Tamper = async ({ method, params }, forward) => {
   return JSON.stringify({ jsonrpc: "2.0", id: 1, result: hash });
 };
 
-test("a leader is elected quickly and cheaply after eight seconds of lost transactions", async () => {
+test("a leader is elected quickly and with little gas after the chain drops transactions for eight seconds", async () => {
   const leading = await leaderPosition(cluster);
   const survivors = cluster.nodes.filter((_, position) => position !== leading);
   const wallets = await Promise.all(survivors.map(({ url }) => walletAt(url)));

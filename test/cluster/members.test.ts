@@ -155,7 +155,7 @@ test("a cluster under load grows to five, drops two members including the leader
   await expectRestartWithMembers(dataDir, remaining, value);
 });
 
-test("a member that is down for long is removed, and comes back as a new member", async () => {
+test("a member that is down for too long is removed, and rejoins as a new member", async () => {
   const cluster = await start(temporaryFolder(), {
     nodeCount: 3,
     nodeEnvironment: { REMOVE_AFTER_MS: "10000" },
@@ -202,7 +202,7 @@ test("a leave waits until the remaining members have a quorum", async () => {
   await expectRestartWithMembers(dataDir, [0, 1], 1);
 });
 
-test("a node that exits before joining returns its token, and the next node gets its own", async () => {
+test("a node that exits before joining returns its membership token, and the next node gets a token of its own", async () => {
   const cluster = await start(temporaryFolder(), { nodeCount: 1, nodeEnvironment });
   const onLine = (line: string) => {
     if (line.includes("started at")) void cluster.kill(1, "SIGKILL");

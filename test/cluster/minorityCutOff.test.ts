@@ -36,7 +36,7 @@ test.for([
   { how: "can neither be heard nor hear", oneWay: false, isDeaf: false },
   { how: "cannot be heard", oneWay: true, isDeaf: false },
   { how: "cannot hear", oneWay: true, isDeaf: true },
-])("a majority serves again soon after a minority with the leader $how", async (cut) => {
+])("the majority serves again soon after a minority that includes the leader $how", async (cut) => {
   await waitForStableLeader();
   const [leader = 0, next = 0, ...rest] = await membersByRank();
   const unheard = cut.isDeaf ? rest : [leader, next];

@@ -142,7 +142,7 @@ test("the mirror has no gaps or duplicates after a wiped database and a killed l
   expect((await readDatabase()).jobs).toHaveLength(10);
 });
 
-test("no log has the database's password", async () => {
+test("no log contains the mirror database's password", async () => {
   const logs = await Promise.all(cluster.nodes.map(({ logFile }) => readFile(logFile, "utf8")));
   expect(logs.join()).toContain(
     "copying to the database of DATABASE_URL failed, and will be retried",

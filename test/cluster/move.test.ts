@@ -123,7 +123,7 @@ async function moveThroughProxy(afterWrite: () => Promise<boolean>, ...args: rea
   }
 }
 
-test("a move needs two clusters, and the chain of each", async () => {
+test("`move` requires two clusters, and an RPC endpoint for the chain of each", async () => {
   await expect(main(["--from", oldUrl])).rejects.toThrow("expected --from and --to");
   await expect(move("--to", oldUrl)).rejects.toThrow("expected the new cluster in --to");
   await expect(move("--to-rpc", nextCluster.rpcUrl)).rejects.toThrow(
@@ -140,13 +140,13 @@ test("a move in the wrong direction is refused", async () => {
   await next.ask("kv/deleterange", { key: btoa("in use") });
 });
 
-test("a move warns of changed secrets, and of a governance that no member follows", async () => {
+test("`move` warns that secrets will change, and that no member follows the governance contract", async () => {
   expect(await move("--dry-run")).toMatchObject({
     notes: containingTexts("other secrets and wallets", "do not follow its governance"),
   });
 });
 
-test("nothing is copied while a reward is unpaid, or a proposal concerns the old contract", async () => {
+test("`move` copies nothing while a reward is unpaid, or a proposal concerns the old contract", async () => {
   await put(old, "shop/1", "open");
   await governance(local());
   await vote("stake", "200000");
@@ -177,7 +177,7 @@ test("nothing is copied while a reward is unpaid, or a proposal concerns the old
   await expect.poll(() => move("--dry-run")).toMatchObject({ exitCode: 0, state: "ready" });
 });
 
-test("keys protected by permissions are not copied to a cluster without permissions", async () => {
+test("`move` does not copy keys protected by authentication to a cluster without authentication", async () => {
   await old.increment(7, null);
   await fetch(`${oldUrl}/flags/dark`, {
     method: "PUT",
@@ -237,7 +237,7 @@ test("a move resumes after an interruption at any write, and detects writes to t
   expect(await readKeys(next)).toEqual({ "shop/1": "closed" });
 });
 
-test("the new cluster has the counter, the flags, the users' rights and the stakes", async () => {
+test("after a move, the new cluster has the counter, the flags, the users' permissions and the stakes", async () => {
   const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
   const get = async (path: string) =>
     (await fetch(nextUrl + path, { headers: { authorization: `Bearer ${token}` } })).json();
@@ -292,7 +292,7 @@ test("a move is complete once the new contract has the workloads and is owned by
   expect(await move()).toMatchObject({ exitCode: 0, state: "copied", toDo: [] });
 });
 
-test("later runs still report merged users, extra rights, and contracts to follow", async () => {
+test("repeating `move` still reports merged users, extra permissions, and contracts that the new cluster must follow", async () => {
   await next.ask("auth/role/add", { name: "extra" });
   const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
@@ -309,7 +309,7 @@ test("later runs still report merged users, extra rights, and contracts to follo
   await fetch(source, { method: "PUT", headers, body });
 });
 
-test("a finished move undoes nothing in the new cluster, and reports late writes to the old one", async () => {
+test("repeating a finished move overwrites nothing in the new cluster, and reports late writes to the old cluster", async () => {
   await next.ask("kv/deleterange", { key: btoa("shop/1") });
   await next.ask("auth/user/delete", { name: "anna" });
   expect(await move("--overwrite")).toMatchObject({ exitCode: 0 });

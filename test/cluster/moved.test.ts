@@ -58,14 +58,14 @@ async function nextBlock(): Promise<string> {
   return `0x${(Number(await callRpc("eth_blockNumber")) + 1).toString(16)}`;
 }
 
-test("a restart at the same addresses announces only the boot to the contract", async () => {
+test("a member that restarts at the same addresses announces only its new boot to the contract", async () => {
   const from = await nextBlock();
   await restartThird({});
   await cluster.waitUntilServing(60_000);
   expect(await waitForAnnouncement(from)).toEqual(["BootAnnounced"]);
 });
 
-test("a member that is killed and comes back with other ports serves again, and is reached there", async () => {
+test("a member that is killed and restarts on other ports serves again, and is reachable on the new ports", async () => {
   const { value } = await increment(getUrl(first));
   const from = await nextBlock();
   const { http, peer } = getNodePorts(basePort, 50);

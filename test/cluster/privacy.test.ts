@@ -85,7 +85,7 @@ async function findRoles(seen: readonly ObservedRequest[]) {
   return { relay: to, gateway: gateway?.endpoint ?? expect.fail() };
 }
 
-test("a command is relayed by one member and answered by another, and counted at both", async () => {
+test("an oblivious request is relayed by one member and handled by another, and counted in the metrics of both", async () => {
   const seen: ObservedRequest[] = [];
   const client = createObservedClient(seen).service<typeof counter>();
   expect(await client.call("POST /increment", { body: { by: 3 } })).toMatchObject({ value: 3 });
@@ -102,7 +102,7 @@ test("a command is relayed by one member and answered by another, and counted at
   });
 });
 
-test("the relay's memory never has the path, and the gateway's never has the client's address", async ({
+test("the relay's memory never contains the request path, and the gateway's memory never contains the client's address", async ({
   skip,
 }) => {
   const getPid = (url: string) =>
@@ -137,14 +137,14 @@ function createKeyCheck() {
   return checkKeysBy({ rpc: cluster.rpcUrl, contract: cluster.deployment.contract, root, pccs });
 }
 
-test("a call fails immediately if no member verifies under the given root", async () => {
+test("an oblivious call fails immediately if no member verifies under the given attestation root", async () => {
   const check = checkKeysBy({ rpc: cluster.rpcUrl, contract: cluster.deployment.contract });
   const options = { oblivious: { check }, timeoutMs: 86_400_000 };
   const call = createObservedClient([], options).service<typeof counter>().call("GET /counter");
   await expect(call).rejects.toThrow(/^no member can be asked: .*chain of trust/);
 });
 
-test("signed and quoted keys are accepted without another witness", async () => {
+test("a gateway key with a signature and a quote is accepted without confirmation from another member", async () => {
   const seen: ObservedRequest[] = [];
   const check = createKeyCheck();
   const client = createObservedClient(seen, { oblivious: { check } }).service<typeof counter>();
@@ -211,7 +211,7 @@ test("the example of the documentation runs as it is written", async () => {
   expect(printed.match(/\bvalue: \d+/g)).toHaveLength(2);
 });
 
-test("two of three members relay for each other if the client verifies their keys", async () => {
+test("with one of three members down, the other two relay for each other if the client verifies their keys", async () => {
   const { url = "" } = cluster.nodes[2] ?? {};
   const seen: ObservedRequest[] = [];
   const checking = createObservedClient(seen, { oblivious: { check: createKeyCheck() } });

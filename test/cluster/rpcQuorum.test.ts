@@ -94,24 +94,27 @@ function withoutOne(state: ClusterCallResult): ClusterCallResult {
   return { ...state, members: state.members.filter((member) => member !== gone) };
 }
 
-test.each(lies)("an endpoint that reports $about is outvoted and identified", async ({ lie }) => {
-  const before = await fetchStatus(0);
-  await tamper([0], forgeClusterResult(lie));
+test.each(lies)(
+  "an RPC endpoint that reports $about is outvoted and identified",
+  async ({ lie }) => {
+    const before = await fetchStatus(0);
+    await tamper([0], forgeClusterResult(lie));
 
-  await expect.poll(disagreeing, patience).toEqual([getProxyName(0)]);
-  const written = await Promise.all([increment(url(own)), increment(url(0))]);
-  for (const { term } of written) expect(term).toBe(before.term);
-  expect(await fetchStatus(own)).toMatchObject({ term: before.term, leader: before.leader });
+    await expect.poll(disagreeing, patience).toEqual([getProxyName(0)]);
+    const written = await Promise.all([increment(url(own)), increment(url(0))]);
+    for (const { term } of written) expect(term).toBe(before.term);
+    expect(await fetchStatus(own)).toMatchObject({ term: before.term, leader: before.leader });
 
-  expect(await disagreementsCounted(0)).toBeGreaterThanOrEqual(1);
-  expect(await readFile(cluster.nodes[own]?.logFile ?? "", "utf8")).toContain(
-    `"endpoint":"${getProxyName(0)}","says":`,
-  );
-  await tamper([0], (_, forward) => forward());
-  await expect.poll(disagreeing, patience).toEqual([]);
-});
+    expect(await disagreementsCounted(0)).toBeGreaterThanOrEqual(1);
+    expect(await readFile(cluster.nodes[own]?.logFile ?? "", "utf8")).toContain(
+      `"endpoint":"${getProxyName(0)}","says":`,
+    );
+    await tamper([0], (_, forward) => forward());
+    await expect.poll(disagreeing, patience).toEqual([]);
+  },
+);
 
-test("a lagging endpoint does not keep the node from following the next leader", async () => {
+test("a lagging RPC endpoint does not keep the node from following the next leader", async () => {
   const before = await fetchStatus(0);
   await tamper([1], await freezeHead(cluster.rpcUrl));
   expect(await disagreeing()).toEqual([]);
@@ -126,7 +129,7 @@ test("a lagging endpoint does not keep the node from following the next leader",
   expect(term).toBeGreaterThan(before.term);
 });
 
-test("a node with two lying endpoints of three misleads no other member, and no acknowledged write is lost", async () => {
+test("a node with two lying RPC endpoints out of three misleads no other member, and no acknowledged write is lost", async () => {
   const start = await increment(url(0));
   const load = startLoad([url(0), url(1)], 4);
   const { slot } = (await fetchStatus(own)).node;
@@ -153,7 +156,7 @@ test("a node with two lying endpoints of three misleads no other member, and no 
   await expect.poll(valueAt, patience).toBe(start.value + acknowledged.length);
 });
 
-test("a node whose only endpoint lies is the only one misled, and commits nothing", async () => {
+test("a node whose only RPC endpoint lies misleads no other member, and commits nothing", async () => {
   environment = { RPC_URLS: getProxyUrl(0), RPC_QUORUM: "1" };
   await restart(own);
   const start = await increment(url(own));

@@ -101,7 +101,7 @@ test("the command prints one line per member, and exits with 0", async () => {
   expect(output).toMatch(/\nVerified: all 3 members pass\.\n$/);
 });
 
-test("simulated quotes fail under Intel's default root, and the output names their root", async () => {
+test("simulated quotes fail under the default root, which is Intel's, and the output names the root that they lead to", async () => {
   const { code, output } = await run(url(0), "--data-dir", dataDir);
   expect(code).toBe(1);
   expect(output.match(/^ {2}chain of trust +FAIL +expected a quote that "Intel/gm)).toHaveLength(3);
@@ -134,7 +134,7 @@ test("a node given by a URL that the contract does not list is also checked at t
   expect(document.given?.wallet).toBe(memberAt(document, proxy.url).wallet);
 });
 
-test("a member that serves another's attestation fails", async () => {
+test("a member that serves another member's attestation fails verification", async () => {
   proxy.lie(async (path, forward) => (path.startsWith("/attestation") ? forward(url(0)) : null));
   expect(await failuresAtProxy()).toEqual(
     expect.arrayContaining(["instance id", "wallet", "report data", "wallet signature"]),
@@ -152,7 +152,7 @@ test("a member that replays an old attestation fails only the nonce check", asyn
   expect(await failuresAtProxy()).toEqual(["nonce"]);
 });
 
-test("a member that forges its roster, its mandate or its leader fails", async () => {
+test("a member that forges its roster, its mandate or its leader fails verification", async () => {
   proxy.lie(async (path, forward) => {
     const answer = await forward();
     if (path === "/members") {
@@ -163,7 +163,7 @@ test("a member that forges its roster, its mandate or its leader fails", async (
   expect(await failuresAtProxy()).toEqual(["mandate", "leader", "members"]);
 });
 
-test("a member that shows no checkpoints, or others' as its own, fails", async () => {
+test("a member that shows no checkpoints, or other members' checkpoints as its own, fails verification", async () => {
   proxy.lie(async (path, forward) =>
     path.startsWith("/attestation") ? { ...(await forward()), checkpoints: [] } : null,
   );
@@ -177,7 +177,7 @@ test("a member that shows no checkpoints, or others' as its own, fails", async (
   expect(new Set(await failuresAtProxy())).toEqual(new Set(["log root", "checkpoint signature"]));
 });
 
-test("tampered collateral from a member is ignored in favour of the others'", async () => {
+test("tampered collateral from one member is ignored in favour of the other members' collateral", async () => {
   proxy.lie(async (path, forward) => {
     if (!path.startsWith("/attestation")) return null;
     const answer = (await forward()) as { collateral: { tcbInfo: string } };
@@ -189,7 +189,7 @@ test("tampered collateral from a member is ignored in favour of the others'", as
   expect((await verify(url(0), "--pccs", service)).verified).toBe(true);
 });
 
-test("a member that is down fails, and --quorum tolerates that", async () => {
+test("a member that is down fails verification, and --quorum tolerates one such member", async () => {
   proxy.cut(true);
   expect(await failuresAtProxy()).toEqual(["attestation"]);
   const { code, output } = await run(
@@ -233,7 +233,7 @@ test("the caller's compose hashes are checked in addition to the contract's", as
   expect((await verify(url(0), "--compose-hash", `0x${actual}`)).verified).toBe(true);
 });
 
-test("RPC endpoints that disagree give no verdict", async () => {
+test("verify fails without a result if the RPC endpoints disagree", async () => {
   const liar = await startRpcProxy(cluster.rpcUrl);
   try {
     liar.tamper(async ({ method }, answer) =>

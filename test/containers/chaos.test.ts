@@ -79,7 +79,7 @@ test("a member's clone starts from a copy of its disk, and is removed completely
   await allServe();
 });
 
-test("a node without its guest agent does not come back, until the agent does", async () => {
+test("a node cannot restart without its guest agent, and recovers once the agent is back", async () => {
   await subject.cluster.agents.hide(2);
   await subject.cluster.nodes.kill(2);
   await subject.cluster.nodes.start(2);
@@ -99,7 +99,7 @@ test("a node's wall clock shifts by the given offset", async () => {
   await allServe();
 });
 
-test("a filled disk has no free space until it is freed", async (context) => {
+test("the disk-filling fault leaves no free space until it is healed", async (context) => {
   context.skip(subject.unsupported.has("mount"), subject.unsupported.get("mount"));
   const free = await subject.fillDisk(3);
   expect(await getFreeBytes("node3")).toBe(0);

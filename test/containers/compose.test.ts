@@ -62,12 +62,12 @@ test.each([
   ["store", "save", "keys.jsonl"],
   ["deployment", "list"],
   ["governance", "list"],
-])("%s finds the project, and says so once", async (...args) => {
+])("%s finds the Compose project, and reports that once", async (...args) => {
   const { stderr } = await succeedInProject(args);
   expect(stderr).toBe(`Using Compose project ${project.name}\n`);
 });
 
-test("a job is paid for on its chain, and a worker completes it", async () => {
+test("a job is funded on the Compose project's chain, and a worker completes it", async () => {
   const job = [
     "--module",
     resolve("scripts/commands/demo/words.wasm"),
@@ -79,7 +79,7 @@ test("a job is paid for on its chain, and a worker completes it", async () => {
   expect((await succeedInProject(work)).stdout).toContain("1 jobs completed");
 });
 
-test("a proposal on its chain reaches the nodes", async () => {
+test("a proposal on the Compose project's chain reaches the nodes", async () => {
   const governance = (...args: readonly string[]) =>
     succeedInProject(["governance", ...args, "--yes"]);
   await governance("stake", "100000");
@@ -89,7 +89,7 @@ test("a proposal on its chain reaches the nodes", async () => {
   await expect.poll(proposals).toContain("a slow network");
 });
 
-test("join, leave and stop say what to do instead", async () => {
+test("on a Compose project, join, leave and stop explain what to do instead", async () => {
   for (const args of [["join"], ["leave", "2"]]) {
     const { code, stderr } = await runInProject(args);
     expect(stderr).toMatch(/does not work on a Compose cluster.*`npm start`/);

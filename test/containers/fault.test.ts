@@ -103,7 +103,7 @@ test("faults that Docker cannot inject are refused with a reason", async () => {
   expect(await refused("lies", "1")).toContain("`npx dstack-cluster start --faults`");
 });
 
-test("a project that is not a cluster is not touched", async () => {
+test("fault does not touch a Compose project that is not a cluster", async () => {
   const { code, output } = await runScript("fault", ["--compose", "nowhere", "kill", "all"]);
   expect(output).toContain("the compose project nowhere has no container of chain");
   expect(code).toBe(1);

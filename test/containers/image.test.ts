@@ -42,7 +42,7 @@ async function git(repository: string, ...args: readonly string[]): Promise<void
   await execute("git", args, { cwd: repository });
 }
 
-test("another checkout, later and with other file modes, builds the same image", async () => {
+test("the image is reproducible from another checkout, at a later time and with other file modes", async () => {
   const [here, there] = [join(folder, "here"), join(folder, "there")];
   await commitSources(here);
   const record = join(folder, "releases.json");

@@ -18,7 +18,7 @@ beforeAll(async () => {
 
 afterAll(() => project.remove());
 
-test("the databases follow the primary through their nodes, and listen nowhere else", async () => {
+test("the standbys replicate from the primary through their nodes, and the databases listen on no other address", async () => {
   const standbys = "select client_addr from pg_stat_replication where state = 'streaming'";
   await expect.poll(() => queryColumn(1, standbys), patience).toEqual(["127.0.0.1", "127.0.0.1"]);
   for (const machine of machines) {
@@ -64,7 +64,7 @@ test("the primary's machine is killed under load, and no acknowledged row is mis
   await expect.poll(() => standbyAndRows(lost), patience).toBe(`t|${stored.length}`);
 });
 
-test("a primary that was cut off comes back as a standby, and its successor's rows stay", async () => {
+test("a primary that was partitioned rejoins as a standby, and the new primary's rows are kept", async () => {
   const standbys = "select sync_state from pg_stat_replication order by 1";
   await expect.poll(() => queryColumn(1, standbys), patience).toEqual(["async", "sync"]);
   const list = () => execInDatabase(1, "patronictl", "list");

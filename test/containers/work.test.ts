@@ -61,7 +61,7 @@ test("a job reads its inputs, and writes its result", async () => {
   expect(await readFile(join(output, "words"), "utf8")).toBe("4\n");
 });
 
-test("this engine is accepted, and a job may run a program that it puts into /tmp", async () => {
+test("the local Docker engine is accepted, and a job may run a program that it copies into /tmp", async () => {
   await requireDocker();
   const outcome = await runJob("cp /bin/echo /tmp/own && /tmp/own ran");
   expect(outcome).toEqual({ exitCode: 0, output: "ran\n" });
@@ -124,7 +124,7 @@ test("a job stopped before its container exists leaves no container", async () =
   expect(await listContainers(owner)).toBe("");
 });
 
-test("a restarted worker removes only its own leftovers", async () => {
+test("a restarted worker removes only its own leftover containers and folders", async () => {
   const [mine, other] = [
     await prepareJob("mkdir -m 0 /output/closed; sleep 600"),
     await prepareJob(),

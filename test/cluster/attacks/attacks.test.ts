@@ -21,9 +21,10 @@ beforeAll(async () => {
 });
 afterAll(() => arena?.stop(), 60_000);
 
-test("a peer without a boot key's certificate is rejected", () => door.withoutBootKey(arena));
+test("a peer whose TLS certificate is not that of a boot key is rejected", () =>
+  door.withoutBootKey(arena));
 
-test("a flood of messages before the hello is rejected", () =>
+test("a peer that floods a member with messages before its handshake is rejected", () =>
   strangers.messagesBeforeHello(arena));
 
 test("members survive thousands of silent or half-open connections", () =>
@@ -42,7 +43,7 @@ test("a member on a debuggable machine is rejected", () => door.debuggableMachin
 test("another tenant's app with the same image and KMS is rejected", () =>
   door.anotherTenant(arena));
 
-test("a genuine boot with a member's wallet but another boot key does not count", () =>
+test("a genuine node with a member's wallet but another boot key does not count as that member", () =>
   wire.anotherBootKey(arena));
 
 test("a man in the middle cannot impersonate both ends of a peer connection", () =>
@@ -60,10 +61,10 @@ test("a pending node cannot send members' messages: appends, promises, votes, vo
 test("a pending node gains nothing by replaying members' messages", () =>
   pending.replayedMemberMessages(arena));
 
-test("a pending node cannot block receipts by vouching for checkpoints far ahead", () =>
+test("a pending node cannot block receipts by signing checkpoints far ahead of the log", () =>
   pending.farFutureCheckpoints(arena));
 
-test("members survive a pending node's command that fills a frame", () =>
+test("members survive a command of the maximum frame size from a pending node", () =>
   pending.commandThatFillsAFrame(arena));
 
 test("a pending node gains nothing by registering other services' addresses", () =>
@@ -84,7 +85,7 @@ test("members survive an RPC endpoint whose responses take seconds to parse", ()
 test("another instance of the app cannot impersonate a member that has its own wallet", () =>
   anotherInstance(arena));
 
-test("only one of a member and its disk clone counts, and the other exits", () =>
+test("only one of a member and its disk clone counts as the member, and the other exits", () =>
   nodes.cloneOfMember(arena));
 
 test("a member that restarts with another compose file is rejected", () =>

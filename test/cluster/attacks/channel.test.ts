@@ -73,7 +73,7 @@ async function counter(url = `https://${third.host}:${third.port}`): Promise<num
   return (JSON.parse(response.text) as { readonly value: number }).value;
 }
 
-test("members verify and pins hold behind a host that only forwards bytes", async () => {
+test("attestation and TLS key pinning succeed behind a proxy that only forwards bytes", async () => {
   const document = await verify();
   expect(document.verified).toBe(true);
   const pins = new Set(document.members.map(({ pin }) => pin));
@@ -110,7 +110,7 @@ test("a host that forwards the first responses and then terminates TLS is detect
   expect(failures).toMatchObject([{ check: "TLS key", expected: pin }]);
 });
 
-test("a pinning client sends nothing to a host that terminates TLS", async () => {
+test("a client that pins the TLS key sends nothing to a host that terminates TLS", async () => {
   const pin = await fetchPin();
   const value = await counter();
   proxy.behave({ relayed: 0, change: (answer) => answer });

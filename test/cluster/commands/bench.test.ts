@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { canFindSocketOwners } from "../../../scripts/local/network/socketOwner.ts";
 import { tryCli } from "../../support/commandLine.ts";
 
-test("a short run measures every load, a failover and the members", async () => {
+test("a short benchmark measures every workload, a failover and the members", async () => {
   const { code, output } = await bench(
     "--seconds",
     "1",

@@ -34,14 +34,14 @@ function withCurl(lines: string): Readonly<Record<string, string>> {
   return { ...cluster, PATH: `${folder}${delimiter}${PATH}` };
 }
 
-test.each(failureScripts)("%s passes, and heals the cluster", async (name) => {
+test.each(failureScripts)("the failure script %s passes, and heals the cluster", async (name) => {
   const { code, output } = await runFailureScript(name, cluster);
   expect(output).toMatch(/All members are healthy\.\n.*\n.*PASSED: every member reads \d+ = /);
   expect(output.includes("Freezing node")).toBe(name === "isolate-leader");
   expect(code).toBe(0);
 });
 
-test("the check fails if an acknowledged increment is missing", async () => {
+test("a failure script fails if an acknowledged increment is missing", async () => {
   const dropsThird = 'case "$*" in *"Idempotency-Key: "*"-3 "*) exit 0 ;; esac';
   const { code, output } = await runFailureScript("stop-chain", withCurl(dropsThird));
   expect(output).toMatch(
@@ -67,7 +67,7 @@ test("an interrupted script heals its fault, and exits with 1", async () => {
   expect(await status()).not.toMatch(/ down /);
 });
 
-test("without a cluster, a script says what to start", async () => {
+test("a failure script explains how to start a cluster if none is running", async () => {
   const env = { DSTACK_CLUSTER_DATA_DIR: temporaryFolder() };
   const { code, output } = await runFailureScript("restart-all", env);
   expect(output).toMatch(/^FAILED: no cluster is running in .* Start one with `npm start`\.\n$/);

@@ -23,7 +23,7 @@ const fastCheckpoints = { CHECKPOINT_MS: "200" };
 const numbers = ({ dataDir }: ClusterLocation) =>
   readRecord(createLayout(dataDir).record)?.nodes.map(({ number }) => number);
 
-test("a cluster of one grows to three, and the first ones leave", async () => {
+test("a cluster grows from one member to three, and the earliest members can leave", async () => {
   const place = await reserveLocation();
   const at = ["--data-dir", place.dataDir];
   const url = (number: number) => `http://127.0.0.1:${place.basePort + number - 1}`;

@@ -17,7 +17,7 @@ afterEach(() => {
   rmSync(out, { recursive: true, force: true });
 });
 
-test("a short run samples every node, restarts them, and accounts for every write", async () => {
+test("a short soak test samples every node, restarts the nodes, and accounts for every write", async () => {
   const { code, output } = await soak(
     ...["--hours", "0.005", "--sample-every", "0.5", "--restarts", "0.1"],
     ...["--clients", "4"],

@@ -54,7 +54,7 @@ test("a cluster runs until Ctrl-C, and keeps its counter at the next start", asy
   expect(await increment(`http://127.0.0.1:${basePort + 2}`)).toBe(5);
 });
 
-test("a cluster started with TLS keeps it at the next start, and a member can leave", async () => {
+test("a cluster started with TLS still uses TLS at the next start, and a member can leave", async () => {
   const place = await reserveLocation(2);
   const url = `https://127.0.0.1:${place.basePort}`;
   const first = launchScript("start", startArgs(place, "--nodes", "2", "--tls"));
@@ -79,7 +79,7 @@ test("a cluster started with TLS keeps it at the next start, and a member can le
   expect(plain.output()).toContain(`curl -X POST ${url.replace("https", "http")}/increment`);
 });
 
-test("processes left by a killed starter are reported by the next start, and ended by stop", async () => {
+test("processes left by a killed `start` command are reported by the next `start`, and ended by `stop`", async () => {
   const place = await reserveLocation();
   const own = { SUSPECT_AFTER_MS: "2000" };
   const detached = await runScript("start", startArgs(place, "--nodes", "1", "--detach"), own);
@@ -107,7 +107,7 @@ test("processes left by a killed starter are reported by the next start, and end
   expect(stillRunning(processes)).toEqual([]);
 });
 
-test("a chain that lost its state is noticed, and nothing is left running", async () => {
+test("`start` detects a chain that lost its state, and leaves nothing running", async () => {
   const place = await reserveLocation();
   const first = launchScript("start", startArgs(place, "--nodes", "1"), {
     ROOT_PASSWORD: "none",

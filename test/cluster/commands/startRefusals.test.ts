@@ -67,7 +67,7 @@ test("a node count that differs from the data directory's is refused", async () 
   expect(code).toBe(1);
 });
 
-test("the pid of a process that is long gone does not stop a start", async () => {
+test("a stale pid in cluster.json does not prevent a start", async () => {
   const stale = { name: "node1", pid: process.pid, bornAt: "long ago" };
   const place = await usedPlace({ supervisor: { ...stale, name: "starter" }, processes: [stale] });
   await listenOn(place.basePort);
@@ -79,7 +79,7 @@ test("the pid of a process that is long gone does not stop a start", async () =>
   expect(stopped.output).toContain("nothing runs on");
 });
 
-test("a damaged record is reported with a remedy", async () => {
+test("a damaged cluster.json is reported with a remedy", async () => {
   const place = await usedPlace();
   await writeFile(createLayout(place.dataDir).record, '{"format":1');
   const { code, output } = await runScript("start", startArgs(place));
@@ -87,7 +87,7 @@ test("a damaged record is reported with a remedy", async () => {
   expect(code).toBe(1);
 });
 
-test("a record in another format version is reported with a remedy", async () => {
+test("a cluster.json in another format version is reported with a remedy", async () => {
   const place = await usedPlace();
   await writeFile(createLayout(place.dataDir).record, '{"format":1,"nodeCount":3}');
   const { code, output } = await runScript("start", startArgs(place));
@@ -95,7 +95,7 @@ test("a record in another format version is reported with a remedy", async () =>
   expect(code).toBe(1);
 });
 
-test("--fresh refuses to empty a directory that has foreign files", async () => {
+test("--fresh refuses to empty a directory that contains files that are not the cluster's", async () => {
   const place = await usedPlace();
   const letter = join(place.dataDir, "letter.txt");
   await writeFile(letter, "dear");

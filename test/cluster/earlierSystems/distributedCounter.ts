@@ -146,7 +146,10 @@ export const distributedCounter: readonly Row[] = [
       const { lost, raised } = await failover();
       await expectEventually("/counter?consistency=local", { value: raised.value }, lost);
     }),
-    elsewhere("test/cluster/cluster.test.ts", "a restart of all three keeps the value"),
+    elsewhere(
+      "test/cluster/cluster.test.ts",
+      "the counter keeps its value when all three members restart",
+    ),
   ),
   row("D19", "Prometheus counts increments", async () => {
     await call("POST /increment", {}, { at: there });

@@ -42,10 +42,13 @@ beforeAll(async () => {
 });
 afterAll(() => closeAdapters().finally(stopFixture));
 
-test.for(systems)("$system has each of its rows once", ({ letter, count, rows }) => {
-  const ids = Array.from({ length: count }, (_, at) => `${letter}${at + 1}`);
-  expect(rows.map(([id]) => id).sort()).toEqual(ids.sort());
-});
+test.for(systems)(
+  "the comparison with $system has each of its rows exactly once",
+  ({ letter, count, rows }) => {
+    const ids = Array.from({ length: count }, (_, at) => `${letter}${at + 1}`);
+    expect(rows.map(([id]) => id).sort()).toEqual(ids.sort());
+  },
+);
 
 const cases = systems.flatMap(({ system, rows }) => rows.map((row) => ({ system, row })));
 cases.sort((one, other) => Number(isLate(one.row)) - Number(isLate(other.row)));
@@ -87,7 +90,7 @@ test("only a member with SNAKE_CASE adds snake_case names to responses", async (
   );
 });
 
-test("with permissions on, a route's alias grants no extra access", () =>
+test("with authentication enabled, a route's alias grants no extra access", () =>
   withPermissions(async ({ anna }) => {
     const fillParams = (route: string) =>
       route

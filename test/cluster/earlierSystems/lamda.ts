@@ -99,7 +99,7 @@ export const lamda: readonly Row[] = [
   row(
     "L6",
     "providers get their jobs over NATS",
-    elsewhere("test/cluster/jobs/workflows.ts", "a worker that listens on NATS does a job"),
+    elsewhere("test/cluster/jobs/workflows.ts", "a worker that listens on NATS completes a job"),
   ),
   row("L7", "the two chains are different ones", async () => {
     const [{ address }] = [await doneJob(), await openBook()];

@@ -44,7 +44,7 @@ test("exactly one of two competing transactions succeeds", async () => {
   expect(taken.filter(({ succeeded }) => succeeded)).toHaveLength(1);
 });
 
-test("a lock has one holder at a time, and an election moves on when its leader ends", async () => {
+test("a lock has one holder at a time, and an election picks the next candidate when its leader stops", async () => {
   const holders: number[] = [];
   let holding = 0;
   const work = async (position: number) => {
@@ -163,7 +163,7 @@ test("a restarted leader serves no stale state, and a long lease keeps its remai
   await post(leader, "lease/revoke", lease);
 });
 
-test("a lease does not run out while the members are paused", async () => {
+test("a lease does not expire while the members are paused", async () => {
   const lease = { ID: 15, TTL: 15 };
   const signalAll = (signal: "SIGSTOP" | "SIGCONT") =>
     Promise.all(cluster.nodes.map((_, position) => cluster.kill(position, signal)));

@@ -81,7 +81,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     console.info(`the API server was ready after ${Date.now() - sinceMs} ms`);
   }
 
-  test("schedules pods while the store's leader is killed", async () => {
+  test("Kubernetes schedules pods while the store's leader is killed", async () => {
     folder = mkdtempSync(join(tmpdir(), "dstack-kubernetes-"));
     writeCredentials(folder, server());
     await startApiServer();
@@ -105,7 +105,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     await cluster.waitUntilServing(patience.timeout);
   });
 
-  test("fills its watch cache with 25 MB of one kind of object", async () => {
+  test("the Kubernetes API server fills its watch cache with 25 MB of one kind of object", async () => {
     const data = { content: "x".repeat(10_000) };
     const path = "/api/v1/namespaces/default/configmaps";
     let created = 0;

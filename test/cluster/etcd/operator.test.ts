@@ -39,7 +39,7 @@ async function etcdctl(args: readonly string[], at = urls()): Promise<string> {
   return stdout.trim();
 }
 
-test("a large value goes through a follower to a reader and a watcher at another", async () => {
+test("a large value written at one follower reaches a reader and a watcher at another follower", async () => {
   const leader = await leaderUrl();
   const [one = "", other = ""] = urls().filter((url) => url !== leader);
   const [writer, reader] = [new Etcd3({ hosts: one }), new Etcd3({ hosts: other })];

@@ -14,7 +14,9 @@ const patroni = { username: "patroni", password: "of the databases" };
 /** Above the ports of nodes, their links and clones, and below the chain's. */
 const databasePorts = 450;
 
-test("a database fails over, has one primary, and loses nothing", async ({ skip }) => {
+test("a Patroni database fails over, has only one primary, and loses no writes", async ({
+  skip,
+}) => {
   if (typeof programs === "string") return skip(programs);
   const basePort = await findBasePort(3);
   const { fault } = await startFaultCluster(basePort, "--faults");

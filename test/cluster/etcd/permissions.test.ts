@@ -25,7 +25,7 @@ async function authenticate(name: string, password: string, position = 0): Promi
   return (JSON.parse(text) as { token: string }).token;
 }
 
-test("users have no rights until root grants them, and anonymous clients never do", async () => {
+test("users have no permissions until root grants them, and anonymous clients never have any", async () => {
   const key = base64("secrets/db");
   expect(await call("kv/range", { key })).toMatchObject({ status: 400 });
   expect((await call("auth/authenticate", { name: "root", password: "guess" })).status).toBe(400);
@@ -155,7 +155,7 @@ test("neither the log nor a receipt reveals a value to a user who may not read i
   expect((await fetch(`${urlAt(0)}/increment`, { method: "POST" })).status).toBe(401);
 });
 
-test("a watch ends when its permission is revoked, and a client needs only its password", async () => {
+test("a watch ends when its permission is revoked, and a client authenticates with only its password", async () => {
   const hosts = [0, 1, 2].map(urlAt);
   const auth = { username: "ada", password: "lovelace" };
   const ada = new Etcd3({ hosts, auth });

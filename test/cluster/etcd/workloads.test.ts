@@ -64,7 +64,7 @@ async function discoverWorkload() {
   return { user, change };
 }
 
-test("a workload has the access that the contract's owner granted, until it is revoked", async () => {
+test("a workload has the role that the contract's owner granted, until the role is revoked", async () => {
   const { token } = JSON.parse(
     await call("auth/authenticate", { name: "root", password: "of the measured text" }, {}),
   ) as { token: string };

@@ -29,13 +29,14 @@ const words = "scripts/commands/demo/words.wasm";
 const { NATS_SERVER: natsServer = "/usr/sbin/nats-server" } = process.env;
 
 export function testWorkflows(cluster: Cluster): void {
-  test("a job takes the named result of another, and its output can be read at any member", () =>
+  test("a job can use another job's named result as input, and its output can be read at any member", () =>
     testPipeline(cluster));
-  test("a schedule is made, listed and ended by commands", () => testSchedule(cluster));
+  test("a job schedule can be created, listed and ended from the command line", () =>
+    testSchedule(cluster));
   test.skipIf(noBrowser)("a browser renders a picture for the cluster while its page is open", () =>
     testBrowserWorker(cluster),
   );
-  test.skipIf(!existsSync(natsServer))("a worker that listens on NATS does a job", () =>
+  test.skipIf(!existsSync(natsServer))("a worker that listens on NATS completes a job", () =>
     testNatsWorker(cluster),
   );
 }

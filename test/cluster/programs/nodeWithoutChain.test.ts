@@ -63,7 +63,7 @@ test("a node refuses to join, and reports why, if its measured configuration let
   );
 });
 
-test("a node proceeds to the chain if the host can set only host variables, or none", async () => {
+test("a node goes on to connect to the chain if its host can set only host-specific variables, or none", async () => {
   const allowed_envs = ["ENDPOINT", "LOG_LEVEL"];
   expect((await startAndFetchStatus({ allowed_envs })).waitingFor).toMatch(/^the chain: /);
   expect((await startAndFetchStatus({})).waitingFor).toMatch(/^the chain: /);

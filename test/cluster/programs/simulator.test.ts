@@ -53,7 +53,7 @@ async function ready(started: Started): Promise<Record<string, unknown>> {
 }
 
 describe("the command line", () => {
-  test("shows its options", async () => {
+  test("simulator --help lists the options", async () => {
     const { code, stdout } = await start(["--help"]).ended;
     expect(code).toBe(0);
     for (const option of ["--socket-dir", "--instances", "--seed", "--app-id", "--tcp-port"]) {
@@ -64,19 +64,19 @@ describe("the command line", () => {
     }
   });
 
-  test("refuses to run in production", async () => {
+  test("the simulator refuses to run with NODE_ENV=production", async () => {
     const { code, stderr } = await start(["--help"], "production").ended;
     expect(code).toBe(2);
     expect(stderr).toContain("refuses to run with NODE_ENV=production");
   });
 
-  test("refuses a wrong option with code 2 and what was expected", async () => {
+  test("the simulator refuses an invalid option with exit code 2, and says what it expected", async () => {
     const { code, stderr } = await start(["--instances", "257"]).ended;
     expect(code).toBe(2);
     expect(stderr).toContain("Expected a whole number from 0 to 256");
   });
 
-  test("prints the instances' identity without listening", async () => {
+  test("--print-identity prints the instances' identity without listening", async () => {
     const socketDir = temporaryFolder();
     const args = ["--print-identity", "--socket-dir", socketDir, "--seed", "an ordinary seed"];
     const { code, stdout } = await start([...args, "--instances", "2"]).ended;
@@ -94,7 +94,7 @@ describe("the command line", () => {
     expect(existsSync(join(socketDir, "node1"))).toBe(false);
   });
 
-  test("prints the values that a verifier needs, and writes nothing", async () => {
+  test("--print-identity prints the values that a verifier needs, and writes no file", async () => {
     const socketDir = temporaryFolder();
     const args = ["--print-identity", "--socket-dir", socketDir, "--pccs-port", "8081"];
     const { stdout } = await start(args).ended;
@@ -112,7 +112,7 @@ describe("the command line", () => {
 });
 
 describe("a running simulator", () => {
-  test("logs readiness and its identity, and serves at the logged addresses", async () => {
+  test("the simulator logs its readiness and its identity, and serves at the logged addresses", async () => {
     const [socketDir, port] = [temporaryFolder(), await freePort()];
     const appId = "0x00112233445566778899aabbccddeeff00112233";
     const compose = join(socketDir, "app-compose.json");
@@ -140,7 +140,7 @@ describe("a running simulator", () => {
   });
 
   test.each(["SIGTERM", "SIGINT"] as const)(
-    "exits with code 0 and removes its sockets on %s",
+    "the simulator exits with code 0 and removes its sockets on %s",
     async (signal) => {
       const socketDir = temporaryFolder();
       const started = start(["--socket-dir", socketDir, "--instances", "1"]);
@@ -154,7 +154,7 @@ describe("a running simulator", () => {
 });
 
 describe("the root certificate file", () => {
-  test("exists once the simulator is ready, and is kept", async () => {
+  test("the root certificate file exists once the simulator is ready, and is not removed", async () => {
     const socketDir = temporaryFolder();
     const started = start(["--socket-dir", socketDir, "--instances", "1"]);
     const { attestationRoot, pccs } = await ready(started);
@@ -168,7 +168,7 @@ describe("the root certificate file", () => {
     expect(readdirSync(socketDir).sort()).toEqual(["attestation-root.pem", "node1"]);
   });
 
-  test("is rewritten only if its content differs", async () => {
+  test("the root certificate file is rewritten only if its content differs", async () => {
     const folder = temporaryFolder();
     const path = join(folder, "attestation-root.pem");
     writeFileSync(path, "the root of another seed\n");
@@ -204,7 +204,7 @@ test("a PCCS can run without any instance", async () => {
 });
 
 describe("a starting simulator", () => {
-  test("replaces the sockets of a killed simulator", async () => {
+  test("a starting simulator replaces the sockets of a killed simulator", async () => {
     const socketDir = temporaryFolder();
     const args = ["--socket-dir", socketDir, "--instances", "1"];
     const killed = start(args);
@@ -218,7 +218,7 @@ describe("a starting simulator", () => {
     expect((await call(socket, "/Version")).status).toBe(200);
   });
 
-  test("does not displace a running simulator", async () => {
+  test("a starting simulator does not displace a running simulator", async () => {
     const socketDir = temporaryFolder();
     const args = ["--socket-dir", socketDir, "--instances", "1"];
     await ready(start(args));
@@ -229,7 +229,7 @@ describe("a starting simulator", () => {
     expect((await call(join(socketDir, "node1", "dstack.sock"), "/Version")).status).toBe(200);
   });
 
-  test("does not touch a file that is not a socket", async () => {
+  test("a starting simulator does not touch a file that is not a socket", async () => {
     const socketDir = temporaryFolder();
     const path = join(socketDir, "node1", "dstack.sock");
     await mkdir(join(socketDir, "node1"));
@@ -241,7 +241,7 @@ describe("a starting simulator", () => {
     expect(statSync(path).size).toBe("precious".length);
   });
 
-  test("leaves nothing behind when a port is taken", async () => {
+  test("a starting simulator leaves no socket behind when its port is in use", async () => {
     const [socketDir, port] = [temporaryFolder(), await freePort()];
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(port, "127.0.0.1", resolve));

@@ -69,7 +69,7 @@ afterAll(async () => {
   await rm(dataDir, { recursive: true, force: true });
 });
 
-test("an at-most-once writer starts", async () => {
+test("an at-most-once deployment starts one replica", async () => {
   const { port } = counter.address() as AddressInfo;
   const writer = {
     name,
@@ -112,7 +112,7 @@ test.each<readonly [string, (number: number) => Promise<void>, (number: number) 
     (number) => subject.cluster.nodes.resume(number),
   ],
 ])(
-  "a writer is replaced only after it has certainly stopped, if its member %s",
+  "an at-most-once replica is replaced only after it has certainly stopped, if its member %s",
   async (_, injectFault, heal) => {
     const [before] = turns.slice(-1);
     const number = await findRunningMember();
@@ -132,7 +132,7 @@ test.each<readonly [string, (number: number) => Promise<void>, (number: number) 
   },
 );
 
-test("a member's clone, which sees no container, does not start a duplicate writer", async () => {
+test("a member's clone, which sees no container, does not start a duplicate of an at-most-once replica", async () => {
   const [before] = turns.slice(-1);
   const number = await findRunningMember();
   const { nodes, clones } = subject.cluster;
@@ -152,7 +152,7 @@ test("a member's clone, which sees no container, does not start a duplicate writ
   expect(turns).toEqual([...new Set(turns)].sort((a, b) => a - b));
 });
 
-test("removal leaves no container and no guard", async () => {
+test("removing an at-most-once deployment leaves no container and no guard process", async () => {
   const { nodes } = subject;
   await fetch(`${nodes[0]?.url}/api/v1/deployments/${name}`, { method: "DELETE" });
   await expect.poll(() => listContainers(name), patience).toEqual([]);

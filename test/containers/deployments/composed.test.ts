@@ -46,7 +46,7 @@ afterAll(async () => {
   vi.unstubAllEnvs();
 });
 
-test("replicas beside their nodes are checked, found by clients, and reach their members", async () => {
+test("replicas of containerized nodes are health-checked, are reachable by clients, and can reach their members", async () => {
   await deploy({ ...server, name: web, replicas: 3, front: [{ port: 8_000, at: front.at }] });
   await expect.poll(async () => (await fetchDeployment(web)).urls.length, patience).toBe(3);
   const { urls, replicas } = await fetchDeployment(web);
@@ -58,7 +58,7 @@ test("replicas beside their nodes are checked, found by clients, and reach their
   );
 });
 
-test("the front of a node in a container leads to all replicas, for clients and for other replicas", async () => {
+test("the load balancer of a containerized node reaches all replicas, for clients and for other replicas", async () => {
   const reached = new Set<string>();
   async function reach(): Promise<number> {
     const request = { headers: { connection: "close" } };
@@ -74,7 +74,7 @@ test("the front of a node in a container leads to all replicas, for clients and 
     .toBe(0);
 });
 
-test("a guard stops an at-most-once replica that has lost its node, and then exits", async () => {
+test("the guard process stops an at-most-once replica that has lost its node, and then exits", async () => {
   const policy = { atMostOnce: true, stopAfterDisconnectMs: 5_000 };
   const status = await fetch(`${project.urls[0]}/status`);
   const { node } = (await status.json()) as { readonly node: { readonly wallet: string } };

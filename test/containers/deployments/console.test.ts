@@ -95,7 +95,7 @@ test("each replica shows the strategy that placed it", async () => {
   await expect.poll(() => reasons.count(), patience).toBe(3);
 });
 
-test("members have the same names as in the other views", async () => {
+test("the Deployments view shows members by the same names as the other views", async () => {
   for (const name of [`Replicas of ${shop}`, "Machines"]) {
     const heads = page.getByRole("table", { name }).getByRole("rowheader");
     expect(await heads.allTextContents()).toEqual(Array(3).fill(expect.stringMatching(/^node\d$/)));

@@ -201,7 +201,7 @@ test("a removed deployment leaves nothing behind, and unrelated containers are u
   expect(running).toEqual(expect.arrayContaining([...unrelatedContainers]));
 });
 
-test("an entrypoint replaces the image's, and programs run only in the folders that allow it", async () => {
+test("a deployment's entrypoint overrides the image's, and programs can be executed only in the folders that allow it", async () => {
   const name = unique("task");
   const script = "for d in /tmp /data /opt/lib; do cp /bin/true $d; $d/true 2>&-; echo $d $?; done";
   await members.ask("POST", "/deploy", {
@@ -234,7 +234,7 @@ async function cli(args: readonly string[], input = ""): Promise<string> {
   return `${stderr}${stdout}`;
 }
 
-test("a Compose service keeps its volume through update, rollback and removal, until that is deleted", async () => {
+test("a Compose service keeps its volume through update, rollback and removal, until the volume is deleted", async () => {
   const name = unique("db");
   // It takes a second to end, and only then writes its last line.
   const script =

@@ -238,7 +238,7 @@ function expectChainError(error: unknown): void {
   expect(JSON.stringify(error.fault).length).toBeLessThanOrEqual(detailCharactersMax);
 }
 
-test("a call returns a plausible result or a ChainError in time, for any response of the endpoint", async () => {
+test("a contract call returns a plausible result or a ChainError in time, for any response of the RPC endpoint", async () => {
   await fc.assert(
     fc.asyncProperty(plans, fc.constantFrom(...names), async (plan, name) => {
       proxy.tamper(createTamper(name, plan));

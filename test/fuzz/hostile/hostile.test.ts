@@ -112,7 +112,7 @@ test("the node holds 10,000 idle connections, and evicts some above its limit", 
   });
 }, 180_000);
 
-test("clients that come and go leave nothing behind", async () => {
+test("clients that connect and disconnect leak no file descriptors or memory", async () => {
   const wave = async () => {
     const clients = await holdConnections(ports.http, 1_500, { says: cheapRequest });
     clients.end();

@@ -85,7 +85,7 @@ async function expectStillServing(): Promise<void> {
   expect((await retryOnTimeout(sendRange)).status).toBe(200);
 }
 
-test("any gRPC input gets a known kind of response, and the node keeps serving", async () => {
+test("any gRPC input gets a response other than an internal error, and the node keeps serving", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(grpcInputs, { minLength: 1, maxLength: 40 }), async (all) => {
       const ends = await Promise.all(all.map(sendCall));

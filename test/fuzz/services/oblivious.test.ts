@@ -35,7 +35,7 @@ const requests: fc.Arbitrary<BinaryRequest> = fc.record({
 });
 const responses = fc.record({ status: fc.integer({ min: 200, max: 599 }), ...content });
 
-test("messages survive a round trip", () => {
+test("Binary HTTP requests and responses survive encoding and decoding", () => {
   fc.assert(
     fc.property(requests, responses, (request, response) => {
       expect(readRequest(writeRequest(request))).toEqual(request);
@@ -45,7 +45,7 @@ test("messages survive a round trip", () => {
   );
 });
 
-test("mutated bytes parse as a message, or fail with what was expected", () => {
+test("mutated Binary HTTP bytes parse as a message, or fail with an error that says what was expected", () => {
   const changes = fc.array(byteMutations, { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(requests, responses, changes, (request, response, each) => {
@@ -65,7 +65,7 @@ test("mutated bytes parse as a message, or fail with what was expected", () => {
   );
 });
 
-test("a tampered sealed request cannot be opened", async () => {
+test("a tampered encrypted request cannot be decrypted", async () => {
   const { privateKey, publicKey } = await generateKeyPair();
   const { sealed } = await sealRequest({ id: 1, publicKey }, Buffer.from("GET /"));
   await fc.assert(
@@ -78,7 +78,7 @@ test("a tampered sealed request cannot be opened", async () => {
   );
 });
 
-test("a sealed request gets a sealed response, and anything else gets an error", async () => {
+test("an encrypted request gets an encrypted response, and anything else gets an error", async () => {
   const [relay, gateway] = startMembers();
   if (relay === undefined || gateway === undefined) return expect.fail();
   const listed = await gateway.app.request(`/api/v1/privacy/keys/${gateway.wallet}`);

@@ -66,7 +66,7 @@ test("a node finds the token minted to its wallet, or learns that it has none", 
   expect(await nodeChain(4).standing()).toEqual({ kind: "no-token", wallet: walletAddress(4) });
 });
 
-test("a registration with the guest agent's key proof is accepted and shows in the view", async () => {
+test("a registration with the guest agent's key proof is accepted and appears in the contract's state", async () => {
   await register(0);
   const { view, members } = await nodeChain(0).read();
 
@@ -90,7 +90,7 @@ test("a registration with the guest agent's key proof is accepted and shows in t
   expect(await nodeChain(0).standing()).toEqual({ ...registered, waiting: true });
 });
 
-test("another instance's id is refused, with the contract's own error and its values", async () => {
+test("registering with another instance's id is refused, with the contract's error and its arguments", async () => {
   const foreign = testRegistration(1, world.enclaves[2]?.instanceId ?? "");
   const fault = await catchFault(nodeChain(1).register(2n, foreign));
   expect(fault).toMatchObject({ code: "chain.reverted", call: "register" });
@@ -105,7 +105,7 @@ test("registering with another wallet's token is refused with NotNodeWallet", as
   });
 });
 
-test("the registration that completes the genesis starts mandate 1 under a leader", async () => {
+test("the registration that completes the genesis starts mandate 1 and names a leader", async () => {
   await Promise.all([register(1), register(2)]);
   const { view, members } = await nodeChain(0).read();
 
@@ -140,7 +140,7 @@ test("a node that moved updates its endpoints in the contract, and keeps its slo
   expect(await nodeChain(0).standing()).toMatchObject(moved);
 });
 
-test("announcing a boot changes nothing that nodes read", async () => {
+test("announcing a boot does not change the contract state that nodes read", async () => {
   const before = await nodeChain(0).read();
   await nodeChain(0).announceBoot(bootKey("cc".repeat(32)), `0x${"dd".repeat(32)}`);
   const after = await nodeChain(0).read();
@@ -161,7 +161,7 @@ test("a quorum's signatures, in any order, start the next mandate under the succ
   expect(after.view).toMatchObject({ mandate: view.mandate + 1, leader: successor.id });
 });
 
-test("a certificate for a mandate that is over is refused as stale, at no cost", async () => {
+test("a no-confidence certificate for a past mandate is refused as stale, without spending gas", async () => {
   const successor = await findFollower();
   const deadline = Math.floor(Date.now() / 1_000) + 3_600;
   const statement = { mandate: mandate(1), successorSlot: successor.slot, deadline };
@@ -233,7 +233,7 @@ test("a leader change lists the voters who decided it, whichever blocks are read
   expect(oneByOne).toEqual(findSlots(1, 2));
 });
 
-test("votes of all members at the same time start one mandate, and no vote is lost to a nonce", async () => {
+test("simultaneous votes of all members start one mandate, and no vote is lost to a nonce conflict", async () => {
   const { view } = await nodeChain(0).read();
   const successor = await findFollower();
   const vote = { mandate: view.mandate, successorSlot: successor.slot, noConfidence: true };
@@ -249,7 +249,7 @@ test("votes of all members at the same time start one mandate, and no vote is lo
   expect((await nodeChain(0).read()).view.mandate).toBe(view.mandate + 1);
 });
 
-test("the leader hands over, and a follower cannot", async () => {
+test("the leader can transfer leadership, and a follower cannot", async () => {
   const { view } = await nodeChain(0).read();
   const leader = [0, 1, 2].find((node) => walletAddress(node) === view.leader) ?? -1;
   const successor = await findFollower();
@@ -292,7 +292,7 @@ test("concurrent calls from one wallet get different nonces", async () => {
   await expect(Promise.all(calls)).resolves.toHaveLength(8);
 });
 
-test("a revoked member appears in the view, and a revoked non-member's standing is revoked", async () => {
+test("a revoked member is listed as revoked in the contract's state, and a revoked non-member's token status is revoked", async () => {
   await world.membership.revoke(2n);
   await world.membership.revoke(4n);
   const { view } = await nodeChain(0).read();

@@ -12,7 +12,7 @@ import {
 } from "./confirmationHelpers.ts";
 import type { World } from "./nodes.ts";
 
-test("an endpoint without old state does not stop a quorum of others from confirming", async () => {
+test("an RPC endpoint without historical state does not stop a quorum of the other endpoints from confirming a mandate", async () => {
   const world = await startWorldInMandate1();
   const proxies = await Promise.all([1, 2, 3].map(() => startTestProxy(world)));
   proxies[0]?.tamper(rejectsHistoricalCalls);
@@ -44,7 +44,7 @@ const inflatesBlockNumber = (): Tamper => async (call, forward) => {
 test.each([
   ["answers about the newest block instead", returnsNewestState],
   ["gives its newest block too high a number", inflatesBlockNumber],
-])("with a quorum of two, nothing is confirmed when one endpoint %s", async (_, tamper) => {
+])("with an RPC quorum of two, no mandate is confirmed when one endpoint %s", async (_, tamper) => {
   const world = await startWorldInMandate1();
   const proxies = await Promise.all([1, 2].map(() => startTestProxy(world)));
   const { chain, lines, counts } = await openRecordedChain(world, {
@@ -58,7 +58,7 @@ test.each([
   expect(lines).toEqual([]);
 });
 
-test("endpoints one block apart do not disagree: a mandate is confirmed once both find it so", async () => {
+test("RPC endpoints that are one block apart do not count as disagreeing, and a mandate is confirmed once both report it as confirmed", async () => {
   const world = await startWorldInMandate1();
   const proxies = await Promise.all([1, 2].map(() => startTestProxy(world)));
   await mine(world);
@@ -77,7 +77,7 @@ test("endpoints one block apart do not disagree: a mandate is confirmed once bot
   expect(lines).toEqual([]);
 });
 
-test("an endpoint that still shows the previous mandate does not count towards confirming the next", async () => {
+test("an RPC endpoint that still shows the previous mandate does not count towards confirming the next mandate", async () => {
   const world = await startWorldInMandate1();
   const proxies = await Promise.all([1, 2, 3].map(() => startTestProxy(world)));
   await mine(world, 2);

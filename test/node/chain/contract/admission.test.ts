@@ -49,7 +49,7 @@ async function open(rpcQuorum = 1, urls: readonly string[] = [world.anvil.url]) 
   return await world.chain(0, { rpcUrls: urls, rpcQuorum });
 }
 
-test("a contract that allows nothing yet admits no compose hash and no device, but any image", async () => {
+test("a contract with empty allowlists admits no compose hash and no device, but any OS image", async () => {
   const { readAdmission } = await open();
   expect(await readAdmission(query)).toMatchObject({
     composeHashAllowed: false,
@@ -82,7 +82,7 @@ test("a compose hash that is removed from the list is no longer allowed", async 
   expect(await readAdmission(query)).toMatchObject({ composeHashAllowed: false });
 });
 
-test("once images are listed, a machine that measured none is not allowed", async () => {
+test("once OS images are allowlisted, a machine without an OS image measurement is not allowed", async () => {
   const { readAdmission } = await open();
   const unmeasured = { ...query, osImageHash: null };
   expect(await readAdmission(unmeasured)).toMatchObject({ osImageAllowed: true });
@@ -92,7 +92,7 @@ test("once images are listed, a machine that measured none is not allowed", asyn
   expect(await readAdmission(query)).toMatchObject({ ...restricted, osImageAllowed: true });
 });
 
-test("the admission read here agrees with the contract's isAppAllowed", async () => {
+test("readAdmission agrees with the contract's isAppAllowed", async () => {
   const { readAdmission } = await open();
   const { anvil, membership } = world;
   const isAppAllowed = AbiFunction.fromAbi(membershipAbi, "isAppAllowed");
@@ -172,7 +172,7 @@ const allowsAll: Tamper = async (call, answer) => {
   return isComposeHashCall ? JSON.stringify({ result: `0x${"0".repeat(63)}1` }) : await answer();
 };
 
-test("an endpoint that lies about the list is outvoted, and two endpoints that differ decide nothing", async () => {
+test("an RPC endpoint that lies about the allowlist is outvoted, and two endpoints that disagree give no result", async () => {
   const [first, second] = proxies;
   const { readAdmission } = await open(
     2,

@@ -50,7 +50,7 @@ test("no mandate is confirmed while the chain has fewer blocks than the required
   expect(lines).toEqual([]);
 });
 
-test("looking back to before the contract's deployment confirms nothing and logs nothing", async () => {
+test("a confirmation check at a block before the contract's deployment confirms nothing and logs nothing", async () => {
   const world = await startWorldInMandate1();
   const blocks = Number((await (await openRecordedChain(world)).chain.read()).block.number);
   const { chain, lines } = await openRecordedChain(world, { confirmations: blocks + 1 });
@@ -58,7 +58,7 @@ test("looking back to before the contract's deployment confirms nothing and logs
   expect(lines).toEqual([]);
 });
 
-test("a new mandate is not confirmed though the one before it was", async () => {
+test("a new mandate starts unconfirmed, even if the previous mandate was confirmed", async () => {
   const world = await startWorldInMandate1();
   const { chain } = await openRecordedChain(world);
   await mine(world, 2);
@@ -103,7 +103,7 @@ test("a confirmed mandate is not checked again, and an unconfirmed one is checke
   expect(countHistoricalCalls()).toBe(3);
 });
 
-test("the same block returns the same view object, confirmed or not", async () => {
+test("reading the same block twice returns the same object, whether or not the mandate is confirmed", async () => {
   const world = await startWorldInMandate1();
   const { chain } = await openRecordedChain(world);
   expect(await chain.read()).toBe(await chain.read());
@@ -152,7 +152,7 @@ test("a reorganisation that starts the same mandate later makes it unconfirmed, 
   expect(await readConfirmation(chain)).toMatchObject({ mandate: 1, confirmed: true });
 });
 
-test("a reorganisation that leaves the mandate's own block alone leaves it confirmed", async () => {
+test("a mandate stays confirmed after a reorganisation that does not replace the block that started it", async () => {
   const world = await startWorldInMandate1();
   const { chain } = await openRecordedChain(world);
   await mine(world, 4);
@@ -165,7 +165,7 @@ test("a reorganisation that leaves the mandate's own block alone leaves it confi
   expect(after.view.confirmed).toBe(true);
 });
 
-test("an endpoint without old state confirms nothing, and is logged once", async () => {
+test("an RPC endpoint without historical state confirms no mandate, and is logged once", async () => {
   const world = await startWorldInMandate1();
   const proxy = await startTestProxy(world);
   proxy.tamper(rejectsHistoricalCalls);

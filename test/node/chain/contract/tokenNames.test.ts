@@ -65,31 +65,31 @@ const allNames = ["node1", "zürich", ""];
 /** The request for all blocks, and one for each size of range down to ten blocks. */
 const probes = 6;
 
-test("an endpoint without limits gives all names in one request", async () => {
+test("all token names are fetched in one request from an RPC endpoint without limits", async () => {
   const { namesOf: findNames, requests } = createFinder({});
   expect(await findNames(1n, 2n, 3n)).toEqual(allNames);
   expect(requests).toEqual(["eth_getLogs"]);
 });
 
-test("a new token is found in the newest blocks", async () => {
+test("the name of a newly minted token is found in the latest blocks", async () => {
   const { namesOf: findNames, requests } = createFinder({ rangeMax: 10, isPruned: true });
   expect(await findNames(3n)).toEqual([""]);
   expect(requests).toHaveLength(probes);
 });
 
-test("with a limited range, old mints are found by a binary search", async () => {
+test("with a limited log range, old mint events are found by a binary search", async () => {
   const { namesOf: findNames, requests } = createFinder({ rangeMax: 10, scanRequestsMax: 0 });
   expect(await findNames(1n, 2n, 3n)).toEqual(allNames);
   expect(requests.length).toBeLessThanOrEqual(probes + 2 * 7);
 });
 
-test("with a limited range and pruned state, old mints are found by going back range by range", async () => {
+test("with a limited log range and pruned state, old mint events are found by scanning backwards", async () => {
   const { namesOf: findNames, requests } = createFinder({ rangeMax: 100, isPruned: true });
   expect(await findNames(1n, 2n, 3n)).toEqual(allNames);
   expect(requests.length).toBeLessThanOrEqual(probes + 3);
 });
 
-test("all searches of a process share one limit for going back", async () => {
+test("all token name searches of a process share one limit on backward scan requests", async () => {
   const { namesOf: findNames, requests } = createFinder({
     rangeMax: 10,
     isPruned: true,
@@ -100,7 +100,7 @@ test("all searches of a process share one limit for going back", async () => {
   expect(requests).toHaveLength(2 * (probes + 1) + 5);
 });
 
-test("an endpoint that returns no logs at all ends the search with its reason", async () => {
+test("a token name search fails with the RPC endpoint's error if the endpoint refuses every log request", async () => {
   const { namesOf: findNames, requests } = createFinder({ rangeMax: 0 });
   await expect(findNames(1n)).rejects.toThrow("block range is too wide");
   expect(requests).toHaveLength(probes);

@@ -52,7 +52,7 @@ test("a released contract without VERSION is version 1", async () => {
   expect(await readRoster(rpc, released)).toMatchObject({ format: 1, mandate: 0 });
 });
 
-test("this version's contract is version 2", async () => {
+test("the current contract reports version 2", async () => {
   const { contract } = world.membership;
   expect(await contractVersion(rpc, contract)).toBe(2);
   expect(await readRoster(rpc, contract)).toMatchObject({ format: 2, contractVersion: 2 });
