@@ -22,11 +22,11 @@ export function createDiscovery(
     try {
       const response = await fetch(`${member}/members`, { signal: timeout.signal });
       const rows: unknown = await response.json();
-      if (!response.ok || !Array.isArray(rows)) throw new Error(`${member} names no members`);
+      if (!response.ok || !Array.isArray(rows)) throw new Error(`${member} returned no members`);
       // Pending members do not serve clients yet.
       const serving = (rows as MemberRow[]).filter(({ role }) => role !== "pending");
       // A member that has just started knows no other members yet. Keep the known list in that case.
-      if (serving.length === 0) throw new Error(`${member} names no members`);
+      if (serving.length === 0) throw new Error(`${member} returned no members`);
       members.learn(serving.map(({ endpoint }) => endpoint));
     } catch {
       // Try again with the next call.

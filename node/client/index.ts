@@ -1,7 +1,7 @@
 /**
  * Calls a cluster's services, from Node.js and from web pages. It needs only `fetch`.
  *
- * It calls any member that answers, and ensures that a command takes effect only once, however often it is sent.
+ * It calls any member that responds, and ensures that a command takes effect only once, however often it is sent.
  */
 
 import type { Domain } from "../src/services/typedCall.ts";
@@ -47,7 +47,7 @@ export type ClientOptions = {
 export type Cluster = {
   /**
    * Typed by the service's declarations: `service<typeof flags>()`, for which `import type` is enough. Without a type,
-   * it takes every route and returns `unknown`.
+   * it accepts every route and returns `unknown`.
    */
   service<Of extends Declared>(): ServiceClient<Of>;
   /**
@@ -59,9 +59,9 @@ export type Cluster = {
   /**
    * Returns a proof of a log entry, once the members have signed a checkpoint for it. `client/verify` checks the proof.
    */
-  receipt(index: number, terms?: CallOptions): Promise<string>;
+  receipt(index: number, callOptions?: CallOptions): Promise<string>;
   /** Returns a proof of a key's value in the store, or of the key's absence. */
-  proof(key: string, terms?: CallOptions): Promise<string>;
+  proof(key: string, callOptions?: CallOptions): Promise<string>;
 };
 
 export type ServiceClient<Of extends Declared> = {
@@ -89,7 +89,8 @@ export type SignedClient<Of extends Declared> = {
 };
 
 /** The argument is optional if none of its fields is required. */
-type OptionalIfEmpty<Given> = Partial<Given> extends Given ? [given?: Given] : [given: Given];
+type OptionalIfEmpty<Options> =
+  Partial<Options> extends Options ? [given?: Options] : [given: Options];
 
 type RouteOptions<Route extends string> = CallOptions &
   (Route extends `GET ${string}`
@@ -135,9 +136,9 @@ export function createClient(options: ClientOptions): Cluster {
       const call = withSignatures(service.call, account, domain);
       return { call } as unknown as SignedClient<Of>;
     },
-    receipt: (index, terms) =>
-      fetchText("GET /receipts/:index", { ...terms, params: { index: String(index) } }),
-    proof: (key, terms) => fetchText("GET /proof", { ...terms, query: { key } }),
+    receipt: (index, callOptions) =>
+      fetchText("GET /receipts/:index", { ...callOptions, params: { index: String(index) } }),
+    proof: (key, callOptions) => fetchText("GET /proof", { ...callOptions, query: { key } }),
   };
 }
 

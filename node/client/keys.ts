@@ -95,7 +95,7 @@ export function createTrustedKeys(dependencies: KeyDependencies, nowMs: () => nu
       const candidates = keys.some(isUsable) ? keys.filter(isUsable) : keys;
       const key = candidates[Math.floor(Math.random() * candidates.length)];
       if (key !== undefined) return key;
-      return throwNotSent("it knows no other member that could answer");
+      return throwNotSent("it knows no other member that could serve the call");
     },
     forget(key, relay) {
       if (cacheByRelay.get(relay)?.keys.includes(key)) cacheByRelay.delete(relay);
@@ -162,10 +162,10 @@ async function fetchTrustedKeys(
     reasons.push(
       isConfirmed
         ? `${witness} knows no member at ${relay}: expected the URL that the contract lists`
-        : `${witness} confirms no third one's key`,
+        : `${witness} does not confirm the key of any third member`,
     );
   }
-  throw new Error(`expected three members that answer, or a \`check\`; ${reasons.join("; ")}`);
+  throw new Error(`expected three reachable members, or a \`check\`; ${reasons.join("; ")}`);
 }
 
 const isSameOrigin = (endpoint: string, url: string): boolean =>

@@ -21,8 +21,8 @@ export async function readProblem(response: Response): Promise<Problem> {
   const { status, headers } = response;
   // A browser hides everything about a redirect from the page, even its status.
   if (response.type === "opaqueredirect" || (status >= 300 && status < 400)) {
-    const location = headers.get("location") ?? "another place";
-    const title = `expected a member, got a redirection to ${location}, which no command follows`;
+    const location = headers.get("location") ?? "an unknown location";
+    const title = `expected a member, got a redirect to ${location}; commands do not follow redirects`;
     return { status, code: "http.redirection", title, outcome: "indefinite" };
   }
   const text = await response.text();

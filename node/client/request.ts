@@ -56,7 +56,7 @@ function encodeSegment(name: string, value: string | undefined): string {
   // different route.
   if (value !== undefined && !/^\.{0,2}$/.test(value)) return encodeURIComponent(value);
   const got = value === undefined ? "nothing" : JSON.stringify(value);
-  throw new TypeError(`params.${name}: expected a text other than "", "." and "..", got ${got}`);
+  throw new TypeError(`params.${name}: expected a string other than "", "." and "..", got ${got}`);
 }
 
 /** Does not use `randomUUID`, which browsers provide only to pages served over TLS. */

@@ -1,5 +1,5 @@
 /**
- * Calls one member after another until one answers, always with the same idempotency key.
+ * Calls one member after another until one responds, always with the same idempotency key.
  *
  * Safety assumes: members remember the key, so that a command takes effect only once, however often it is sent.
  */
@@ -32,7 +32,7 @@ export type Connection = {
 export type Send = (member: string, path: string, init: RequestInit) => Promise<Response>;
 
 type AttemptResult<Result> =
-  | { readonly kind: "answered"; readonly result: Result }
+  | { readonly kind: "succeeded"; readonly result: Result }
   | { readonly kind: "refused"; readonly problem: Problem }
   | {
       readonly kind: "failed";
@@ -63,7 +63,7 @@ export async function callWithRetries<Result>(
   const { idempotencyKey } = request;
   const timeout = createTimeout(timeoutMs, signal);
   let outcome: Outcome = "definite";
-  let [why, pauseMs]: [unknown, number] = [undefined, 0];
+  let [cause, pauseMs]: [unknown, number] = [undefined, 0];
   const reasons = new Map<string, string>();
   const permanentlyFailed = new Set<string>();
   const describeFailures = () =>
@@ -79,34 +79,34 @@ export async function callWithRetries<Result>(
       pauseMs = 0;
       // Another member may have become known meanwhile.
       if (waitMs > 0) continue;
-      why = new Error("the token has not come yet");
+      cause = new Error("still waiting for the token");
       const token = await runUntilAborted(timeout.signal, connection.token).catch(
         (error: unknown) => {
           if (error === timeout.signal.reason) throw error;
-          const message = `there is no token to ask with: ${error}`;
+          const message = `could not get a token: ${error}`;
           throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: error });
         },
       );
       const context = { ...connection, token, signal: timeout.signal };
       const attemptResult = await attemptCall(context, request, url, read);
-      if (attemptResult.kind === "answered") return attemptResult.result;
+      if (attemptResult.kind === "succeeded") return attemptResult.result;
       if (attemptResult.kind === "refused")
         throw toRefusedError(attemptResult.problem, { outcome, idempotencyKey });
       if (idempotencyKey !== null && attemptResult.outcome === "indefinite") outcome = "indefinite";
-      ({ why, pauseMs } = attemptResult);
+      ({ why: cause, pauseMs } = attemptResult);
       // An attempt that the timeout cut off is less informative than the previous one.
-      if (!timeout.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(why));
+      if (!timeout.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(cause));
       if (attemptResult.isFinal) permanentlyFailed.add(url);
       if (connection.members.all().every((memberUrl) => permanentlyFailed.has(memberUrl))) {
-        const message = `no member can be asked: ${describeFailures().join(", ")}`;
-        throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: why });
+        const message = `no member can be called: ${describeFailures().join(", ")}`;
+        throw new UnansweredError(message, { outcome, idempotencyKey }, { cause });
       }
     }
   } catch (error) {
     if (error !== timeout.signal.reason) throw error;
     signal?.throwIfAborted();
-    const message = `no answer in ${timeoutMs} ms from ${describeFailures().join(", ")}`;
-    throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: why });
+    const message = `no response in ${timeoutMs} ms from ${describeFailures().join(", ")}`;
+    throw new UnansweredError(message, { outcome, idempotencyKey }, { cause });
   } finally {
     timeout.clear();
   }
@@ -162,7 +162,7 @@ async function attemptCall<Result>(
     if (response.ok) {
       const result = await read(response, member);
       members.answered(member);
-      return { kind: "answered", result };
+      return { kind: "succeeded", result };
     }
     const problem = await readProblem(response);
     if (!isRetryable(problem)) return { kind: "refused", problem };
@@ -170,10 +170,10 @@ async function attemptCall<Result>(
     const backoffMs = parseRetryAfterMs(response);
     members.failed(member, backoffMs);
     if (typeof leader === "string") members.leads(leader);
-    const why = new Error(`${code}: ${detail}`);
+    const cause = new Error(`${code}: ${detail}`);
     // Back off from all members, because they would forward the call to the same overloaded leader.
     const pauseMs = code === "overloaded" ? (backoffMs ?? 0) : 0;
-    return { kind: "failed", outcome, why, pauseMs, isFinal: false };
+    return { kind: "failed", outcome, why: cause, pauseMs, isFinal: false };
   } catch (error) {
     const relayError = error instanceof RelayError ? error : null;
     members.failed(member, relayError?.backoffMs);

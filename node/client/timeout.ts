@@ -12,7 +12,7 @@ const timerMsMax = 2 ** 31 - 1;
 export function createTimeout(ms: number, parentSignal: AbortSignal | undefined): Timeout {
   const controller = new AbortController();
   const abort = (): void =>
-    controller.abort(new DOMException(`no answer in ${ms} ms`, "TimeoutError"));
+    controller.abort(new DOMException(`no response in ${ms} ms`, "TimeoutError"));
   const timer = ms > timerMsMax ? undefined : setTimeout(abort, ms);
   const signals =
     parentSignal === undefined ? [controller.signal] : [controller.signal, parentSignal];

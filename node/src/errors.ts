@@ -29,9 +29,9 @@ function toBoundedText(read: () => unknown): string {
   try {
     const text = String(read());
     if (text.length <= textLengthMax) return text;
-    return `${text.slice(0, textLengthMax)}… (cut: it has ${text.length} characters)`;
+    return `${text.slice(0, textLengthMax)}… (truncated from ${text.length} characters)`;
   } catch {
-    return "something that cannot be shown";
+    return "a value that cannot be converted to text";
   }
 }
 

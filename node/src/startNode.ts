@@ -107,7 +107,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   if (isControlledByHost(context, enclave)) return;
 
   const chain = await findContract(context, enclave);
-  const { chainId: id, contract, disagreeing, funds } = chain;
+  const { chainId: id, contract, disagreeingEndpoints: disagreeing, funds } = chain;
   nodeState.chain = { id, contract, disagreeing, funds };
   context.callContract = chain.callContract;
 

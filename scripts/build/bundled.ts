@@ -39,7 +39,7 @@ async function bundle(program: string): Promise<void> {
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     plugins: [
       {
-        name: "places",
+        name: "rewrite-module-urls",
         transform: { filter: { code: "import.meta" }, handler: rewriteModuleUrls },
       },
     ],

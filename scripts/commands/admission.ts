@@ -31,7 +31,7 @@ export function command(): Command {
       ],
       [
         "admission https://127.0.0.1:8081 --agent .cluster/sockets/node1/dstack.sock",
-        "against the local cluster",
+        "signs in to the local cluster",
       ],
     ],
     exitMeanings: [
@@ -72,7 +72,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 function suggestAgent(dataDir: string): string {
   const record = readRecord(createLayout(dataDir).record);
   const [node] = record?.nodes ?? [];
-  if (record === null || node === undefined) return "expected a CVM, or --agent";
+  if (record === null || node === undefined) return "run this inside a CVM, or pass --agent";
   const socket = guestSocket(record.socketDir, `node${node.number}`);
-  return `expected a CVM, or on this machine --agent ${socket}`;
+  return `run this inside a CVM, or for the local cluster pass --agent ${socket}`;
 }

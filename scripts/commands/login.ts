@@ -30,7 +30,7 @@ export function command(): Command {
     notes: "Send the token in the Authorization header of each request.",
     examples: [
       ["login https://node.example --account operator", "signs with a Foundry keystore"],
-      ["login --unlocked 0x…", "to the local cluster, as the owner that `start` names"],
+      ["login --unlocked 0x…", "signs in to the local cluster as the owner that `start` prints"],
     ],
     exitMeanings: ["signed in", "refused, or it is not the expected node"],
   }).argument("[url]", "the same as --url: a node's URL, as the contract lists it", httpUrl);
@@ -72,11 +72,11 @@ function requireMessageFromNode(message: string, { host, origin }: URL, contract
   if (!namesThisNode) {
     const [uri = ""] = /(?<=^URI: ).*$/m.exec(message) ?? [];
     throw new Error(
-      `this node calls itself ${JSON.stringify(uri)}, not ${origin}; ` +
+      `this node identifies itself as ${JSON.stringify(uri)}, not ${origin}; ` +
         "expected that URL, with --pin if its certificate is self-signed",
     );
   }
   if (!message.toLowerCase().includes(contract)) {
-    throw new Error(`${origin} belongs to another cluster than that of ${contract}`);
+    throw new Error(`${origin} does not belong to the cluster with the contract ${contract}`);
   }
 }

@@ -22,7 +22,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { value: password = "" } = await input[Symbol.asyncIterator]().next();
   input.close();
   if (password.length < lengthMin) {
-    throw new UsageError(`expected a password of at least ${lengthMin} characters on the input`);
+    throw new UsageError(
+      `expected a password of at least ${lengthMin} characters on standard input`,
+    );
   }
   const hash = await hashPassword(password);
   return { exitCode: exitCodes.done, document: { hash }, text: hash };

@@ -110,7 +110,7 @@ function replay(seed: number, { trace }: Options): Result {
   const lines = [
     ...outcome.trace,
     `seed ${seed}: ${JSON.stringify({ ...outcome, trace: undefined })}`,
-    isBroken ? reportFailure(scenario) : "No invariant broke.",
+    isBroken ? reportFailure(scenario) : "No invariant was violated.",
   ];
   const document = { seed, ...outcome };
   return { exitCode: exitCodeFor(isBroken), document, text: lines.join("\n") };

@@ -28,7 +28,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   const wasRunning = ended.length > 0;
   const stoppedNames = [...ended.map(({ name, pid }) => `${name} (pid ${pid})`), ...containers];
   const outcome =
-    stoppedNames.length > 0 ? `stopped: ${stoppedNames.join(", ")}` : `nothing runs on ${dataDir}`;
+    stoppedNames.length > 0
+      ? `stopped: ${stoppedNames.join(", ")}`
+      : `no cluster is running in ${dataDir}`;
   const composeNotes = projects.map(
     (project) =>
       `Compose project ${project} is still running. To stop it: docker compose -p ${project} down`,

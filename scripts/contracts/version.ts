@@ -18,6 +18,6 @@ export async function readVersion(rpc: Endpoint, address: string, name: string):
   const version = Number((await read.catch(nullIfLacking)) ?? 1);
   if (version <= newestVersion) return version;
   throw new Error(
-    `the ${name} at ${address} has version ${version}, and this program knows those up to ${newestVersion}: run the release that created it, or a later one`,
+    `the ${name} at ${address} has version ${version}, and this program supports versions up to ${newestVersion}: run the release that created it, or a later one`,
   );
 }

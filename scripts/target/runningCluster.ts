@@ -31,7 +31,7 @@ export function requireRunningRecord(layout: Layout): ClusterRecord {
       );
     }
     throw new ChangeError(
-      `nothing runs on ${layout.dataDir}; ${startCommand(layout)} starts its cluster again`,
+      `no cluster is running in ${layout.dataDir}; ${startCommand(layout)} starts its cluster again`,
     );
   }
   return record;

@@ -141,7 +141,7 @@ test("an oblivious call fails immediately if no member verifies under the given 
   const check = checkKeysBy({ rpc: cluster.rpcUrl, contract: cluster.deployment.contract });
   const options = { oblivious: { check }, timeoutMs: 86_400_000 };
   const call = createObservedClient([], options).service<typeof counter>().call("GET /counter");
-  await expect(call).rejects.toThrow(/^no member can be asked: .*chain of trust/);
+  await expect(call).rejects.toThrow(/^no member can be called: .*chain of trust/);
 });
 
 test("a gateway key with a signature and a quote is accepted without confirmation from another member", async () => {
@@ -224,7 +224,7 @@ test("with one of three members down, the other two relay for each other if the 
   }
   const believing = createObservedClient([]).service<typeof counter>();
   const call = believing.call("GET /counter", { timeoutMs: 5_000 });
-  await expect(call).rejects.toThrow("expected three members that answer, or a `check`");
+  await expect(call).rejects.toThrow("expected three reachable members, or a `check`");
 });
 
 /** Tries to open the file: its mode may allow reading while the kernel does not. */

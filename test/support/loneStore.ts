@@ -71,6 +71,6 @@ export function loneStore(
       return () => listeners.delete(listener);
     },
     size: () => measureStoreSize(machine.store(), { quotaBytes: quotaBytes }),
-    copy: async () => ({ listing: finish(machine.listCopy()), release: () => undefined }),
+    copy: async () => ({ listing: finish(machine.listClientData()), release: () => undefined }),
   };
 }

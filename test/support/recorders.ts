@@ -15,7 +15,7 @@ export function recordingLog(): { readonly log: Log; readonly lines: readonly Lo
   const log: Log = {
     debug(fields, sentence) {
       // There is one for every request to the chain.
-      if (sentence !== "the chain was asked") at("debug")(fields, sentence);
+      if (sentence !== "RPC call finished") at("debug")(fields, sentence);
     },
     info: at("info"),
     warn: at("warn"),

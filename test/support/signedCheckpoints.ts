@@ -106,7 +106,7 @@ export function createTestReplica(options: ReplicaOptions): Replica {
   return {
     ...fresh,
     log: append(logAfter(base), entries.slice(before)),
-    trees: [extend(emptyFrontier, listHashes(entries.slice(0, before)), sha256Tree)],
+    frontiers: [extend(emptyFrontier, listHashes(entries.slice(0, before)), sha256Tree)],
     commitIndex: options.commitIndex ?? entries.length,
     view: { ...makeView(roster, 2, self), beginnings: [genesis], ...view },
     certification: { ...fresh.certification, certificate },

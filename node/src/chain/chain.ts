@@ -79,13 +79,13 @@ export type ClusterChain = Chain & {
   readonly readMandates: ReadMandates;
   readonly findTokenNames: FindTokenNames;
   /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
-  disagreeing(): readonly string[];
+  disagreeingEndpoints(): readonly string[];
   readonly funds: Pick<Funds, "balance" | "leaderChanges" | "problem" | "recent">;
   /**
    * Opens a wallet that all members share.
    * @param rpcUrls endpoints of another chain
    */
-  readonly share: (wallet: Wallet, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
+  readonly openSharedWallet: (wallet: Wallet, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
 };
 
 /**
@@ -110,11 +110,11 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     ),
   );
   const { onWaiting, signal } = options;
-  const identification = { endpoints, quorum: rpcQuorum, contract, readerOf, log };
+  const identification = { endpoints, quorum: rpcQuorum, contract, readerOf: getReader, log };
   const identified = await identifyChain({ ...identification, onWaiting, signal });
   const { chainId, contractVersion } = identified;
-  const { record: note, disagreeing } = createDisagreementLog(log, count);
-  const views = createViews({ ...identification, confirmations, onSettled: note });
+  const { record: recordResults, disagreeing } = createDisagreementLog(log, count);
+  const views = createViews({ ...identification, confirmations, onSettled: recordResults });
   const currentFees = createFeeEstimator(endpoints, rpcQuorum);
   const { address } = wallet;
   const funds = watchFunds({
@@ -132,14 +132,14 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   async function standing(): Promise<RegistrationStatus> {
     return await readWithQuorum(endpoints, rpcQuorum, {
       query: async (endpoint) => {
-        const reader = readerOf(endpoint);
-        return readStanding(wallet.address, reader, (await reader.snapshot()).state);
+        const reader = getReader(endpoint);
+        return readRegistrationStatus(wallet.address, reader, (await reader.snapshot()).state);
       },
       toKey: (status) => Object.values(status).map(String).join(" "),
     });
   }
 
-  function readerOf(endpoint: Endpoint): ContractReader {
+  function getReader(endpoint: Endpoint): ContractReader {
     const reader = readers.get(endpoint);
     if (reader === undefined) throw new Error(`no reader for ${endpoint.name}`);
     return reader;
@@ -163,11 +163,11 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     read,
     standing,
     ...createContractCalls(send, keyProof),
-    disagreeing,
+    disagreeingEndpoints: disagreeing,
     funds,
     call: failover(plainEndpoints).call,
     callContract: createContractCaller(endpoints, rpcQuorum),
-    share: createSharedWallets(
+    openSharedWallet: createSharedWallets(
       {
         endpoints: plainEndpoints,
         currentFees,
@@ -177,7 +177,10 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
       },
       openEndpoint,
     ),
-    readAdmission: createAdmissionReader({ ...identification, newestNumber: views.newestNumber }),
+    readAdmission: createAdmissionReader({
+      ...identification,
+      newestBlockNumber: views.newestBlockNumber,
+    }),
     policyChanged: createPolicyChangeCheck(endpoints, contract),
     readMandates: createMandateReader(failover(plainEndpoints), contract),
     findTokenNames: createTokenNameFinder(failover(plainEndpoints), contract),
@@ -204,13 +207,13 @@ function withMetrics({ name, call }: Endpoint, count: Count, log: Log): Endpoint
         throw error;
       } finally {
         const ms = Math.round(performance.now() - startedMs);
-        log.debug({ endpoint: name, method, outcome, ms }, "the chain was asked");
+        log.debug({ endpoint: name, method, outcome, ms }, "RPC call finished");
       }
     },
   };
 }
 
-async function readStanding(
+async function readRegistrationStatus(
   wallet: MemberId,
   reader: ContractReader,
   { view, members, pending, block }: ContractState,

@@ -15,7 +15,7 @@ export type ViewRead = { readonly kind: "view"; readonly view: ContractView };
  */
 export type Registered = { readonly kind: "registered" };
 /** All boots that currently fail attestation. This replica's boot may be among them. */
-export type Attested = { readonly kind: "attested"; readonly refused: readonly BootKey[] };
+export type Attested = { readonly kind: "attested"; readonly refusedBoots: readonly BootKey[] };
 /**
  * The members with which this boot is currently exchanging quotes. The list includes this boot's own member until the
  * boot has started and verified its own quote.
@@ -37,7 +37,7 @@ export type Disconnected = { readonly kind: "disconnected"; readonly boot: Boot 
 export type ResponsivenessChanged = {
   readonly kind: "answers";
   readonly boot: Boot;
-  readonly answers: boolean;
+  readonly isResponsive: boolean;
 };
 export type Received = {
   readonly kind: "received";
@@ -65,11 +65,11 @@ export type StateCaptured = {
   readonly index: number;
   readonly state: Uint8Array;
 };
-/** The outcome of `fetch-files` for exactly this state. If `isWhole`, all its files are durable here. */
+/** The outcome of `fetch-files` for exactly this state. If `isComplete`, all its files are durable here. */
 export type FilesFetched = {
   readonly kind: "files-fetched";
   readonly state: Uint8Array;
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
 };
 /** Hash of the application's state at the mark at `index`, which this replica has applied. */
 export type StateHashed = {

@@ -1,5 +1,5 @@
 /**
- * Fields that the answering member adds to a successful JSON response, for clients of an earlier system that used the
+ * Fields that the responding member adds to a successful JSON response, for clients of an earlier system that used the
  * same route. They are never stored, so they change neither the log nor what an idempotency key remembers.
  */
 import type { z } from "zod";

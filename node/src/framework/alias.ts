@@ -26,7 +26,7 @@ export type AliasTarget = {
     Record<string, { readonly unit: string; convert(input: unknown): unknown }>
   >;
   /** For a query: turns its response into the one that the clients expect. */
-  readonly mapResponse?: (own: never) => unknown;
+  readonly mapResponse?: (response: never) => unknown;
   /** The target to use instead if the request has none of these fields. */
   readonly fallback?: readonly [fields: readonly string[], AliasTarget];
 };
@@ -81,9 +81,17 @@ export function translateFields(
   if (input !== undefined && !isFields(input)) return input;
   const expected = (schema === undefined ? null : getFieldNames(schema)) ?? noFieldNames;
   const aliasNames = Object.entries(names);
-  const known = new Map([...expected.known, ...aliasNames.map(inSnakeCase), ...aliasNames]);
+  const schemaNames = new Map([
+    ...expected.schemaNames,
+    ...aliasNames.map(inSnakeCase),
+    ...aliasNames,
+  ]);
   const selectorField = "to" in alias ? undefined : alias.by;
-  const renamedFields = renameFields({ ...expected, known }, input ?? {}, selectorField) as Fields;
+  const renamedFields = renameFields(
+    { ...expected, schemaNames },
+    input ?? {},
+    selectorField,
+  ) as Fields;
   const converted = Object.entries(values).flatMap(([name, { convert }]) => {
     const value = input?.[name] ?? input?.[snakeCase(name)];
     return value === undefined ? [] : [[names[name] ?? name, convert(value)] as const];
@@ -94,15 +102,15 @@ export function translateFields(
 
 const alternativeNames = new WeakMap<z.ZodType, string>();
 
-/** For a parameter of a query that clients of earlier systems send to the same path under another name. */
+/** Declares an alternative name for a query parameter, which clients of earlier systems send to the same path. */
 export function alsoNamed<Schema extends z.ZodType>(name: string, schema: Schema): Schema {
-  const about = [schema.description ?? [], `also named \`${name}\``].flat();
-  const described = schema.describe(about.join("; "));
+  const descriptions = [schema.description ?? [], `also named \`${name}\``].flat();
+  const described = schema.describe(descriptions.join("; "));
   alternativeNames.set(described, name);
   return described;
 }
 
-export const findOtherName = (schema: z.ZodType): string | undefined =>
+export const findAlternativeName = (schema: z.ZodType): string | undefined =>
   alternativeNames.get(schema);
 
 /** Like `parseInput`, but if the schema rejects the input, translates its snake_case names and parses it again. */
@@ -150,13 +158,13 @@ export function createCommandFinder({ calls }: AnyService, aliases: readonly Ali
 /** The names of a schema's fields. null if it has none. */
 type FieldNames = {
   /** Maps each of the schema's field names, and its snake_case form, to the name in the schema. */
-  readonly known: ReadonlyMap<string, string>;
+  readonly schemaNames: ReadonlyMap<string, string>;
   /** The nested field names of each field. */
-  readonly inner: ReadonlyMap<string, FieldNames | null>;
+  readonly nested: ReadonlyMap<string, FieldNames | null>;
   /** The nested field names of additional properties, whose keys the client chooses. */
-  readonly others: FieldNames;
+  readonly additionalProperties: FieldNames;
   /** Whether the schema allows additional properties. */
-  readonly isOpen: boolean;
+  readonly allowsAdditionalProperties: boolean;
   readonly items: FieldNames;
   readonly itemsMax: number;
 } | null;
@@ -190,13 +198,15 @@ function collectFieldNames(schemas: readonly unknown[]): FieldNames {
   const variants = schemas.filter(isSchema).flatMap(listVariants);
   const properties = variants.flatMap((variant) => Object.entries(variant.properties ?? {}));
   const propertyNames = [...new Set(properties.map(([name]) => name))];
-  const inner = propertyNames.map((name) => {
+  const nested = propertyNames.map((name) => {
     return [
       name,
       collectFieldNames(properties.filter(([key]) => key === name).map(([, property]) => property)),
     ] as const;
   });
-  const others = variants.flatMap(({ additionalProperties: additional }) => additional || []);
+  const additionalSchemas = variants.flatMap(
+    ({ additionalProperties: additional }) => additional || [],
+  );
   const items = variants.flatMap(({ items: item, prefixItems = [] }) => [item, ...prefixItems]);
   const lengths = variants.flatMap(({ type, maxItems }) =>
     type === "array" ? (maxItems ?? Infinity) : [],
@@ -207,9 +217,9 @@ function collectFieldNames(schemas: readonly unknown[]): FieldNames {
       ...propertyNames.map(toIdentityEntry).map(inSnakeCase),
       ...propertyNames.map(toIdentityEntry),
     ]),
-    inner: new Map(inner),
-    others: others.length === 0 ? null : collectFieldNames(others),
-    isOpen: others.length > 0,
+    inner: new Map(nested),
+    others: additionalSchemas.length === 0 ? null : collectFieldNames(additionalSchemas),
+    isOpen: additionalSchemas.length > 0,
     items: items.length === 0 ? null : collectFieldNames(items),
     itemsMax: Math.max(0, ...lengths),
   };
@@ -224,7 +234,7 @@ const toIdentityEntry = (name: string) => [name, name] as const;
  */
 function renameFields(names: FieldNames, input: unknown, selectorField?: string): unknown {
   if (names === null || typeof input !== "object" || input === null) return input;
-  const { known, inner, others, items } = names;
+  const { schemaNames, nested, additionalProperties, items } = names;
   if (Array.isArray(input)) {
     // Too many items: the schema refuses the list.
     if (items === null || input.length > names.itemsMax) return input;
@@ -236,8 +246,8 @@ function renameFields(names: FieldNames, input: unknown, selectorField?: string)
   const entries: [string, unknown][] = [];
   for (const name of Object.keys(input)) {
     if (name === selectorField) continue;
-    const schemaName = known.get(name);
-    if (schemaName === undefined && !names.isOpen) unknownCount += 1;
+    const schemaName = schemaNames.get(name);
+    if (schemaName === undefined && !names.allowsAdditionalProperties) unknownCount += 1;
     if (unknownCount > unknownFieldsMax)
       refuseInvalid(`more than ${unknownFieldsMax} unknown fields, such as ${quoted(name)}`);
     const duplicateName = inputNames.get(schemaName ?? name);
@@ -245,7 +255,7 @@ function renameFields(names: FieldNames, input: unknown, selectorField?: string)
       refuseInvalid(`${duplicateName} and ${name} are the same: expected one of them`);
     inputNames.set(schemaName ?? name, name);
     const value = (input as Fields)[name];
-    const renamed = renameFields(inner.get(schemaName ?? name) ?? others, value);
+    const renamed = renameFields(nested.get(schemaName ?? name) ?? additionalProperties, value);
     isUnchanged &&= renamed === value && (schemaName ?? name) === name;
     entries.push([schemaName ?? name, renamed]);
   }
@@ -255,8 +265,8 @@ function renameFields(names: FieldNames, input: unknown, selectorField?: string)
 const refuseInvalid = (detail: string): never => refuse(400, "request.invalid", { detail });
 
 function listVariants(schema: JsonSchema): readonly JsonSchema[] {
-  const inner = [schema.anyOf, schema.oneOf, schema.allOf].flatMap((each) => each ?? []);
-  return [schema, ...inner.filter(isSchema).flatMap(listVariants)];
+  const subschemas = [schema.anyOf, schema.oneOf, schema.allOf].flatMap((each) => each ?? []);
+  return [schema, ...subschemas.filter(isSchema).flatMap(listVariants)];
 }
 
 /**

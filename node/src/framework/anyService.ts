@@ -25,10 +25,10 @@ export type AnyService = {
     string,
     { readonly schema: z.ZodType; run(context: AnyContext): void }
   >;
-  readonly daemons: ReadonlyMap<string, (at: AnyContext) => Promise<void>>;
+  readonly daemons: ReadonlyMap<string, (memberContext: AnyContext) => Promise<void>>;
   /** Holds the handler for requests from other members, if the service has declared one with `answer`. */
   readonly answering: {
-    run: ((request: Uint8Array, at: AnyContext) => Promise<Uint8Array>) | null;
+    run: ((request: Uint8Array, memberContext: AnyContext) => Promise<Uint8Array>) | null;
   };
 };
 
@@ -45,5 +45,5 @@ export type Call = {
   readonly method: string;
   readonly path: string;
   readonly options: CallOptions<z.ZodType, z.ZodType>;
-  readonly run: (context: AnyContext, at?: AnyContext) => unknown;
+  readonly run: (context: AnyContext, memberContext?: AnyContext) => unknown;
 };

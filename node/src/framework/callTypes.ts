@@ -4,7 +4,12 @@ import type { ParamsOf } from "./route.ts";
 
 export type None = z.ZodUndefined;
 
-export type Added<Route extends string, Body extends z.ZodType, Query extends z.ZodType, Result> = {
+export type CallTypes<
+  Route extends string,
+  Body extends z.ZodType,
+  Query extends z.ZodType,
+  Result,
+> = {
   readonly [Name in Route]: {
     readonly params: ParamsOf<Route>;
     readonly query: z.input<Query>;
@@ -13,6 +18,6 @@ export type Added<Route extends string, Body extends z.ZodType, Query extends z.
   };
 };
 
-export type Watched<Route extends string, Row> = {
+export type WatchTypes<Route extends string, Row> = {
   readonly [Name in Route]: { readonly row: Row };
 };

@@ -2,8 +2,9 @@ import type { Bytes } from "../store/bytes.ts";
 import type { Fields, Table } from "./tables.ts";
 
 /** A batch of changes. Each changed row appears at most once, in its latest version. */
-export type Changed<Of extends Fields> = {
-  readonly changes: readonly Change<Of>[];
+export type Changed<Tables extends Fields> = {
+  readonly changes: readonly Change<Tables>[];
+  /** The copy's cursor after this batch. */
   readonly reached: ChangeCursor;
   /**
    * Whether the copy has caught up. If false, query again immediately, even if `changes` is empty: the batch may have
@@ -21,8 +22,8 @@ export type ChangeCursor = {
 };
 
 /** `row` is null if it was deleted. */
-export type Change<Of extends Fields> = {
-  [Name in keyof Of & string]: Of[Name] extends Table<infer Row>
+export type Change<Tables extends Fields> = {
+  [Name in keyof Tables & string]: Tables[Name] extends Table<infer Row>
     ? { readonly table: Name; readonly id: string; readonly row: Row | null }
     : never;
-}[keyof Of & string];
+}[keyof Tables & string];

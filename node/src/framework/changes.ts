@@ -35,10 +35,10 @@ export function readChanges(
 ): Changed<Fields> | null {
   const tables = Object.entries(definition.fields)
     .filter(([, { kind }]) => kind === "table")
-    .map(([table, field]) => ({ table, field, place: fieldKey(definition.name, table, field) }))
-    .sort((left, right) => (left.place < right.place ? -1 : 1));
+    .map(([table, field]) => ({ table, field, keyPrefix: fieldKey(definition.name, table, field) }))
+    .sort((left, right) => (left.keyPrefix < right.keyPrefix ? -1 : 1));
   const { data, compacted } = view.at;
-  const cursor = since ?? { revision: data, key: tables[0]?.place };
+  const cursor = since ?? { revision: data, key: tables[0]?.keyPrefix };
   if (cursor.key === undefined && cursor.revision + 1 < compacted) return null;
   const { versions, reached, isNewest } =
     cursor.key === undefined
@@ -46,8 +46,8 @@ export function readChanges(
       : readPage(view, tables, { ...cursor, key: cursor.key });
   const changes = versions.flatMap((version) => {
     const { key } = version;
-    const matchingTable = tables.find(({ place }) => key.startsWith(place));
-    const id = matchingTable === undefined ? null : parseRowId(matchingTable.place, key);
+    const matchingTable = tables.find(({ keyPrefix }) => key.startsWith(keyPrefix));
+    const id = matchingTable === undefined ? null : parseRowId(matchingTable.keyPrefix, key);
     if (matchingTable === undefined || id === null) return [];
     const { value } = version;
     return {
@@ -92,16 +92,16 @@ function keepLatestVersions({ versions, upTo, isNewest }: ReturnType<typeof vers
  */
 function readPage(
   { store, at }: StoreView,
-  tables: readonly { readonly place: Bytes }[],
+  tables: readonly { readonly keyPrefix: Bytes }[],
   { revision, key: from }: Required<ChangeCursor>,
 ) {
   const versions: Version[] = [];
   let nextKey: Bytes | null = null;
   let weight = 0;
-  for (const { place } of tables) {
-    const interval = prefixInterval(place);
+  for (const { keyPrefix } of tables) {
+    const interval = prefixInterval(keyPrefix);
     if (interval.to !== null && interval.to <= from) continue;
-    const remainingInterval = { ...interval, from: from > place ? from : place };
+    const remainingInterval = { ...interval, from: from > keyPrefix ? from : keyPrefix };
     visitKeys(store.data, remainingInterval, at.data, (version) => {
       if (weight >= versionsPerBatch) nextKey = version.key;
       else versions.push(version);

@@ -134,22 +134,26 @@ export function readResult(result: string): Result {
   return { status: Number(result.slice(0, 3)), body: fromUtf8(result.slice(3)) ?? "" };
 }
 
-function createHandler(service: AnyService, host: Host, find: FindCommand): Handler {
+function createHandler(service: AnyService, host: Host, findCommand: FindCommand): Handler {
   return (transaction, text, isRepeated) => {
     const command = JSON.parse(fromUtf8(text) ?? "") as Command;
     if (isRepeated) {
       // Only calls have an idempotency key, so this is a call.
       const [, route, , , body] = command as Extract<Command, readonly ["call", ...unknown[]]>;
-      requireCallPermission(transaction.rights, service, findCallOrPlaceholder(find, route, body));
+      requireCallPermission(
+        transaction.rights,
+        service,
+        findCallOrPlaceholder(findCommand, route, body),
+      );
       return { kind: "applied", result: "" };
     }
     const description = command[0] === "call" ? command[1] : `a ${command[0]}`;
     const startMs = host.nowMs();
     const { draft, write, end } = createDraft(transaction, service.name);
-    const context = createCommandContext(service, { draft, place: transaction.place }, host);
+    const context = createCommandContext(service, { draft, place: transaction.position }, host);
     try {
       const response = host.within(service, () =>
-        executeCommand(service, find, { transaction, draft, context }, command),
+        executeCommand(service, findCommand, { transaction, draft, context }, command),
       );
       write();
       const result = toUtf8(response);
@@ -174,12 +178,12 @@ function createHandler(service: AnyService, host: Host, find: FindCommand): Hand
  * placeholder, so that the permission can still be checked.
  */
 function findCallOrPlaceholder(
-  find: FindCommand,
+  findCommand: FindCommand,
   route: string,
   body: unknown,
 ): Parameters<typeof requireCallPermission>[2] {
   try {
-    return find(route, body).call;
+    return findCommand(route, body).call;
   } catch (error) {
     if (!isRefusal(error)) throw error;
     return { kind: "command", method: "", route, options: {} };
@@ -209,13 +213,13 @@ type ExecutionContext = {
 
 function executeCommand(
   service: AnyService,
-  find: FindCommand,
+  findCommand: FindCommand,
   { transaction, draft, context }: ExecutionContext,
   command: Command,
 ): string {
   if (command[0] === "call") {
     const [, route, params, query, body] = command;
-    const resolved = find(route, body);
+    const resolved = findCommand(route, body);
     const { call } = resolved;
     requireCallPermission(transaction.rights, service, call);
     const caller = findUser(transaction);

@@ -47,12 +47,12 @@ export function createCommandContext(
       }),
     at: <Input>(
       timeMs: number,
-      { service: definition, timer, schema }: Timer<Input>,
+      { service: timerService, timer, schema }: Timer<Input>,
       input: Input,
     ) =>
       addDuty({
         kind: "timer",
-        service: definition,
+        service: timerService,
         name: timer,
         input: schema.parse(input),
         dueMs: timeMs,
@@ -73,9 +73,9 @@ const padDigits = (value: number, length: number) => String(value).padStart(leng
 
 export function bindFields({ name, fields }: AnyService, cells: WritableCells): object {
   const entries = Object.entries(fields).map(([field, declared]) => {
-    const place = fieldKey(name, field, declared);
+    const keyPrefix = fieldKey(name, field, declared);
     const bind = declared.kind === "table" ? createTableAccessor : createValueAccessor;
-    return [field, bind(place, declared, cells)] as const;
+    return [field, bind(keyPrefix, declared, cells)] as const;
   });
   return Object.fromEntries(entries);
 }

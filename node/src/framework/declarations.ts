@@ -29,6 +29,7 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
   readonly open?: boolean;
 };
 
+/** The request part of a handler's context: the call's inputs, its caller, and the function that refuses it. */
 export type Asking<Params, Query> = {
   readonly params: Params;
   readonly query: Query;
@@ -39,9 +40,9 @@ export type Asking<Params, Query> = {
    *
    * @param status an HTTP status from 400 to 499
    * @param code a machine-readable code, such as "lot.unknown"
-   * @param more additional fields of the document; `detail` is a human-readable sentence
+   * @param details additional fields of the document; `detail` is a human-readable sentence
    */
-  refuse(status: number, code: string, more?: Readonly<Record<string, unknown>>): never;
+  refuse(status: number, code: string, details?: Readonly<Record<string, unknown>>): never;
 };
 
 /** The cluster that runs this service, as the leader reads it from the contract. */

@@ -6,14 +6,14 @@ export type FairLimiter = {
    * slots
    * @returns a function that releases the slot, to be called once; null if no slot is free
    */
-  take(address: string, limiterCount?: number): (() => void) | null;
+  tryAcquire(address: string, limiterCount?: number): (() => void) | null;
 };
 
 /** @param slotsMax the total number of slots */
 export function createFairLimiter(slotsMax: number): FairLimiter {
   const slotHolders: string[] = [];
   return {
-    take(address, limiterCount = 1) {
+    tryAcquire(address, limiterCount = 1) {
       const slotsOfAddress = slotHolders.filter((holder) => holder === address).length;
       if (slotHolders.length + (2 * limiterCount - 1) * slotsOfAddress >= slotsMax) return null;
       slotHolders.push(address);

@@ -26,12 +26,12 @@ export function isRefusal(error: unknown): error is Refusal {
 export function refuse(
   status: number,
   code: string,
-  more?: Readonly<Record<string, unknown>>,
+  details?: Readonly<Record<string, unknown>>,
 ): never {
   if (!Number.isInteger(status) || status < 400 || status > 499) {
     throw new Error(`refuse(${status}, "${code}"): expected a status from 400 to 499`);
   }
-  throw new Refusal(status, code, more);
+  throw new Refusal(status, code, details);
 }
 
 /**
@@ -44,22 +44,22 @@ export function createRefuse(
   { path }: { readonly path: string },
   params: Readonly<Record<string, string>>,
 ): typeof refuse {
-  return (status, code, more) => {
+  return (status, code, details) => {
     const [, resourceKind] = /^(\w+)\.unknown$/.exec(code) ?? [];
-    const [, list = "", collection = "", name = ""] = /^(.*?\/(\w+))\/:(\w+)/.exec(path) ?? [];
+    const [, listPath = "", collection = "", name = ""] = /^(.*?\/(\w+))\/:(\w+)/.exec(path) ?? [];
     // The unknown resource may be named in the body, and differ from the resource in the path.
     if (resourceKind === undefined || !collection.startsWith(resourceKind))
-      return refuse(status, code, more);
-    const isListed = calls.some(({ route }) => route === `GET ${list}`);
-    const listHint = isListed ? `: GET ${list} lists them` : "";
+      return refuse(status, code, details);
+    const isListed = calls.some(({ route }) => route === `GET ${listPath}`);
+    const listHint = isListed ? `: GET ${listPath} lists them` : "";
     const detail = `there is no ${resourceKind} ${quoted(params[name])}${listHint}`;
-    return refuse(status, code, { detail, ...more });
+    return refuse(status, code, { detail, ...details });
   };
 }
 
 /** Only for responses that are not stored in the log: a repeated request may succeed. */
-export function unavailable(code: string, more?: Readonly<Record<string, unknown>>): never {
-  throw new Refusal(503, code, more);
+export function unavailable(code: string, details?: Readonly<Record<string, unknown>>): never {
+  throw new Refusal(503, code, details);
 }
 
 /** The refusal as a problem document (RFC 9457). */
@@ -67,7 +67,7 @@ export function formatProblem({ status, code, more }: Refusal): string {
   const type = `urn:dstack-cluster:problem:${code}`;
   const standardFields = { type, title: code, status, code };
   const fields = { detail: `the service refused: ${code}`, outcome: "definite", ...more };
-  // The standard fields are spread twice: first so that they lead the document, and last so that `more` cannot override
+  // The standard fields are spread twice: first so that they lead the document, and last so that `details` cannot override
   // them.
   return JSON.stringify({ ...standardFields, ...fields, ...standardFields });
 }

@@ -7,11 +7,11 @@ export type BodyQueryRoute = `POST /${string}`;
 
 /** `{ id: string }` for `"POST /lots/:id/bids"`. */
 export type ParamsOf<Route extends string> = {
-  readonly [Name in NamesIn<Route>]: string;
+  readonly [Name in ParamNames<Route>]: string;
 };
 
-type NamesIn<Path extends string> = Path extends `${string}/:${infer Name}/${infer Rest}`
-  ? Name | NamesIn<`/${Rest}`>
+type ParamNames<Path extends string> = Path extends `${string}/:${infer Name}/${infer Rest}`
+  ? Name | ParamNames<`/${Rest}`>
   : Path extends `${string}/:${infer Name}`
     ? Name
     : never;

@@ -33,5 +33,6 @@ export type MemberStreams = {
   readonly host: string;
   /** Lets members open connections to this name at this member. */
   offer(name: string, find: FindTarget): void;
+  /** Creates an empty set of listeners, which accept the connections to be forwarded. */
   createEntrances(): StreamListeners;
 };

@@ -4,5 +4,5 @@ export type Summary = {
   /** The route's path, including the query string. */
   readonly path: string;
   /** Aggregates a list response into totals. */
-  readonly sum?: (response: never) => unknown;
+  readonly aggregate?: (response: never) => unknown;
 };

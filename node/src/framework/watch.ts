@@ -44,12 +44,12 @@ export function watchTable(
     const state = { kind: "state", revision: at.data, rows: Object.fromEntries(rows.entries()) };
     return { events: [state as TableEvent], upTo: at.data };
   }
-  const { place, field } = rows[source];
+  const { keyPrefix, field } = rows[source];
   const events = new Map<number, { id: string; row: unknown }[]>();
   const { versions, upTo } = versionsAfter(local, since, changesPerBatch);
   for (const version of versions) {
     const { modRevision, key, value } = version;
-    const id = findRowId(place, version);
+    const id = findRowId(keyPrefix, version);
     if (id === null) continue;
     const row = value === null ? null : tryReadRow(field, key, value);
     // The service did not write this value, and its schema rejects it. Send the whole current table instead.
@@ -69,8 +69,8 @@ function tryReadRow(...args: Parameters<typeof readRow>): unknown {
   }
 }
 
-function findRowId(place: Bytes, { key }: Version): string | null {
-  return key.startsWith(place) ? parseRowId(place, key) : null;
+function findRowId(keyPrefix: Bytes, { key }: Version): string | null {
+  return key.startsWith(keyPrefix) ? parseRowId(keyPrefix, key) : null;
 }
 
 function toChangeEvents(events: ReadonlyMap<number, { id: string; row: unknown }[]>): TableEvent[] {

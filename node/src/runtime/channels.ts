@@ -90,7 +90,7 @@ export function createPeerEvents(
       pollViewFaster();
       runner.input({ kind: "disconnected", boot: to });
     },
-    answers: (boot, answers) => runner.input({ kind: "answers", boot, answers }),
+    answers: (boot, answers) => runner.input({ kind: "answers", boot, isResponsive: answers }),
     attesting: trackAttesting(runner.input),
     unlisted: pollViewFaster,
     message(from, message) {

@@ -16,7 +16,7 @@ export function vramInMb(input: unknown): unknown {
   return amount > 0 && amount <= vramGbMax ? Math.ceil(amount * mbPerGb) : input;
 }
 
-export function asProvider(worker: WorkerView) {
+export function toProvider(worker: WorkerView) {
   return {
     ...worker,
     gpuModel: worker.capabilities.gpuModel,
@@ -30,7 +30,7 @@ export function completedJobs({ address, jobsCompleted }: WorkerView) {
   return { address, count: jobsCompleted };
 }
 
-export function asComputeNode(worker: WorkerView) {
+export function toComputeNode(worker: WorkerView) {
   return {
     ...worker,
     id: worker.address,

@@ -5,10 +5,10 @@
  */
 import type { Alias, AliasChoice, AliasTarget } from "../framework/alias.ts";
 import {
-  asComputeNode,
-  asProvider,
   completedJobs,
   schedulerStats,
+  toComputeNode,
+  toProvider,
   vramInMb,
   walletInfo,
 } from "./aliasResponses.ts";
@@ -48,13 +48,13 @@ const providers: AliasTarget = {
   names: { ...pagingNames, minVram: "minVramMb" },
   values: { minVram: { unit: "in GB below 512, else in MB", convert: vramInMb } },
   defaults: { onlineOnly: true },
-  mapResponse: (workers: readonly never[]) => workers.map(asProvider),
+  mapResponse: (workers: readonly never[]) => workers.map(toProvider),
 };
 
 export const aliases: readonly Alias[] = [
   { route: "GET /wallet-info", to: "GET /status", mapResponse: walletInfo },
   { route: "GET /api/nodes", ...providers },
-  { route: "GET /api/nodes/:address", to: "GET /api/v1/workers/:address", mapResponse: asProvider },
+  { route: "GET /api/nodes/:address", to: "GET /api/v1/workers/:address", mapResponse: toProvider },
   { route: "POST /api/nodes/query", ...providers },
   { route: "GET /api/jobs", to: "GET /api/v1/jobs", names: pagingNames },
   { route: "GET /api/jobs/:id", to: "GET /api/v1/jobs/:id" },
@@ -93,7 +93,7 @@ export const aliases: readonly Alias[] = [
     route: "GET /api/scheduler/nodes",
     to: "GET /api/v1/workers",
     names: pagingNames,
-    mapResponse: (workers: readonly never[]) => workers.map(asComputeNode),
+    mapResponse: (workers: readonly never[]) => workers.map(toComputeNode),
   },
   { route: "GET /api/idle-compute/devices", to: "GET /api/v1/devices", names: pagingNames },
   {

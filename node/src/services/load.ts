@@ -56,13 +56,15 @@ const builtIn: Readonly<Record<string, BuiltIn>> = {
   jobs: { needs: ["workers"], load: async () => (await import("./jobs/index.ts")).jobs },
   content: {
     async load({ ipfsApiUrl }) {
-      const { content, contentIn } = await import("./content/index.ts");
+      const { content, contentIn: createContentService } = await import("./content/index.ts");
       return ipfsApiUrl === null ? content : contentIn(ipfsApiUrl);
     },
   },
   deployments: {
     async load({ dockerSocket, frontPorts, capacity, capacityMemoryMb: memoryMb }) {
-      const { deployments, deploymentsOn } = await import("./deployments/index.ts");
+      const { deployments, deploymentsOn: createDeploymentsService } = await import(
+        "./deployments/index.ts"
+      );
       if (dockerSocket === null && frontPorts === null) return deployments;
       const machine = { socket: dockerSocket, isSealed: capacity === "sealed", memoryMb };
       return deploymentsOn(machine, frontPorts);

@@ -19,7 +19,7 @@ export const summaries: readonly Summary[] = [
   {
     name: "deployments",
     path: `/api/v1/deployments${localReadQuery}`,
-    sum: (items: readonly Deployment[]) => ({
+    aggregate: (items: readonly Deployment[]) => ({
       total: items.length,
       waiting: items.filter(({ waiting }) => waiting !== null).length,
       replicas: items.reduce((sum, { replicas }) => sum + replicas.length, 0),
@@ -29,7 +29,7 @@ export const summaries: readonly Summary[] = [
   {
     name: "machines",
     path: `/api/v1/machines${localReadQuery}`,
-    sum: (items: readonly Machine[]) => ({
+    aggregate: (items: readonly Machine[]) => ({
       total: items.length,
       ready: items.filter(({ lost, reason }) => !lost && reason === null).length,
     }),

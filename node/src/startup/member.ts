@@ -51,7 +51,7 @@ export async function createMember(
     signCheckpoint: createCheckpointSigner(chain, wallet),
     recoverCheckpointSigner: createCheckpointSignerRecoverer(chain),
     refreshView: () => context.watch?.refresh(),
-    pollViewFaster: () => context.watch?.hurry(),
+    pollViewFaster: () => context.watch?.speedUp(),
     sha256: sha256Bytes,
     makeSalt,
     rootPassword: config.rootPassword,
@@ -62,7 +62,8 @@ export async function createMember(
     formerRecordOf: formerIncrementAt(url),
     url,
     deriveSecret: enclave.secret,
-    shareWallet: (key, rpcUrls) => chain.share(createWallet(Buffer.from(key, "hex")), rpcUrls),
+    shareWallet: (key, rpcUrls) =>
+      chain.openSharedWallet(createWallet(Buffer.from(key, "hex")), rpcUrls),
     quotaBytes: context.quotas.memoryBytes,
     diskQuotaBytes: context.quotas.diskBytes,
     snapshotEvery: config.snapshotEvery,

@@ -50,7 +50,7 @@ export function requireSupportedVersion(store: Store, known = newestVersion): vo
   if (version <= known) return;
   throw new VersionError(
     { code: "version.unknown", version, known },
-    `the cluster's version is ${version}, and this program knows those up to ${known}: start this member with ` +
+    `the cluster's version is ${version}, and this program supports versions up to ${known}: start this member with ` +
       "the release that the others run, or a later one",
   );
 }

@@ -35,13 +35,13 @@ export type ExecuteOptions = {
   /** The handlers of services added to etcd's API. */
   readonly handlers?: Handlers;
   /** @returns null if earlier releases stored this request in the current format */
-  readonly formerRecordOf?: ((request: Request) => LegacyRecord | null) | undefined;
+  readonly findLegacyRecord?: ((request: Request) => LegacyRecord | null) | undefined;
 };
 
 export function* executeRequest(
   transaction: Transaction,
   request: Request,
-  { sha256, keysMax, handlers, formerRecordOf }: ExecuteOptions,
+  { sha256, keysMax, handlers, findLegacyRecord }: ExecuteOptions,
 ): Steps<Outcome> {
   const { idempotencyKey: key } = request;
   if (key === null) return yield* runHandler(transaction, request, { added: handlers });
@@ -58,7 +58,7 @@ export function* executeRequest(
       if (repeated.kind === "refused" && repeated.fault.code === "command.denied") return repeated;
     }
     if (earlier.fingerprint === fingerprint) return earlier.outcome;
-    const legacy = formerRecordOf?.(request) ?? null;
+    const legacy = findLegacyRecord?.(request) ?? null;
     if (legacy === null || earlier.fingerprint !== sha256(encodeLatin1(legacy.text))) {
       return { kind: "refused", fault: { code: "idempotency.mismatch", key } };
     }
@@ -70,7 +70,7 @@ export function* executeRequest(
   const outcome = yield* runHandler(transaction, request, { added: handlers });
   // A request that failed with an internal error, or was denied, may succeed on a retry, so its outcome is not stored.
   if (outcome.kind === "applied" || outcome.fault.code === "command.refused") {
-    const { index } = transaction.place;
+    const { index } = transaction.position;
     try {
       rememberOutcome(transaction, key, { index, fingerprint, outcome }, keysMax);
     } catch (error) {
@@ -92,8 +92,8 @@ function* runHandler(
     const started = handle(transaction, request, options);
     const handled = "kind" in started ? started : yield* started;
     if (handled.kind === "applied") {
-      transaction.requireRoom();
-      const { index, term } = transaction.place;
+      transaction.requireWritesFit();
+      const { index, term } = transaction.position;
       return { kind: "applied", index, term, result: handled.result };
     }
     yield* transaction.undo();

@@ -31,7 +31,7 @@ const orderInterval = prefixInterval(orderPrefix);
  * Maximum number of keys evicted per command. It is more than the one key that is added, so that an oversized table
  * shrinks.
  */
-const forgottenAtOnce = 4;
+const evictedPerCommandMax = 4;
 
 export function idempotencyRecordKey(name: string): Bytes {
   return toBytes(`idempotency/key/${name}`);
@@ -65,7 +65,7 @@ export function rememberOutcome(
   countMax = keysMax,
 ): void {
   const surplus = transaction.count("system", orderInterval) + 1 - countMax;
-  if (surplus > 0) forgetOutcomes(transaction, Math.min(surplus, forgottenAtOnce));
+  if (surplus > 0) forgetOutcomes(transaction, Math.min(surplus, evictedPerCommandMax));
   const name = storedName(transaction, idempotencyKey);
   transaction.put("system", idempotencyRecordKey(name), writeRecord(record));
   transaction.put("system", orderKey(record.index), toBytes(name));

@@ -27,7 +27,7 @@ import { forgetOutcomes, rememberOutcome } from "./idempotency.ts";
 import { counterKey } from "./legacyCounter.ts";
 import type { Outcome } from "./outcome.ts";
 import { decodeRequest } from "./request.ts";
-import { type EntryPosition, type Transaction, timeless } from "./transaction.ts";
+import { type EntryPosition, noLeaseTimers, type Transaction } from "./transaction.ts";
 
 /** An idempotency key was remembered for this many entries. */
 export const windowEntries = 100_000;
@@ -42,16 +42,16 @@ export function applyLegacyEntry(
   store: Store,
   payload: Uint8Array,
   {
-    place,
-    note,
+    place: position,
+    onChange,
     sha256,
-  }: { readonly place: EntryPosition; readonly note: OnChange; readonly sha256: Sha256 },
+  }: { readonly place: EntryPosition; readonly onChange: OnChange; readonly sha256: Sha256 },
 ): Outcome | null {
-  const transaction = createLegacyTransaction(store, place, note);
+  const transaction = createLegacyTransaction(store, position, onChange);
   const request = decodeRequest(payload);
   const outcome =
     request === null ? null : finish(executeRequest(transaction, request, { sha256 }));
-  forgetOutcomes(transaction, Number.POSITIVE_INFINITY, place.index - windowEntries + 1);
+  forgetOutcomes(transaction, Number.POSITIVE_INFINITY, position.index - windowEntries + 1);
   return outcome;
 }
 
@@ -101,8 +101,8 @@ export function decodeLegacySnapshot(
   const state = readLegacyState(bytes);
   if (state === null) return null;
   const store = emptyStore();
-  const place = { index, term: term(0), timeMs: 0 };
-  const transaction = createLegacyTransaction(store, place, () => undefined);
+  const position = { index, term: term(0), timeMs: 0 };
+  const transaction = createLegacyTransaction(store, position, () => undefined);
   // A counter that was never incremented has no key.
   if (state.count !== 0) transaction.put("data", counterKey, toBytes(String(state.count)));
   for (const { key, command, ...record } of state.keys) {
@@ -115,14 +115,14 @@ export function decodeLegacySnapshot(
 /** Writes keys as they were before the first revision. */
 function createLegacyTransaction(
   store: Store,
-  place: EntryPosition,
+  position: EntryPosition,
   onChange: OnChange,
 ): Transaction {
   const newestRevision = Number.POSITIVE_INFINITY;
   const visit: Transaction["visit"] = (space, interval, onVersion) =>
     visitKeys(store[space], interval, newestRevision, onVersion);
   return {
-    place,
+    position,
     store,
     revision: firstRevision,
     compacted: 0,
@@ -145,12 +145,12 @@ function createLegacyTransaction(
     deleteInSteps: notInLegacyLogs,
     visitInSteps: notInLegacyLogs,
     compact: () => undefined,
-    leaseTimes: timeless,
+    leaseTimes: noLeaseTimers,
     formerTerm: null,
     lookup: () => null,
     caller: null,
     rights: allRights,
-    requireRoom: () => undefined,
+    requireWritesFit: () => undefined,
     // There is nothing to undo: the only service in these logs writes as its last step.
     *undo() {},
   };

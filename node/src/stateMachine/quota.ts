@@ -16,8 +16,12 @@ export type Quota = {
   readonly areDisksFull?: () => boolean;
 };
 
-/** `all` is the total number of bytes. `held` counts only live keys, without replaced versions and deletions. */
-export type Usage = { readonly all: number; readonly held: number; readonly quotaBytes: number };
+/** `liveBytes` counts only live keys, without replaced versions and deletions. */
+export type Usage = {
+  readonly all: number;
+  readonly liveBytes: number;
+  readonly quotaBytes: number;
+};
 
 /** Minimum number of old revisions that can be read, and from which a watch can start. */
 const historyRevisions = 100_000;
@@ -32,16 +36,20 @@ const unlimited = Number.POSITIVE_INFINITY;
 
 /** Until snapshots are manifests, each snapshot contains all values, so values in files count as memory too. */
 export function measureMemory(store: Store, { quotaBytes = unlimited }: Quota): Usage {
-  const { all, held } = memoryUsage(store);
+  const { all: totalBytes, liveBytes } = memoryUsage(store);
   const { fileBytes, historyFileBytes } = store.data;
   if (fileBytes === 0 || readClusterVersion(store) >= manifestsVersion)
-    return { all, held, quotaBytes };
-  return { all: all + fileBytes, held: held + fileBytes - historyFileBytes, quotaBytes };
+    return { all: totalBytes, liveBytes, quotaBytes };
+  return {
+    all: totalBytes + fileBytes,
+    liveBytes: liveBytes + fileBytes - historyFileBytes,
+    quotaBytes,
+  };
 }
 
 export function measureDisk({ data }: Store, { diskQuotaBytes = unlimited }: Quota): Usage {
   const { fileBytes, historyFileBytes } = data;
-  return { all: fileBytes, held: fileBytes - historyFileBytes, quotaBytes: diskQuotaBytes };
+  return { all: fileBytes, liveBytes: fileBytes - historyFileBytes, quotaBytes: diskQuotaBytes };
 }
 
 /** Whether puts of clients' keys are refused. */
@@ -50,8 +58,8 @@ export function isFull(store: Store, quota: Quota): boolean {
   return isExceeded(measureMemory(store, quota)) || isExceeded(measureDisk(store, quota));
 }
 
-function isExceeded({ held, quotaBytes }: Usage): boolean {
-  return held > quotaBytes;
+function isExceeded({ liveBytes, quotaBytes }: Usage): boolean {
+  return liveBytes > quotaBytes;
 }
 
 /**
@@ -81,6 +89,6 @@ export function findCompaction(store: Store, quota: Quota, compacted: number): n
   return shouldCompact && isCompactionDone(store) ? revision - Math.floor(retained / 2) : compacted;
 }
 
-function isNearlyFull({ all, held, quotaBytes }: Usage): boolean {
-  return quotaBytes - all < quotaBytes / 4 && all - held > quotaBytes / 8;
+function isNearlyFull({ all: totalBytes, liveBytes, quotaBytes }: Usage): boolean {
+  return quotaBytes - totalBytes < quotaBytes / 4 && totalBytes - liveBytes > quotaBytes / 8;
 }

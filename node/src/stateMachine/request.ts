@@ -6,13 +6,13 @@
  * 0.1, has no caller, and its lengths have one byte.
  */
 import {
+  copyWritten,
   decodeLatin1,
   reader,
   readNumber,
   scratchWriter,
   writeCharacters,
   writeNumber,
-  written,
 } from "../store/codec.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 
@@ -44,7 +44,7 @@ export function encodeRequest({ caller, service, idempotencyKey, command }: Requ
     writeCharacters(output, text);
   }
   writeCharacters(output, command);
-  return written(output);
+  return copyWritten(output);
 }
 
 /** A request to increment the counter. */

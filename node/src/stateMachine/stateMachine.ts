@@ -48,7 +48,7 @@ import {
   type EntryPosition,
   type LeaseTimes,
   type MakeSalt,
-  timeless,
+  noLeaseTimers,
 } from "./transaction.ts";
 
 export type CommandEntry = EntryPosition & { readonly payload: Uint8Array };
@@ -65,15 +65,15 @@ export type StateMachine = {
   /**
    * Executes a request on the active leader.
    *
-   * @param place the entry's future position in the log, which increases with each call within a term
+   * @param position the entry's future position in the log, which increases with each call within a term
    * @returns the entry's payload
    */
-  propose(request: RequestOrBytes, place: EntryPosition): Proposed;
+  propose(request: RequestOrBytes, position: EntryPosition): Proposed;
   /**
-   * Like `propose`, in steps. Between two steps the caller may move `place` within its term, apply entries of that
+   * Like `propose`, in steps. Between two steps the caller may change `position` within its term, apply entries of that
    * term, and read. It may also abandon the steps: the next request or another leader's entry undoes what they wrote.
    */
-  proposeInSteps(request: RequestOrBytes, place: EntryPosition): Steps<Proposed>;
+  proposeInSteps(request: RequestOrBytes, position: EntryPosition): Steps<Proposed>;
   /** @returns the outcome of a committed command; null except on the leader that executed it */
   apply(entry: CommandEntry): Outcome | null;
   /** Like `apply`, in steps. Until the steps are finished, the state can only be read, captured or replaced. */
@@ -100,7 +100,7 @@ export type StateMachine = {
    * Whether a hash in the log can be compared with this machine's hash. False for hashes that earlier releases computed
    * differently.
    */
-  isComparable(): boolean;
+  isHashComparable(): boolean;
   /** Encodes the current committed state, while the machine keeps running. The caller must run all steps. */
   capture(): Steps<Uint8Array>;
   /** Like `capture`, but `read` produces the result. */
@@ -109,12 +109,12 @@ export type StateMachine = {
    * Lists the committed state without the cluster's internal data, such as password hashes and the secret that signs
    * tokens.
    */
-  listCopy(): Steps<Listing>;
+  listClientData(): Steps<Listing>;
   /**
    * Frees some compacted versions, as each commit does.
    * @returns true if nothing more can be freed now
    */
-  tidy(): boolean;
+  freeCompacted(): boolean;
   /**
    * Replaces the state. Nothing may be applied or executed meanwhile. Until the steps are finished, the previous state
    * can be read.
@@ -166,13 +166,13 @@ type MachineState = StateMachineOptions & {
   /** Outcomes of the requests that were executed here, by log index. */
   readonly made: Map<number, PendingOutcome>;
   /** The term in which uncommitted requests were executed; null if there are none. */
-  aheadIn: Term | null;
+  uncommittedTerm: Term | null;
   /** Set while a request or an entry is partly written or partly undone: the newest consistent moment. */
-  wholeAt: Moment | null;
+  consistentMoment: Moment | null;
   /** The term of the last applied command or snapshot, and the most recent earlier term that had one. */
   terms: { readonly last: Term | null; readonly before: Term | null };
   /** Snapshots in progress. The history that they read must not be freed. */
-  readonly capturing: Set<Steps<unknown>>;
+  readonly activeCaptures: Set<Steps<unknown>>;
 };
 
 export function createStateMachine(options: StateMachineOptions): StateMachine {
@@ -183,14 +183,14 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
     hasher: createStateHasher(options.sha256),
     committed: currentMoment(store),
     made: new Map(),
-    aheadIn: null,
-    wholeAt: null,
+    uncommittedTerm: null,
+    consistentMoment: null,
     terms: { last: null, before: null },
-    capturing: new Set(),
+    activeCaptures: new Set(),
   };
   return {
-    propose: (request, place) => finish(propose(machine, request, place)),
-    proposeInSteps: (request, place) => propose(machine, request, place),
+    propose: (request, position) => finish(propose(machine, request, position)),
+    proposeInSteps: (request, position) => propose(machine, request, position),
     apply: (entry) => finish(apply(machine, entry)),
     applyInSteps: (entry) => apply(machine, entry),
     store: () => machine.store,
@@ -200,16 +200,16 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
     skipHash: () => machine.hasher.skip(),
     buildTree: () => machine.hasher.build(),
     prove: (key) => prove(machine, key),
-    isComparable: () => {
+    isHashComparable: () => {
       return readClusterVersion(machine.store, machine.committed) >= stateHashVersion;
     },
     capture: () => capture(machine, encodeStore),
     captureWith: (read) => capture(machine, read),
-    listCopy: () =>
+    listClientData: () =>
       capture(machine, (fullStore, moment) =>
         listStore({ ...fullStore, system: emptyStore().system }, moment),
       ),
-    tidy: () => machine.capturing.size > 0 || collectCompacted(machine.store, machine.committed),
+    freeCompacted: () => machine.activeCaptures.size > 0 || collectCompacted(machine.store, machine.committed),
     restore: (state, index, term) =>
       restore(machine, { state, index, term: term ?? null }, (decode) => decode),
     restoreWith: (snapshot, read) => restore(machine, snapshot, read),
@@ -219,25 +219,25 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
 function* propose(
   machine: MachineState,
   request: RequestOrBytes,
-  place: EntryPosition,
+  position: EntryPosition,
 ): Steps<Proposed> {
-  const { store, made, sha256, makeSalt, leaseTimes = timeless } = machine;
-  if (machine.aheadIn !== place.term) discardUncommitted(machine);
-  if (machine.wholeAt !== null) yield* rollBackTo(store, machine.wholeAt);
-  machine.aheadIn = place.term;
-  machine.wholeAt = currentMoment(store);
-  leaseTimes.enterTerm(place.term);
+  const { store, made: pendingOutcomes, sha256, makeSalt, leaseTimes = timeless: noLeaseTimers } = machine;
+  if (machine.uncommittedTerm !== position.term) discardUncommitted(machine);
+  if (machine.consistentMoment !== null) yield* rollBackTo(store, machine.consistentMoment);
+  machine.uncommittedTerm = position.term;
+  machine.consistentMoment = currentMoment(store);
+  leaseTimes.enterTerm(position.term);
   const { last, before } = machine.terms;
   const writes: Write[] = [];
   const decoded = request instanceof Uint8Array ? decodeRequest(request) : request;
   const caller = decoded?.caller ?? null;
-  const transaction = beginTransaction(store, place, {
+  const transaction = beginTransaction(store, position, {
     writes,
     makeSalt,
     leaseTimes,
-    formerTerm: last === place.term ? before : last,
+    formerTerm: last === position.term ? before : last,
     caller,
-    outside: machine,
+    externalAuth: machine,
     quota: machine,
     sha256,
     guarded: decoded !== null && isService(decoded) ? [] : (machine.guarded ?? []),
@@ -246,7 +246,7 @@ function* propose(
     decoded === null
       ? { kind: "refused", fault: { code: "command.refused", reason: "not a request" } }
       : yield* executeRequest(transaction, decoded, machine);
-  machine.wholeAt = null;
+  machine.consistentMoment = null;
   if (outcome.kind === "refused" && unloggedFaults.has(outcome.fault.code)) {
     return { payload: null, fault: outcome.fault };
   }
@@ -256,38 +256,38 @@ function* propose(
   if (caller !== null && writes.length > 0 && readClusterVersion(store) >= authorsVersion) {
     writes.push({ kind: "author", value: toBytes(toUtf8(caller)), salt: makeSalt() });
   }
-  made.set(place.index, { term: place.term, outcome, moment: currentMoment(store) });
+  pendingOutcomes.set(position.index, { term: position.term, outcome, moment: currentMoment(store) });
   return { payload: encodeWrites(writes, sha256) };
 }
 
-function* apply(machine: MachineState, place: CommandEntry): Steps<Outcome | null> {
-  const { payload } = place;
-  const { made, store, hasher, sha256 } = machine;
+function* apply(machine: MachineState, position: CommandEntry): Steps<Outcome | null> {
+  const { payload } = position;
+  const { made: pendingOutcomes, store, hasher, sha256 } = machine;
   const { last } = machine.terms;
-  if (place.term !== last) machine.terms = { last: place.term, before: last };
-  const pending = made.get(place.index);
-  made.delete(place.index);
-  const wasExecutedHere = pending?.term === place.term;
-  if (wasExecutedHere && machine.aheadIn === place.term) {
+  if (position.term !== last) machine.terms = { last: position.term, before: last };
+  const pending = pendingOutcomes.get(position.index);
+  pendingOutcomes.delete(position.index);
+  const wasExecutedHere = pending?.term === position.term;
+  if (wasExecutedHere && machine.uncommittedTerm === position.term) {
     yield* commit(machine, pending.moment);
     return pending.outcome;
   }
   discardUncommitted(machine);
-  if (machine.wholeAt !== null) yield* rollBackTo(store, machine.wholeAt);
-  machine.wholeAt = null;
+  if (machine.consistentMoment !== null) yield* rollBackTo(store, machine.consistentMoment);
+  machine.consistentMoment = null;
   if (isWriteSet(payload)) {
-    machine.wholeAt = machine.committed;
+    machine.consistentMoment = machine.committed;
     yield* applyWrites(store, decodeWrites(payload, sha256));
     yield* commit(machine, currentMoment(store));
-    machine.wholeAt = null;
+    machine.consistentMoment = null;
     return wasExecutedHere ? pending.outcome : null;
   }
   if (hasRevisions(store)) return null;
-  return applyLegacyEntry(store, payload, { place, note: hasher.note, sha256 });
+  return applyLegacyEntry(store, payload, { place: position, onChange: hasher.recordChange, sha256 });
 }
 
 function prove({ store, hasher, committed }: MachineState, key: Bytes): Proven | null {
-  const moment = hasher.hashedAt();
+  const moment = hasher.hashedMoment();
   if (moment === null || moment.data < historyBegin(committed)) return null;
   return hasher.prove(key, versionAt(store.data, key, moment.data));
 }
@@ -302,55 +302,55 @@ function* commit(machine: MachineState, moment: Moment): Steps<void> {
     for (const version of changesAfter(store[space], committed[space])) {
       if (version.modRevision > moment[space]) break;
       if (version.key === versionKey) requireSupportedVersion(store, clusterVersionMax);
-      hasher.note(space, version);
+      hasher.recordChange(space, version);
       count += 1;
       if (count % notedAtOnce === 0) yield;
     }
   }
   machine.committed = moment;
-  if (machine.capturing.size === 0) collectCompacted(store, moment);
+  if (machine.activeCaptures.size === 0) collectCompacted(store, moment);
 }
 
 /** Captures the state as of this call, and keeps its history until the steps end. */
 function capture<Result>(
-  { store, committed, capturing }: MachineState,
+  { store, committed, activeCaptures }: MachineState,
   read: (store: Store, moment: Moment) => Steps<Result>,
 ): Steps<Result> {
   const steps = read(store, committed);
-  capturing.add(steps);
+  activeCaptures.add(steps);
   return (function* () {
     try {
       return yield* steps;
     } finally {
-      capturing.delete(steps);
+      activeCaptures.delete(steps);
     }
   })();
 }
 
 /**
  * Abandons the requests executed here, because other entries take their place in the log. The caller undoes their
- * writes by rolling back to `wholeAt`.
+ * writes by rolling back to `consistentMoment`.
  */
 function discardUncommitted(machine: MachineState): void {
-  if (machine.aheadIn !== null) machine.wholeAt = machine.committed;
-  machine.aheadIn = null;
+  if (machine.uncommittedTerm !== null) machine.consistentMoment = machine.committed;
+  machine.uncommittedTerm = null;
 }
 
 function readWithEntries<Value>(
-  { store, committed, aheadIn, wholeAt, sha256 }: MachineState,
+  { store, committed, uncommittedTerm, consistentMoment, sha256 }: MachineState,
   uncommitted: readonly CommandEntry[],
   read: (store: Store, moment: Moment) => Value,
 ): Value {
-  if (aheadIn !== null || wholeAt !== null) return read(store, wholeAt ?? currentMoment(store));
+  if (uncommittedTerm !== null || consistentMoment !== null) return read(store, consistentMoment ?? currentMoment(store));
   // The writes of version 0.1 cannot be undone, so use a copy.
   const target = hasRevisions(store) ? store : cloneStore(store);
   const { values } = store.data;
   // Keep the values in memory: these writes are undone at once, and would only waste space in the files.
   store.data.values = null;
   try {
-    for (const { payload, ...place } of uncommitted) {
+    for (const { payload, ...position } of uncommitted) {
       if (isWriteSet(payload)) finish(applyWrites(target, decodeWrites(payload, sha256)));
-      else if (target !== store) applyLegacyEntry(target, payload, { place, note: ignore, sha256 });
+      else if (target !== store) applyLegacyEntry(target, payload, { place: position, onChange: ignore, sha256 });
     }
     return read(target, currentMoment(target));
   } finally {
@@ -364,7 +364,7 @@ function* restore(
   machine: MachineState,
   ...[{ state, index, term }, read]: Parameters<StateMachine["restoreWith"]>
 ): Steps<boolean> {
-  const { made, sha256, values = null } = machine;
+  const { made: pendingOutcomes, sha256, values = null } = machine;
   function* decode(): Steps<Store | null> {
     return (yield* decodeStore(state, values)) ?? decodeLegacySnapshot(state, index, sha256);
   }
@@ -375,11 +375,11 @@ function* restore(
   machine.hasher = yield* createHasherForStore(store, sha256);
   machine.store = store;
   machine.committed = currentMoment(store);
-  machine.aheadIn = null;
-  machine.wholeAt = null;
+  machine.uncommittedTerm = null;
+  machine.consistentMoment = null;
   machine.terms = { last: term, before: null };
-  machine.capturing.clear();
-  for (const pendingIndex of made.keys()) if (pendingIndex <= index) made.delete(pendingIndex);
+  machine.activeCaptures.clear();
+  for (const pendingIndex of pendingOutcomes.keys()) if (pendingIndex <= index) pendingOutcomes.delete(pendingIndex);
   return true;
 }
 

@@ -38,7 +38,7 @@ export type EntryPosition = {
 };
 
 export type Transaction = {
-  readonly place: EntryPosition;
+  readonly position: EntryPosition;
   /** The store with this command's writes. Do not write to it directly. */
   readonly store: Store;
   /** The revision that the clients' keys get if this command changes any. */
@@ -82,7 +82,7 @@ export type Transaction = {
    * Checks that the writes fit into one entry. Throws even if a service has caught the error of an earlier write.
    * @throws EtcdError writesTooLarge
    */
-  requireRoom(): void;
+  requireWritesFit(): void;
   /** Undoes all writes of this command. */
   undo(): Steps<void>;
 };
@@ -94,17 +94,17 @@ export type LeaseTimes = {
   /** Restarts the lease's timer. @param ttl in seconds */
   renew(lease: Bytes, ttl: number): void;
   /** Records that the lease's record was deleted. Its timer keeps running until the deletion is committed. */
-  noteRevoked(lease: Bytes): void;
+  markRevoked(lease: Bytes): void;
   /** In seconds, rounded up; null if the lease has no timer. */
   remaining(lease: Bytes): number | null;
   /** The current lease time (leaseCheckpoints.ts). The first call of a term starts it at `storedMs`. */
   leaseTimeMs(storedMs: number): number;
 };
 
-export const timeless: LeaseTimes = {
+export const noLeaseTimers: LeaseTimes = {
   enterTerm: () => undefined,
   renew: () => undefined,
-  noteRevoked: () => undefined,
+  markRevoked: () => undefined,
   remaining: () => null,
   leaseTimeMs: (storedMs) => storedMs,
 };
@@ -119,7 +119,7 @@ export type TransactionOptions = {
   readonly leaseTimes: LeaseTimes;
   readonly formerTerm: Term | null;
   readonly caller: string | null;
-  readonly outside: ExternalAuth;
+  readonly externalAuth: ExternalAuth;
   /** Once the quota is exceeded, puts of clients' keys are refused. */
   readonly quota: Quota;
   readonly sha256: Sha256;
@@ -129,23 +129,23 @@ export type TransactionOptions = {
 
 export function beginTransaction(
   store: Store,
-  place: EntryPosition,
+  position: EntryPosition,
   {
     writes,
     makeSalt,
     leaseTimes,
     formerTerm,
     caller,
-    outside,
+    externalAuth,
     quota,
     sha256,
-    guarded,
+    guarded: guardedIntervals,
   }: TransactionOptions,
 ): Transaction {
   const startMoment = currentMoment(store);
   const newestRevision = Number.POSITIVE_INFINITY;
   let bytes = 0;
-  const lookup = withExternalAuth(createLookup(store, newestRevision), outside);
+  const lookup = withExternalAuth(createLookup(store, newestRevision), externalAuth);
 
   function write(written: Write): void {
     requireAllowed(written);
@@ -172,22 +172,22 @@ export function beginTransaction(
   }
 
   function requireAllowed(written: Write): void {
-    requireRoom();
+    requireWritesFit();
     if (isGuarded(written)) throw new EtcdError("guardedKey");
   }
 
   function record(written: Write): void {
     writes.push(written);
     bytes += estimateWriteSize(written);
-    requireRoom();
+    requireWritesFit();
   }
 
   function isGuarded(written: Write): boolean {
     if (written.kind === "put")
-      return guarded.some((guardedInterval) => isWithin(written.key, guardedInterval));
+      return guardedIntervals.some((guardedInterval) => isWithin(written.key, guardedInterval));
     if (written.kind !== "delete") return false;
     let hasGuardedKey = false;
-    for (const guardedInterval of guarded) {
+    for (const guardedInterval of guardedIntervals) {
       const overlap = intersect(guardedInterval, written);
       if (overlap === null || hasGuardedKey) continue;
       visitKeys(store[written.space], overlap, newestRevision, () => {
@@ -198,12 +198,12 @@ export function beginTransaction(
     return hasGuardedKey;
   }
 
-  function requireRoom(): void {
+  function requireWritesFit(): void {
     if (bytes > entryBytesMax) throw new EtcdError("writesTooLarge");
   }
 
   return {
-    place,
+    position,
     store,
     revision: startMoment.data + 1,
     compacted: startMoment.compacted,
@@ -226,7 +226,7 @@ export function beginTransaction(
     lookup,
     caller,
     rights: resolveRights(lookup, caller),
-    requireRoom,
+    requireWritesFit,
     *undo() {
       yield* rollBackTo(store, startMoment);
       writes.length = 0;

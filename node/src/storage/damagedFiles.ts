@@ -16,7 +16,7 @@ export function copyAside(path: string, log: Log): boolean {
   } catch (error) {
     if (!isSystemError(error)) throw error;
     rmSync(copy, { force: true });
-    log.warn({ file: path, error }, "could not copy the damaged file: it stays where it is");
+    log.warn({ file: path, error }, "could not copy the damaged file; leaving it in place");
     return false;
   }
 }

@@ -103,12 +103,16 @@ export function checkFrame(source: Buffer, offset: number, marker: number): Fram
   if (source.length - offset < frameHeaderBytes) return fault("the frame's header is incomplete");
   if (source.readUInt32BE(offset) !== marker) return fault("no frame begins here");
   const end = offset + frameHeaderBytes + source.readUInt32BE(offset + 4);
-  if (end > source.length) return fault(`the frame should reach to ${end}: the file is shorter`);
+  if (end > source.length)
+    return fault(`the frame should end at byte ${end}, but the file is shorter`);
   const frame = source.subarray(offset, end);
   const expectedCrc = frame.readUInt32BE(8);
   const actualCrc = frameCrc(frame);
   if (expectedCrc === actualCrc) return { kind: "frame", end };
-  return { kind: "fault", fault: { reason: "the frame's CRC differs", expectedCrc, actualCrc } };
+  return {
+    kind: "fault",
+    fault: { reason: "the frame's CRC does not match", expectedCrc, actualCrc },
+  };
 }
 
 /** Finds the first complete frame that begins after `offset`; null if there is none. */

@@ -64,14 +64,14 @@ export function readLegacyLog(directory: string, digest: Digest): LegacyLog {
 function readSnapshot(path: string) {
   if (!existsSync(path)) return null;
   const bytes = readFileSync(path);
-  const headerAt = preambleBytes + 4;
+  const headerOffset = preambleBytes + 4;
   const end = bytes.length - 4;
-  if (!readPreamble(bytes, magics.snapshot, path, legacyFormatVersion) || end < headerAt)
+  if (!readPreamble(bytes, magics.snapshot, path, legacyFormatVersion) || end < headerOffset)
     return null;
   if (crc32(bytes.subarray(preambleBytes, end)) !== bytes.readUInt32BE(end)) return null;
-  const stateAt = headerAt + bytes.readUInt32BE(preambleBytes);
-  const header = headerShape.parse(JSON.parse(bytes.toString("utf8", headerAt, stateAt)));
-  return { header, state: new Uint8Array(bytes.subarray(stateAt, end)) };
+  const stateOffset = headerOffset + bytes.readUInt32BE(preambleBytes);
+  const header = headerShape.parse(JSON.parse(bytes.toString("utf8", headerOffset, stateOffset)));
+  return { header, state: new Uint8Array(bytes.subarray(stateOffset, end)) };
 }
 
 const commandKind = 2;

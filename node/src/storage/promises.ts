@@ -39,7 +39,7 @@ export function openPromises(options: {
   const { directory, disk, log, count } = options;
   const path = join(directory, "promises");
   const slots = readSlots(path);
-  const damagedOffsets = slotPositions.filter((_, at) => slots[at] === "damaged");
+  const damagedOffsets = slotPositions.filter((_, slotIndex) => slots[slotIndex] === "damaged");
   // A damaged slot stays until it is written again. One copy of it is enough.
   if (damagedOffsets.length > 0 && !existsSync(`${path}.damaged`)) copyAside(path, log);
   for (const offset of damagedOffsets) {
@@ -58,9 +58,9 @@ export function openPromises(options: {
     async write(promised) {
       file ??= await disk.open(path, "keep");
       const slot = { generation: (newest?.slot.generation ?? 0) + 1, promised };
-      const at = newest?.at === 0 ? 1 : 0;
-      await file.write(encodeSlot(slot), slotPositions[at]);
-      newest = { at, slot };
+      const slotIndex = newest?.at === 0 ? 1 : 0;
+      await file.write(encodeSlot(slot), slotPositions[slotIndex]);
+      newest = { at: slotIndex, slot };
     },
     async close() {
       await file?.close();
@@ -82,9 +82,10 @@ function findNewestSlot(
   slots: readonly (Slot | "empty" | "damaged")[],
 ): { at: number; slot: Slot } | null {
   let newest: { at: number; slot: Slot } | null = null;
-  for (const [at, slot] of slots.entries()) {
+  for (const [slotIndex, slot] of slots.entries()) {
     if (slot === "empty" || slot === "damaged") continue;
-    if (newest === null || slot.generation > newest.slot.generation) newest = { at, slot };
+    if (newest === null || slot.generation > newest.slot.generation)
+      newest = { at: slotIndex, slot };
   }
   return newest;
 }

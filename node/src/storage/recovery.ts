@@ -75,7 +75,7 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
   });
   if (snapshotResult === "damaged") {
     await markDamage(disk, directory, "snapshot");
-    withStorageErrors(directory, () => setSnapshotAside(options, listSegments(directory)));
+    withStorageErrors(directory, () => moveSnapshotAside(options, listSegments(directory)));
   }
 
   const stored = snapshotResult === "damaged" ? null : snapshotResult;
@@ -87,7 +87,7 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
     const scan = scanSegments(directory, listSegments(directory), firstSequence, { covered });
     return replay(scan, base, digest);
   });
-  if (cut !== null && !cut.torn) {
+  if (cut !== null && !cut.isTorn) {
     await markDamage(disk, directory, `segment ${cut.sequence} at ${cut.at}`);
   }
   return withStorageErrors(directory, () => {
@@ -167,9 +167,9 @@ export function describeDamage(
   cut: Cut | null,
 ): string | null {
   if (isSnapshotDamaged) return `${snapshotPath(directory)} is damaged`;
-  if (cut === null || cut.torn) return null;
+  if (cut === null || cut.isTorn) return null;
   const path = segmentPath(directory, cut.sequence);
-  return `the log breaks off at byte ${cut.at} of ${path} (${cut.fault.reason})`;
+  return `the log is damaged at byte ${cut.at} of ${path} (${cut.fault.reason})`;
 }
 
 /** Removes files left by a process that ended before it could tidy up. */
@@ -183,11 +183,11 @@ function removeLeftovers(directory: string, firstSequence: number): void {
 
 type Item = { readonly entry: StoredEntry; readonly frame: number };
 type Chainable = Pick<Position, "index" | "hash">;
-type ReadEntry<Read extends Chainable> = (
+type ReadEntry<ParsedEntry extends Chainable> = (
   bytes: Uint8Array,
   previous: Hash,
   digest: Digest,
-) => Read | null;
+) => ParsedEntry | null;
 
 /**
  * Chains the remaining entries onto `base`. If that fails, the frame is damaged in spite of its
@@ -202,22 +202,22 @@ function replay(
 }
 
 /** Like `replay`, for entries in another format. */
-export function replayWith<Read extends Chainable>(
-  read: ReadEntry<Read>,
+export function replayWith<ParsedEntry extends Chainable>(
+  read: ReadEntry<ParsedEntry>,
   scan: Scan,
   base: Chainable,
   digest: Digest,
-): Scan & { readonly entries: readonly Read[] } {
+): Scan & { readonly entries: readonly ParsedEntry[] } {
   let { frames, cut } = scan;
   for (;;) {
     const { items, gap } = collectItems(frames, base.index);
-    const { entries, broken } = chainEntries(read, items, base, digest);
+    const { entries, badFrame: broken } = chainEntries(read, items, base, digest);
     const badFrame = broken ?? gap;
     const frame = badFrame === null ? undefined : frames[badFrame.frame];
     if (badFrame === null || frame === undefined) return { frames, entries, cut };
     frames = frames.slice(0, badFrame.frame);
-    const { sequence, at } = frame;
-    cut = { sequence, at, torn: false, fault: { reason: badFrame.reason } };
+    const { sequence, at: offset } = frame;
+    cut = { sequence, at: offset, isTorn: false, fault: { reason: badFrame.reason } };
   }
 }
 
@@ -242,39 +242,42 @@ function collectItems(
   return { items, gap: null };
 }
 
-function chainEntries<Read extends Chainable>(
-  read: ReadEntry<Read>,
+function chainEntries<ParsedEntry extends Chainable>(
+  read: ReadEntry<ParsedEntry>,
   items: readonly Item[],
   base: Chainable,
   digest: Digest,
-): { entries: Read[]; broken: BadFrame | null } {
-  const entries: Read[] = [];
+): { entries: ParsedEntry[]; badFrame: BadFrame | null } {
+  const entries: ParsedEntry[] = [];
   let previous = base.hash;
   for (const { entry: stored, frame } of items) {
     const entry = read(stored.bytes, previous, digest);
     const index = base.index + entries.length + 1;
     if (entry === null || entry.index !== index) {
-      return { entries, broken: { frame, reason: `no entry ${index} where it should be` } };
+      return {
+        entries,
+        badFrame: { frame, reason: `entry ${index} is not at its expected position` },
+      };
     }
     const expected = Buffer.from(stored.hash).toString("hex");
     if (entry.hash !== expected) {
       const reason = `entry ${index} does not chain: hash ${entry.hash}, expected ${expected}`;
-      return { entries, broken: { frame, reason } };
+      return { entries, badFrame: { frame, reason } };
     }
     entries.push(entry);
     previous = entry.hash;
   }
-  return { entries, broken: null };
+  return { entries, badFrame: null };
 }
 
 /** @returns false when there was no space for a copy, so that the segment must stay unchanged */
 function moveDamageAside(
-  { sequence, at, torn, fault }: Cut,
+  { sequence, at: offset, isTorn: torn, fault }: Cut,
   sequences: readonly number[],
   { directory, log, count }: RecoveryOptions,
 ): boolean {
   const path = segmentPath(directory, sequence);
-  const logFields = { file: path, offset: at, ...fault };
+  const logFields = { file: path, offset, ...fault };
   if (torn) {
     log.warn(
       logFields,
@@ -282,7 +285,7 @@ function moveDamageAside(
     );
     return true;
   }
-  const movedFrom = at <= segmentHeaderBytes ? sequence : sequence + 1;
+  const movedFrom = offset <= segmentHeaderBytes ? sequence : sequence + 1;
   const isCopied = movedFrom === sequence || copyAside(path, log);
   for (const laterSequence of sequences) {
     if (laterSequence >= movedFrom) moveAside(segmentPath(directory, laterSequence));
@@ -295,7 +298,7 @@ function moveDamageAside(
   return isCopied;
 }
 
-function setSnapshotAside(
+function moveSnapshotAside(
   { directory, log, count }: RecoveryOptions,
   sequences: readonly number[],
 ): void {

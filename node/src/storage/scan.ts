@@ -33,17 +33,17 @@ export type Cut = {
   readonly sequence: number;
   readonly at: number;
   /** This looks like a write that was cut short: see tornWrite.ts. */
-  readonly torn: boolean;
+  readonly isTorn: boolean;
   readonly fault: FrameFault;
 };
 
 export type Scan = { readonly frames: readonly ScannedFrame[]; readonly cut: Cut | null };
 
 /** Lets a scan skip damage to entries that the snapshot has replaced. */
-export type Covered = {
+export type SnapshotCoverage = {
   /** The snapshot's index. */
   readonly index: number;
-  readonly onSkipped?: (path: string, at: number) => void;
+  readonly onSkipped?: (path: string, offset: number) => void;
 };
 
 export function segmentPath(directory: string, sequence: number): string {
@@ -86,12 +86,15 @@ export function scanSegments(
   directory: string,
   sequences: readonly number[],
   firstSequence: number,
-  { version = formatVersion, covered }: { readonly version?: number; readonly covered?: Covered },
+  {
+    version = formatVersion,
+    covered,
+  }: { readonly version?: number; readonly covered?: SnapshotCoverage },
 ): Scan {
   const frames: ScannedFrame[] = [];
   for (const [position, sequence] of sequences.entries()) {
-    const cut = (fault: FrameFault, offset = 0, torn = false): Scan => {
-      return { frames, cut: { sequence, at: offset, torn, fault } };
+    const cut = (fault: FrameFault, offset = 0, isTorn = false): Scan => {
+      return { frames, cut: { sequence, at: offset, isTorn, fault } };
     };
     const expected = firstSequence + position;
     if (sequence !== expected) return cut({ reason: `segment ${expected} is missing before it` });
@@ -109,11 +112,11 @@ export function scanSegments(
     // segment would overflow the stack.
     for (const frame of scanned.frames) frames.push(frame);
     if (scanned.fault !== null) {
-      const torn = next === undefined && mayBeTorn(bytes, scanned.end, header.marker);
-      return cut(scanned.fault, scanned.end, torn);
+      const isTorn = next === undefined && mayBeTorn(bytes, scanned.end, header.marker);
+      return cut(scanned.fault, scanned.end, isTorn);
     }
     if (end !== undefined && scanned.end < end) {
-      return cut({ reason: `frames should reach to ${end}` }, scanned.end);
+      return cut({ reason: `frames should end at byte ${end}` }, scanned.end);
     }
   }
   return { frames, cut: null };
@@ -147,7 +150,7 @@ function scanFrames(
   for (const span of spans) {
     const runs = readRuns(usedBytes.subarray(span.at, span.end));
     if (runs === null) {
-      const fault = { reason: "the frame holds no runs of entries" };
+      const fault = { reason: "the frame does not contain valid runs of entries" };
       return { frames, skipped, end: span.at, fault };
     }
     frames.push({ sequence, ...span, runs });

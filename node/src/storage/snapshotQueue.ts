@@ -31,7 +31,7 @@ type QueuedSnapshot = {
 
 /** @param attempt tries once to write a snapshot */
 export function createSnapshotQueue(
-  persistence: WriteRetrier,
+  retrier: WriteRetrier,
   attempt: (write: SnapshotWrite) => Promise<void>,
 ): SnapshotQueue {
   let waiting: QueuedSnapshot | null = null;
@@ -52,7 +52,7 @@ export function createSnapshotQueue(
 
   async function drainQueue(): Promise<void> {
     while (waiting !== null && pauses === 0) {
-      await persistence.retry(attemptNewest).then(
+      await retrier.retry(attemptNewest).then(
         () => current?.resolve(),
         (error: unknown) => current?.reject(error),
       );

@@ -42,7 +42,7 @@ export function withTokenNameFile(
       await writeFile(`${path}.new`, text);
       await rename(`${path}.new`, path);
     } catch (error) {
-      log.debug({ path, reason: String(error) }, "the names of tokens could not be saved");
+      log.debug({ path, reason: String(error) }, "could not save the token names");
     }
   }
 

@@ -29,7 +29,7 @@ export function createWriteRetrier(directory: string, log: Log): WriteRetrier {
   const failing = new Map<object, string>();
 
   function onFailure(attempt: object, error: NodeJS.ErrnoException): void {
-    if (failing.size === 0) log.error({ directory, error }, "the disk refuses writes: retrying");
+    if (failing.size === 0) log.error({ directory, error }, "disk writes are failing: retrying");
     failing.set(attempt, `cannot write to ${error.path ?? directory}: ${error.message}`);
   }
 

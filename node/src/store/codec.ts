@@ -16,7 +16,7 @@ export type Reader = { readonly bytes: Uint8Array; at: number; failed: boolean }
 /** Native functions for long strings. They give the same result as a loop, but many times faster. */
 export type TextCodec = {
   readonly read: (bytes: Uint8Array, start: number, end: number) => string;
-  readonly write: (bytes: Uint8Array, at: number, text: string) => void;
+  readonly write: (bytes: Uint8Array, offset: number, text: string) => void;
 };
 
 let nativeCodec: TextCodec | null = null;
@@ -46,7 +46,7 @@ const reusedBytesMax = 1_048_576;
 /** A globally shared writer, for bytes that are hashed immediately. */
 export const scratchWriter = reusedWriter();
 
-export function written(output: Writer): Uint8Array {
+export function copyWritten(output: Writer): Uint8Array {
   return output.bytes.slice(0, output.length);
 }
 

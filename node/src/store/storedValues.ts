@@ -62,7 +62,7 @@ export class StoredVersion implements Version, ValueLocation {
   readonly valueBytes: number;
   readonly valueHash: Bytes;
   /** The value's position in the cache. Only the reader uses this. */
-  cachedAt = notCached;
+  cachePosition = notCached;
 
   constructor(fields: Omit<Version, "value" | "salt">, location: ValueLocation) {
     this.key = fields.key;
@@ -160,11 +160,11 @@ export function* visitLoaded(
 }
 
 /** Splits versions into batches whose values take about `bytesMax` on the disk. */
-export function splitIntoBatches<Each extends Version>(
-  versions: readonly Each[],
+export function splitIntoBatches<Item extends Version>(
+  versions: readonly Item[],
   bytesMax: number,
-): Each[][] {
-  const batches: Each[][] = [];
+): Item[][] {
+  const batches: Item[][] = [];
   let bytes = bytesMax;
   for (const version of versions) {
     if (bytes >= bytesMax) {

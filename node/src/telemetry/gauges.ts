@@ -67,11 +67,11 @@ function registerStoreGauges({ gauge }: Metrics, nodeState: NodeState): void {
   );
   gauge("etcd_server_quota_backend_bytes", () => size()?.quotaBytes ?? null);
   gauge("etcd_mvcc_db_total_size_in_bytes", () => size()?.all ?? null);
-  gauge("etcd_mvcc_db_total_size_in_use_in_bytes", () => size()?.held ?? null);
+  gauge("etcd_mvcc_db_total_size_in_use_in_bytes", () => size()?.liveBytes ?? null);
   gauge("etcd_debugging_mvcc_db_total_size_in_bytes", () => size()?.all ?? null);
-  gauge("store_memory_bytes", () => size()?.memory.held ?? null);
+  gauge("store_memory_bytes", () => size()?.memory.liveBytes ?? null);
   gauge("store_memory_quota_bytes", () => size()?.memory.quotaBytes ?? null);
-  gauge("store_disk_bytes", () => size()?.disk.held ?? null);
+  gauge("store_disk_bytes", () => size()?.disk.liveBytes ?? null);
   gauge("store_disk_quota_bytes", () => size()?.disk.quotaBytes ?? null);
   gauge("version", () => nodeState.member?.replicated.read(readClusterVersion) ?? null);
   gauge("store_full", () => (nodeState.member === null ? null : Number(size()?.isFull)));

@@ -18,37 +18,37 @@ import { type AdapterOptions, command } from "./cli.ts";
 export async function main(args: readonly string[]): Promise<Result> {
   const options = command().parse(args, { from: "user" }).opts<AdapterOptions>();
   const { close, ...document } = await openAdapter(options, printLine);
-  const text = `${document.url} signs as ${document.address}, until Ctrl-C.`;
+  const text = `${document.url} signs as ${document.address}. Press Ctrl-C to stop.`;
   return { exitCode: exitCodes.done, document, text, rest: stopRequested().then(close) };
 }
 
-export async function openAdapter(options: AdapterOptions, say: (sentence: string) => void) {
+export async function openAdapter(options: AdapterOptions, log: (sentence: string) => void) {
   const jobContext = await openJobs(options);
   const [stopping, ending] = [new AbortController(), new AbortController()];
   const account = withBudget(jobContext.account, options.budget ?? 0n, stopping.signal);
-  const parts = { ...jobContext, account };
-  const payments = createPayments(account, say);
-  const leases = createLeaseRenewer(parts.market, say, ending.signal);
+  const budgetedContext = { ...jobContext, account };
+  const payments = createPayments(account, log);
+  const leases = createLeaseRenewer(budgetedContext.market, log, ending.signal);
   const server = createServer({
     ...options,
     members: await findMembers(options),
-    address: parts.market.address,
+    address: budgetedContext.market.address,
     writes: createWriteHandlers({
-      jobContext: parts,
+      jobContext: budgetedContext,
       program: options,
       leases,
       payments,
-      log: say,
+      log,
     }),
     onPoll: leases.showPresence,
     stopSignal: ending.signal,
   });
-  await reportHalfPostedJobs(parts.market, say);
+  await reportHalfPostedJobs(budgetedContext.market, log);
   await listen(server, options.port);
-  const settling = settleEarnings({ ...parts, say }, ending.signal);
+  const settling = settleEarnings({ ...budgetedContext, say: log }, ending.signal);
   return {
     url: `http://${host}:${options.port}`,
-    address: parts.market.address,
+    address: budgetedContext.market.address,
     async close(): Promise<void> {
       stopping.abort();
       await payments.finish();

@@ -118,13 +118,13 @@ export function command(): Command {
 function parseWorkload(name: string): Workload {
   const workload = workloads.find((each) => each === name);
   if (workload !== undefined) return workload;
-  throw new InvalidArgumentError(`Expected some of ${workloads.join(", ")}.`);
+  throw new InvalidArgumentError(`Expected one or more of ${workloads.join(", ")}.`);
 }
 
 function parsePart(name: string): Part {
   const part = parts.find((each) => each === name);
   if (part !== undefined) return part;
-  throw new InvalidArgumentError(`Expected some of ${parts.join(", ")}.`);
+  throw new InvalidArgumentError(`Expected one or more of ${parts.join(", ")}.`);
 }
 
 function parseSizeFactor(text: string): number {

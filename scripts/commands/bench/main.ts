@@ -61,7 +61,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     if (etcd !== null) printError(describeEtcdVersion(etcd.version));
     const setup = { options, etcd, dataDir };
     // This mode starts many clusters, and stops each one itself.
-    if (options.scale !== null) return await scale(setup, options.scale, interrupted);
+    if (options.scale !== null) return await runScaleTests(setup, options.scale, interrupted);
     return await Promise.race([run(setup, systems), rejectOnAbort(interrupted)]);
   } finally {
     await Promise.all(systems.map((subject) => subject.stop()));
@@ -70,10 +70,10 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** @returns the path of the etcd program to compare with, or null if there is no comparison */
-function findEtcdProgram({ vsEtcd, scale }: BenchOptions): string | null {
+function findEtcdProgram({ vsEtcd, scale: runScaleTests }: BenchOptions): string | null {
   const { PATH: path } = process.env;
   if (vsEtcd) return findEtcd(path);
-  return scale === null ? null : findEtcdOnPath(path);
+  return runScaleTests === null ? null : findEtcdOnPath(path);
 }
 
 /** @param systems collects the started clusters, which the caller must stop */
@@ -92,8 +92,8 @@ async function run(setup: BenchSetup, systems: BenchSystem[]): Promise<Result> {
   return saveResults(figures, setup, formatReport(figures));
 }
 
-async function withToken(subject: BenchSystem): Promise<BenchSystem> {
-  return { ...subject, token: await enablePermissions(subject.urls[0] ?? "") };
+async function withToken(system: BenchSystem): Promise<BenchSystem> {
+  return { ...system, token: await enablePermissions(system.urls[0] ?? "") };
 }
 
 async function measureAll(
@@ -142,23 +142,23 @@ async function measureFailovers(
   count: number,
 ): Promise<readonly Failovers[]> {
   const failovers: Failovers[] = [];
-  for (const subject of systems) {
+  for (const system of systems) {
     const milliseconds: number[] = [];
     for (let each = 0; each < count; each++) {
-      milliseconds.push((await measureRecovery(subject, kill)).unavailableMs);
+      milliseconds.push((await measureRecovery(system, kill)).unavailableMs);
     }
     const formattedTimes = milliseconds.map((each) => each.toFixed(0)).join(", ");
-    if (count > 0) printError(`${subject.name}, failover: ${formattedTimes} ms`);
-    failovers.push({ subject: subject.name, milliseconds });
+    if (count > 0) printError(`${system.name}, failover: ${formattedTimes} ms`);
+    failovers.push({ subject: system.name, milliseconds });
   }
   return failovers;
 }
 
-async function runOverload(subject: BenchSystem | undefined, setup: BenchSetup): Promise<Result> {
+async function runOverload(system: BenchSystem | undefined, setup: BenchSetup): Promise<Result> {
   const { seconds, warmUp, overload: times } = setup.options;
-  if (subject === undefined || times === null) throw new Error("there is nothing to overload");
+  if (system === undefined || times === null) throw new Error("there is nothing to overload");
   await delay(settleMs);
-  const figures = await measureOverload(subject, { seconds, warmUp, times });
+  const figures = await measureOverload(system, { seconds, warmUp, times });
   return saveResults({ overload: figures }, setup, formatOverload(figures));
 }
 
@@ -173,7 +173,7 @@ async function runRecovery(
   return saveResults({ recovery: figures }, setup, formatRecovery(figures));
 }
 
-async function scale(
+async function runScaleTests(
   setup: BenchSetup,
   parts: readonly Part[],
   signal: AbortSignal,

@@ -35,7 +35,7 @@ export function formatReport({ measurements, failovers, members }: Figures): str
     "failover: kill -9 of the leader to the next acknowledged write, ms",
     ...columns([["subject", "median", "worst", "all"], ...failovers.map(toFailoverRow)]),
     "",
-    "members: processor time of a core while idle, resident memory in MiB",
+    "members: CPU usage while idle, in percent of one core, resident memory in MiB",
     ...columns([
       ["subject", "member", "idle CPU %", "idle", "loaded"],
       ...members.map((row) => [
@@ -85,7 +85,7 @@ function formatComparison(measurements: readonly Measurement[]): readonly string
     ];
   });
   if (rows.length === 0) return [];
-  const title = `${ours[0]?.subject} relative to the other`;
+  const title = `${ours[0]?.subject} relative to the other system`;
   return ["", title, ...columns([["", "conn.", "req/s", "p50", "p99", "CPU"], ...rows])];
 }
 

@@ -101,7 +101,9 @@ function parseFaults(text: string): readonly Fault[] {
     const fault = allFaults.find((each) => each.name === name.trim());
     if (fault !== undefined) return fault;
     const names = allFaults.map((each) => each.name).join(", ");
-    throw new InvalidArgumentError(`There is no fault "${name}"; expected some of ${names}.`);
+    throw new InvalidArgumentError(
+      `There is no fault "${name}"; expected one or more of ${names}.`,
+    );
   });
 }
 
@@ -110,7 +112,7 @@ function formatFaultList(): string {
     .map(({ name, about, beyond, needs }) => {
       const remark = beyond === true ? " (beyond the fault model)" : "";
       const limit = needs.some((capability) => unsupportedInContainers.has(capability))
-        ? " (not --docker)"
+        ? " (not with --docker)"
         : "";
       return `  ${name.padEnd(16)} ${about}${remark}${limit}`;
     })

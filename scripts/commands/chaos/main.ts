@@ -42,7 +42,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   );
   if (supported.length === 0) {
     const names = options.faults.map(({ name }) => name).join(", ");
-    throw new UsageError(`none of ${names} is possible: ${[...lacks.values()].join("; ")}`);
+    throw new UsageError(
+      `none of these faults is supported (${names}): ${[...lacks.values()].join("; ")}`,
+    );
   }
   const schedule = drawSchedule({
     seed,
@@ -74,7 +76,7 @@ async function runSchedule(
   const interrupt = createInterruptSignal();
   const notes: string[] = [];
   const progressLine = createProgressLine(humanStream());
-  const subject = await selectBackend(options).start(
+  const testCluster = await selectBackend(options).start(
     {
       dataDir: folder,
       nodeCount,
@@ -86,10 +88,10 @@ async function runSchedule(
   );
   let keepDisks = options.keepDisks;
   try {
-    for (const [capability, reason] of subject.unsupported)
-      printLine(`no faults of ${capability}: ${reason}`);
+    for (const [capability, reason] of testCluster.unsupported)
+      printLine(`skipping faults that need ${capability}: ${reason}`);
     const runResult = await run({
-      subject,
+      subject: testCluster,
       schedule,
       seed,
       clientCount: clients,
@@ -100,16 +102,16 @@ async function runSchedule(
     });
     progressLine.clear();
     const judgement = judge(runResult.evidence);
-    const report = { ...runResult, judgement, seed, nodes: subject.nodes, notes, schedule };
+    const report = { ...runResult, judgement, seed, nodes: testCluster.nodes, notes, schedule };
     const document = { folder, ...writeReport(folder, report) };
     const verdict = decideVerdict(judgement);
     keepDisks ||= verdict !== "passed";
     const exitCode = exitCodeByVerdict[verdict];
-    const text = `${formatSummary(report, humanStream().columns ?? 100)}\nkept in ${folder}`;
+    const text = `${formatSummary(report, humanStream().columns ?? 100)}\nresults saved in ${folder}`;
     return { exitCode, document, text };
   } finally {
     progressLine.clear();
-    await subject.stop(keepDisks);
+    await testCluster.stop(keepDisks);
     closeConnections();
   }
 }

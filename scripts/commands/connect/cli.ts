@@ -76,8 +76,8 @@ function rejectMixedOptions(connect: Command, isOwn: boolean): void {
   if (misplacedArgument === undefined) return;
   connect.error(
     isOwn
-      ? `error: --own forwards to the node on this machine, and verifies nothing: expected it without ${misplacedArgument}`
-      : `error: ${misplacedArgument} is for a member's own CVM: expected --own as well`,
+      ? `error: --own forwards to the local node without verification, so it cannot be used with ${misplacedArgument}`
+      : `error: ${misplacedArgument} requires --own, which is for use inside a member's CVM`,
   );
 }
 

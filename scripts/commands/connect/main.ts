@@ -18,9 +18,11 @@ export async function main(args: readonly string[]): Promise<Result> {
   // member's CVM.
   if (own === null) {
     const { connectToVerified } = await import("../../operations/connect/verified.ts");
-    return buildResult(`${await connectToVerified(options)}\n${url} leads to them, until Ctrl-C.`);
+    return buildResult(
+      `${await connectToVerified(options)}\n${url} forwards to these members. Press Ctrl-C to stop.`,
+    );
   }
   const { connectToOwn } = await import("../../operations/connect/ownNode.ts");
   await connectToOwn(port, own);
-  return buildResult(`${url} leads to the node at port ${own.nodePort}.`);
+  return buildResult(`${url} forwards to the node at port ${own.nodePort}.`);
 }

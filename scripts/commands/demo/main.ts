@@ -40,7 +40,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   log("starting a three-node cluster on a local chain");
   const cluster = await startCluster({ dataDir, nodeCount, basePort });
   try {
-    const document = await runScenario(cluster, { folder, image, tell: log });
+    const document = await runScenario(cluster, { folder, image, log });
     return {
       exitCode: exitCodes.done,
       document,
@@ -55,12 +55,12 @@ export async function main(args: readonly string[]): Promise<Result> {
 type ScenarioOptions = {
   readonly folder: string;
   readonly image: string | undefined;
-  readonly tell: (sentence: string) => void;
+  readonly log: (sentence: string) => void;
 };
 
 async function runScenario(
   cluster: Cluster,
-  { folder, image, tell: log }: ScenarioOptions,
+  { folder, image, log }: ScenarioOptions,
 ): Promise<object> {
   const { rpcUrl, nodes } = cluster;
   const clusterOptions = { cluster: nodes.map(({ url }) => url), rpc: rpcUrl, dataDir: folder };
@@ -124,7 +124,9 @@ async function runScenario(
     await creator.content.fetch(result[0], AbortSignal.timeout(requestTimeoutMs)),
   ).toString("utf8");
   if (Number(reportedCount) !== expectedWordCount)
-    throw new Error(`expected ${expectedWordCount} words, the worker says ${reportedCount}`);
+    throw new Error(
+      `expected ${expectedWordCount} words, but the worker reported ${reportedCount}`,
+    );
   await creator.market.signedCall("POST /api/v1/jobs/:id/confirm", { quality: 100 }, { id });
   log(`${id}: its creator confirms that the book has ${expectedWordCount} words`);
   await killLeader(cluster, log);
@@ -135,14 +137,14 @@ async function runScenario(
   ).balance();
   if (balanceAfter - balanceBefore !== reward)
     throw new Error(`the worker got ${balanceAfter - balanceBefore} wei, not ${reward}`);
-  log(`the contract has paid ${Value.formatEther(reward)} ether to ${paid}, to the wei`);
+  log(`the contract has paid ${Value.formatEther(reward)} ether to ${paid}, exactly the reward`);
   return { id, worker: paid, reward: reward.toString(), result };
 }
 
-async function killLeader(cluster: Cluster, log: ScenarioOptions["tell"]): Promise<void> {
+async function killLeader(cluster: Cluster, log: ScenarioOptions["log"]): Promise<void> {
   const position = await findLeader(cluster);
   await cluster.kill(position, "SIGKILL");
-  log(`${cluster.nodes[position]?.name} led, and is killed`);
+  log(`${cluster.nodes[position]?.name} was the leader, and has been killed`);
   await cluster.restart(position);
   await cluster.waitUntilServing(serveTimeoutMs);
 }

@@ -83,7 +83,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   });
   const { owner } = chainState.membership;
   if (options.owner !== undefined && options.owner !== owner) {
-    throw new UsageError(`the contract is there already, and its owner is ${owner}, not --owner`);
+    throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
   }
   const { steps, refusals, later, ...planned } = planDeployment(desiredState, chainState);
   const unreachableMembers = Object.keys(deployment.instances).map(
@@ -104,7 +104,9 @@ async function deploy(options: DeployOptions): Promise<Result> {
     };
   }
   if (devices === "any" && options.device.length > 0) {
-    printLine("Each --device is allowed already, as any is; --no-any-device allows no others.");
+    printLine(
+      "--device has no effect while any device is allowed. Add --no-any-device to allow only the listed devices.",
+    );
   }
   const exitCode = problems.length === 0 ? exitCodes.done : exitCodes.notDone;
   const founderSigns = await findFounderSigner(rpc, deployment.founder, {
@@ -146,7 +148,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   // it.
   if (contractExists) await writeDeployment(dir, { ...deployment, creation: undefined });
   const rethrowAfterSending = (error: unknown): never => {
-    const summary = `${sendableSteps.length} transactions for ${contract} are mined, and then: ${describeError(error)}`;
+    const summary = `${sendableSteps.length} transactions for ${contract} were mined before this error: ${describeError(error)}`;
     throw new Error(`${summary}; run the same command to continue; it sends nothing twice`, {
       cause: error,
     });
@@ -182,14 +184,16 @@ async function waitUntilFinal(
   if (view === viewBefore) {
     const finalizedView = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
       printLine(
-        `${rpc.name} cannot tell whether earlier changes are final: ${describeError(error)}`,
+        `${rpc.name} cannot report whether earlier changes are final: ${describeError(error)}`,
       );
     });
     if (finalizedView === view) return true;
   }
-  printLine("All is sent. Ctrl-C does no harm now, and --no-wait skips what follows.");
+  printLine(
+    "All transactions are sent. Waiting for finality: it is safe to press Ctrl-C, and --no-wait skips this step.",
+  );
   const problem = await awaitFinality(rpc, app, { log: printLine });
-  if (problem !== null) printError(`error: ${problem}; \`doctor --wait\` waits on`);
+  if (problem !== null) printError(`error: ${problem}; run \`doctor --wait\` to keep waiting`);
   return problem === null;
 }
 
@@ -208,7 +212,7 @@ async function findFounderSigner(
 
 async function saveDeployment(
   dir: string,
-  { deployment, appCompose, before }: ResolvedOptions,
+  { deployment, appCompose, previousDeployment: before }: ResolvedOptions,
 ): Promise<void> {
   await writeDeployment(dir, deployment);
   await writeFiles(dir, deployment, appCompose, before);
@@ -226,7 +230,7 @@ function defaultFunds(values: ClusterValues, gasPrice: bigint): bigint {
   if (requiredFunds <= fundsMax) return requiredFunds;
   const [capped, wanted] = [formatEther(fundsMax), formatEther(requiredFunds)];
   printError(
-    `warning: wallets get ${capped}; ${fundedDays} days take ${wanted}: set the amount with --fund`,
+    `warning: wallets get ${capped}; ${fundedDays} days require ${wanted}: set the amount with --fund`,
   );
   return fundsMax;
 }

@@ -24,7 +24,7 @@ export type ResolvedOptions = {
   /** Whether the contract exists already. */
   readonly isDeployed: boolean;
   /** The deployment that was saved in the folder before this run, or null if there was none. */
-  readonly before: Deployment | null;
+  readonly previousDeployment: Deployment | null;
   /** Why a member's wallet could not be fetched, by member name. */
   readonly unknown: Readonly<Record<string, string>>;
 };
@@ -59,7 +59,7 @@ export async function resolveOptions(
     instances: Object.fromEntries(unreachable),
     composeHashes: union(chosenDeployment.composeHashes, [appCompose.hash, ...composeHash]),
   };
-  return { deployment, appCompose, isDeployed, before, unknown };
+  return { deployment, appCompose, isDeployed, previousDeployment: before, unknown };
 }
 
 type ContractLocation = Pick<ResolvedOptions, "isDeployed"> &
@@ -83,13 +83,13 @@ async function locateContract(
   }
   if (contract !== null && creation === undefined) {
     throw new Error(
-      `${rpc.name} shows no contract at ${contract}, where it was: is it still syncing?`,
+      `${rpc.name} shows no contract at ${contract}, where it was deployed: is it still syncing?`,
     );
   }
   const owner = options.owner ?? creation?.owner ?? payer;
   if (owner === null) {
     throw new UsageError(
-      "there is no membership contract yet, and it needs an owner: expected --owner, or who signs: " +
+      "there is no membership contract yet, and it needs an owner: expected --owner, or a signer: " +
         "--account, --keystore, --ledger, --trezor or --unlocked",
     );
   }

@@ -37,9 +37,9 @@ export type Task =
       readonly force?: boolean;
     } & WithTimeout)
   | ({ readonly kind: "scale"; readonly replicas: number } & WithTimeout)
-  | { readonly kind: "plan" | "diff"; readonly image?: string; readonly given: SpecOptions }
+  | { readonly kind: "plan" | "diff"; readonly image?: string; readonly specOptions: SpecOptions }
   | { readonly kind: "book"; readonly owner?: string; readonly key: string }
-  | ({ readonly kind: "evidence"; readonly standards: AttestationPolicy } & Named);
+  | ({ readonly kind: "evidence"; readonly policy: AttestationPolicy } & Named);
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseDeploymentOptions(
@@ -104,7 +104,7 @@ function addReadCommands(deployment: Command, onTask: OnTask): void {
       .action(() => onTask({ kind }));
   addListCommand("list", "list deployments and their health");
   addListCommand("members", "list members with their free capacity and their containers");
-  addListCommand("volumes", "list volumes, also those of removed deployments");
+  addListCommand("volumes", "list volumes, including those of removed deployments");
   const addReadCommand = (kind: "show" | "events" | "versions" | "stats", description: string) =>
     addNamedCommand(deployment, kind, description).action((name: string) => onTask({ kind, name }));
   addReadCommand("show", "show the replicas, where they run, and their state");
@@ -166,7 +166,7 @@ function addWriteCommands(deployment: Command, onTask: OnTask): void {
     addSpecOptions(deployment.command(kind))
       .description(description)
       .action((image: string | undefined, options: SpecOptions) =>
-        onTask({ kind, given: options, ...(image !== undefined && { image }) }),
+        onTask({ kind, specOptions: options, ...(image !== undefined && { image }) }),
       );
   addDryRunCommand("diff", "show which settings `run` with the same options would change");
   addDryRunCommand("plan", "show what `run` with the same options would start and stop");
@@ -188,7 +188,7 @@ export function command(onTask: OnTask = () => undefined): Command {
   withAttestationOptions(
     addNamedCommand(deployment, "evidence", "compare what the members run with the specification"),
   ).action((name: string, options: AttestationOptions) =>
-    onTask({ kind: "evidence", name, standards: toMilliseconds(options) }),
+    onTask({ kind: "evidence", name, policy: toMilliseconds(options) }),
   );
   deployment
     .command("book")

@@ -71,9 +71,9 @@ export async function deployImage(args: readonly string[]): Promise<Result> {
     contract,
     dataDir,
     compose,
-    ...given
+    ...specOptions
   } = options;
-  const deployments = await parseDeploymentRequests(image, given);
+  const deployments = await parseDeploymentRequests(image, specOptions);
   const cluster = await openCluster(options);
   return {
     exitCode: exitCodes.done,
@@ -111,7 +111,7 @@ async function deploy(
     outputs.push(output);
     if (output.exitCode === undefined) continue;
     const skippedNames = deployments.slice(outputs.length).map((each) => each.name);
-    if (skippedNames.length > 0) printError(`Left as they were: ${skippedNames.join(", ")}.`);
+    if (skippedNames.length > 0) printError(`Not updated: ${skippedNames.join(", ")}.`);
     return { ...output, text: mergeOutputs(deployments, outputs).text ?? "" };
   }
   return mergeOutputs(deployments, outputs);
@@ -130,10 +130,10 @@ function mergeOutputs(
   };
 }
 
-async function dryRun(cluster: Cluster, task: Extract<Task, { given: unknown }>) {
+async function dryRun(cluster: Cluster, task: Extract<Task, { kind: "plan" | "diff" }>) {
   const requests = await buildRequests(
     cluster,
-    await parseDeploymentRequests(task.image, task.given),
+    await parseDeploymentRequests(task.image, task.specOptions),
   );
   const outputs: CommandOutput[] = [];
   for (const { name, whole: body, kept, changes } of requests) {
@@ -187,7 +187,7 @@ async function requireDeployment({ call }: Cluster, name: string): Promise<void>
 }
 
 function reportKeptSettings(name: string, kept: readonly string[]): void {
-  if (kept.length > 0) printError(`${name} is there already, and keeps its ${kept.join(", ")}.`);
+  if (kept.length > 0) printError(`${name} already exists, and keeps its ${kept.join(", ")}.`);
 }
 
 /** Rethrows a refusal with only its human-readable detail. */
@@ -269,7 +269,7 @@ async function waitForDeployment(
 async function showEvidence(
   cluster: Cluster,
   clusterOptions: OpenClusterOptions,
-  { name, standards }: Extract<Task, { kind: "evidence" }>,
+  { name, policy: standards }: Extract<Task, { kind: "evidence" }>,
 ): Promise<CommandOutput> {
   const { rpc, contract, dataDir, compose } = clusterOptions;
   const members = namedMembers(clusterOptions);
@@ -286,11 +286,12 @@ async function showEvidence(
   const composeTarget = await findComposeTarget(options);
   const location = await resolveVerifyTarget(options, composeTarget);
   if (!location.pinned) {
-    const advice = `expected --contract; the node names ${location.contract}, as whoever is in between can`;
+    const advice = `expected --contract; the node reports ${location.contract}, but a man in the middle could forge that`;
     throw new UsageError(advice);
   }
   const [chain] = location.endpoints;
-  if (chain === undefined) throw new UsageError("expected --rpc, where the contract is");
+  if (chain === undefined)
+    throw new UsageError("expected --rpc, the RPC URL of the contract's chain");
   const [policy, roster] = await Promise.all([
     loadAttestationPolicy(options, location, loadTrust(options, composeTarget)),
     readRoster(chain, location.contract),
@@ -299,8 +300,8 @@ async function showEvidence(
   const steps = await verifyDeployment(cluster, name, { ...policy, roster, names });
   const holds = steps.every(({ result }) => result !== "failed");
   const verdict = holds
-    ? `As many containers of ${name} run as are wanted, with the image and the settings that are wanted.`
-    : `${name} is not shown to run as wanted.`;
+    ? `${name} matches its specification: the number of containers, the image and the settings.`
+    : `${name} could not be verified against its specification.`;
   return {
     exitCode: holds ? exitCodes.done : exitCodes.notDone,
     document: { holds, steps },

@@ -93,7 +93,7 @@ async function checkDstackCluster(
     catchAsFailure(
       checkContract(rpc, contract, composeHash, deployment),
       "contract",
-      "is it on this chain, and does the endpoint answer?",
+      "is it on this chain, and does the RPC endpoint respond?",
     ),
     ...(app !== null && needsFinality ? [checkFinality(rpc, app)] : []),
     ...(isInCvm
@@ -113,12 +113,12 @@ async function checkDstackCluster(
     catchAsFailure(
       checkPccs(config, timeoutMs),
       "PCCS",
-      "is PCCS_URL right, and the network open?",
+      "check PCCS_URL, and that the network allows access to it",
     ),
     catchAsFailure(
       checkMembers(rpc, { contract, names: deployment?.members ?? {}, anchorEveryMs, timeoutMs }),
       "members",
-      "see the contract's line",
+      "see the result of the contract check",
     ),
   ];
   return (await Promise.all(checks)).flat();

@@ -17,7 +17,7 @@ type OnAction = (action: FaultAction) => void;
 const blocksMax = 200;
 const blockTimeSecondsMax = 3_600;
 
-const nodeFaults: readonly (readonly [act: NodeFault, about: string])[] = [
+const nodeFaultDescriptions: readonly (readonly [act: NodeFault, about: string])[] = [
   ["kill", "kill a node with SIGKILL; it stays down until it is restarted"],
   ["pause", "freeze a node with SIGSTOP"],
   ["resume", "unfreeze a node with SIGCONT (default: all that are paused)"],
@@ -29,7 +29,7 @@ const nodeFaults: readonly (readonly [act: NodeFault, about: string])[] = [
 ];
 
 export function addNodeCommands(command: Command, onAction: OnAction): void {
-  for (const [act, description] of nodeFaults) {
+  for (const [act, description] of nodeFaultDescriptions) {
     const isTargetOptional = act === "resume";
     command
       .command(act)
@@ -115,10 +115,15 @@ function addRpcCommands(
   command
     .command("rpc")
     .description(
-      "make a node's RPC endpoint fail or misbehave like a real provider; `true` restores it",
+      "make a node's RPC endpoint fail or misbehave like a real provider; the behaviour `true` makes it healthy again",
     )
     .argument("<target>", "a node", parseTarget)
-    .addArgument(new Argument("<how>", "the endpoint's behaviour").choices(rpcBehaviours))
+    .addArgument(
+      new Argument(
+        "<how>",
+        "the endpoint's behaviour; true means healthy, and away means unreachable",
+      ).choices(rpcBehaviours),
+    )
     .action((target: Target, behaviour: (typeof rpcBehaviours)[number]) =>
       inject(target, { kind: "rpc", behaviour }),
     );
@@ -161,7 +166,9 @@ export function addChainCommands(command: Command, onAction: OnAction): void {
   ] as const) {
     chain
       .command(how)
-      .description(`${description}; never blocks that registered members or recorded a cold start`)
+      .description(
+        `${description}; blocks with a member's registration or a cold start are never affected`,
+      )
       .argument("<blocks>", "the number of blocks", (text) => wholeNumber(text, 1, blocksMax))
       .action((blocks: number) => onAction({ kind: "take-back", how, blocks }));
   }

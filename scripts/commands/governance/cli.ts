@@ -17,10 +17,10 @@ import { withCluster } from "../shared/clientOptions.ts";
 export type GovernanceQuery =
   | { readonly kind: "list" }
   /** A proposal's id, or an account. */
-  | { readonly kind: "show"; readonly what: string };
+  | { readonly kind: "show"; readonly idOrAddress: string };
 export type Task =
   | ({ readonly kind: "follow" } & FollowOptions)
-  | { readonly kind: "look"; readonly look: GovernanceQuery; readonly governance?: string }
+  | { readonly kind: "query"; readonly query: GovernanceQuery; readonly governance?: string }
   | { readonly kind: "act"; readonly act: GovernanceAction; readonly signing: SigningOptions };
 
 /** @throws UsageError; HelpWanted for `--help` */
@@ -85,7 +85,7 @@ function addReadCommands(governance: Command, onTask: (task: Task) => void): voi
     .description("show proposals of the last month, parameters and stakes")
     .option(...governanceOption, address)
     .action((options: GovernanceOption) =>
-      onTask({ kind: "look", look: { kind: "list" }, ...options }),
+      onTask({ kind: "query", query: { kind: "list" }, ...options }),
     );
   governance
     .command("show")
@@ -96,8 +96,8 @@ function addReadCommands(governance: Command, onTask: (task: Task) => void): voi
       parseIdOrAddress,
     )
     .option(...governanceOption, address)
-    .action((what: string, options: GovernanceOption) =>
-      onTask({ kind: "look", look: { kind: "show", what }, ...options }),
+    .action((idOrAddress: string, options: GovernanceOption) =>
+      onTask({ kind: "query", query: { kind: "show", idOrAddress }, ...options }),
     );
 }
 
@@ -160,7 +160,7 @@ function addVotingCommands(addCommand: AddCommand, onTask: (task: Task) => void)
   const proposalIdHelp = "a proposal's id, or a unique prefix of it";
   addCommand("vote", "vote on a proposal")
     .argument("<id>", proposalIdHelp, parseProposalId)
-    .argument("<side>", sides.join(", "), side)
+    .argument("<side>", sides.join(", "), parseSide)
     .option("--sign", "only print a signed ballot, which anybody can `cast` and pay for", false)
     .action((id: string, chosen: Side, options: SigningOptions & { readonly sign: boolean }) => {
       const { sign, ...signing } = options;
@@ -193,14 +193,14 @@ function collectParameter(
 function parseProposalId(text: string): string {
   const [, digits = ""] = /^([1-9]\d{0,77})(?:…|\.{3})?$/.exec(text) ?? [];
   if (digits !== "" && BigInt(digits) < 2n ** 256n) return digits;
-  throw new InvalidArgumentError("Expected a proposal's id, in decimal digits, or its beginning.");
+  throw new InvalidArgumentError("Expected a proposal's id, in decimal digits, or a prefix of it.");
 }
 
 function parseIdOrAddress(text: string): string {
   return text.startsWith("0x") ? address(text) : parseProposalId(text);
 }
 
-function side(text: string): Side {
+function parseSide(text: string): Side {
   const chosen = sides.find((candidate) => candidate === text);
   if (chosen !== undefined) return chosen;
   throw new InvalidArgumentError(`Expected one of ${sides.join(", ")}.`);

@@ -8,5 +8,5 @@ import { showGovernance } from "./show.ts";
 export function main(args: readonly string[]): Promise<Result> {
   const { task, ...clusterOptions } = parseGovernanceOptions(args);
   if (task.kind === "follow") return followGovernance(clusterOptions, task);
-  return task.kind === "look" ? showGovernance(clusterOptions, task) : act(clusterOptions, task);
+  return task.kind === "query" ? showGovernance(clusterOptions, task) : act(clusterOptions, task);
 }

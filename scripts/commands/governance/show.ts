@@ -61,7 +61,7 @@ export async function showGovernance(
   if (clusterOptions.rpc === undefined) await mine(rpc);
   const context = { rpc, parts: await readGovernanceAddresses(rpc, address) };
   if (look.kind === "list") return await showOverview(context);
-  const { what } = look;
+  const { idOrAddress: what } = look;
   if (what.startsWith("0x")) return await showAccount(what as Address, context);
   return await showProposal(await findProposalByPrefix(what, context), context);
 }
@@ -87,7 +87,7 @@ async function showOverview(context: GovernanceContext): Promise<Result> {
     ...[`${value}`, `from ${least} to ${most}`],
   ]);
   const text = [
-    rows.length === 0 ? "Nothing was proposed within a month." : "Proposals of the last month:",
+    rows.length === 0 ? "No proposals in the last month." : "Proposals of the last month:",
     ...columns(rows),
     "Parameters:",
     ...columns(parameterRows),

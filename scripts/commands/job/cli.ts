@@ -23,8 +23,8 @@ import type { ScheduleRequest, Series } from "../../operations/jobs/schedule.ts"
 import { withCluster } from "../shared/clientOptions.ts";
 
 export type Task =
-  | { readonly kind: "post"; readonly wanted: JobRequest }
-  | ({ readonly kind: "series"; readonly wanted: JobRequest } & Series)
+  | { readonly kind: "post"; readonly request: JobRequest }
+  | ({ readonly kind: "series"; readonly request: JobRequest } & Series)
   | ({ readonly kind: "schedule" } & ScheduleRequest)
   | { readonly kind: "schedules" }
   | { readonly kind: "unschedule"; readonly name: string }
@@ -196,13 +196,19 @@ function addPostCommand(job: Command, onTask: (task: Task) => void): void {
     .action(({ every, timeZone, times, ...options }: AsOptions<JobRequest> & Partial<Series>) => {
       const wanted = toJobSpec(job, options);
       if (every === undefined && times === undefined && timeZone === undefined) {
-        onTask({ kind: "post", wanted });
+        onTask({ kind: "post", request: wanted });
       } else if (every === undefined || times === undefined) {
         throw job.error(
-          "error: expected --every and --times together; `job schedule` has no end, and pays nothing",
+          "error: expected --every and --times together; for unpaid jobs that repeat indefinitely, use `job schedule`",
         );
       } else {
-        onTask({ kind: "series", wanted, every, times, timeZone: timeZone ?? localTimeZone() });
+        onTask({
+          kind: "series",
+          request: wanted,
+          every,
+          times,
+          timeZone: timeZone ?? localTimeZone(),
+        });
       }
     });
 }

@@ -50,21 +50,23 @@ async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOut
       await readJobFiles(task.work);
       return schedule(await openToSign(options), task);
     case "post": {
-      const { wanted } = task;
+      const { request: wanted } = task;
       await readJobFiles(wanted);
       if (wanted.notBefore !== undefined) requireFilesKept(wanted, wanted.notBefore);
       const posted = await postJob(await openJobs(options), wanted, printLine);
       const waitsFor =
-        wanted.after || wanted.notBefore ? "its turn, and then for a worker" : "a worker";
+        wanted.after || wanted.notBefore
+          ? "its start conditions, and then for a worker"
+          : "a worker";
       const text =
-        `${posted.id} waits for ${waitsFor}. Once its result is there, you can look at it for ${wanted.review} h: ` +
-        "after that it is paid, unless you have disputed it.";
+        `${posted.id} waits for ${waitsFor}. Once the result is submitted, you have ${wanted.review} h to review it: ` +
+        "after that the worker is paid, unless you have disputed the result.";
       return { document: posted, text };
     }
     case "series": {
-      const startTimes = computeStartTimes(task, task.wanted);
-      await readJobFiles(task.wanted);
-      return postSeries(await openJobs(options), task.wanted, startTimes, printLine);
+      const startTimes = computeStartTimes(task, task.request);
+      await readJobFiles(task.request);
+      return postSeries(await openJobs(options), task.request, startTimes, printLine);
     }
     case "confirm":
     case "dispute":
@@ -90,7 +92,7 @@ async function reviewResult(
   await market.signedCall("POST /api/v1/jobs/:id/dispute", { reason: task.reason }, { id });
   return {
     document: { id },
-    text: `${id} is disputed: an arbiter decides. Where none does, its worker and you have half of the reward each.`,
+    text: `${id} is disputed: an arbiter decides. If none does, the reward is split equally between you and the worker.`,
   };
 }
 
@@ -103,15 +105,17 @@ async function runChainTask(context: JobContext, task: ChainTask): Promise<TaskO
     case "settle": {
       const settled = await settleJob(context, task.id);
       const share =
-        settled.outcome === "halved" ? "half of the money, its creator the rest" : "the money";
-      const text = `${task.id} is ${settled.outcome}: ${settled.paid} has ${share}.`;
+        settled.outcome === "halved"
+          ? "half of the funds, and the job's creator the rest"
+          : "the funds";
+      const text = `${task.id} is ${settled.outcome}: ${settled.paid} was paid ${share}.`;
       return { document: settled, text };
     }
     case "reputation": {
       const created = await createReputationBook(context, task.owner);
       const text =
-        `REPUTATION_BOOK=${created.book} has the nodes write there, with REPUTATION_RPC_URLS where chain ` +
-        `${created.chainId} is not their own. They pay with the coins of ${created.writer}.`;
+        `Set REPUTATION_BOOK=${created.book} to make the nodes write to this contract, and REPUTATION_RPC_URLS if chain ` +
+        `${created.chainId} is not their own. They pay for gas from ${created.writer}.`;
       return { document: created, text };
     }
     default:

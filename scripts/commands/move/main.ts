@@ -81,13 +81,13 @@ async function validateClusters(
     );
   }
   if ((await readRecord(old))?.from === clusterId(next)) {
-    throw swappedError(`${old.url} has taken over ${next.url}`);
+    throw swappedError(`${old.url} already holds the data moved from ${next.url}`);
   }
   await requireNewerTarget(old, next, sharesChain);
   const record = await readRecord(next);
   if (record !== null && record.from !== clusterId(old)) {
     throw new UsageError(
-      `${next.url} has taken over ${record.from} already: expected a new cluster in --to`,
+      `${next.url} already holds the data moved from ${record.from}: expected a new cluster in --to`,
     );
   }
   return record;

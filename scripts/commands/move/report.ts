@@ -44,7 +44,7 @@ const uncopiedDataByService: Readonly<Record<string, string>> = {
   content: "Files: download those that you need, and upload them to the new cluster.",
   deployments: "Deployments: deploy them again, with their secret variables.",
   events:
-    "Events of your own contracts: have the new members follow them, from the present block on.",
+    "Events of your own contracts: add them as event sources in the new cluster, starting at the current block.",
 };
 
 export function buildReport(findings: MoveFindings, options: MoveOptions) {
@@ -107,7 +107,7 @@ export function findBlockers(
   }
   if (conflicts.length > 0 && !options.overwrite) {
     blockers.push(
-      `The new cluster has keys that the old one lacks, or with other values or leases: ${formatList(conflicts)}. If no client has written them there, add --overwrite, which deletes or replaces them.`,
+      `The new cluster has keys that the old one lacks, or whose values or leases differ: ${formatList(conflicts)}. If no client has written them there, add --overwrite, which deletes or replaces them.`,
     );
   }
   return blockers;
@@ -155,7 +155,7 @@ function stepsAfterCopy(findings: MoveFindings, options: MoveOptions): readonly 
   }
   if (governance?.isKept && old.owner === governance.timelock && next.owner !== old.owner) {
     steps.push(
-      `Give the new contract to the votes: its owner calls \`transferOwnership(${governance.timelock})\`, then \`governance propose --call ${next.contract} 'acceptOwnership()'\`.`,
+      `Transfer the new contract to the governance timelock: its owner calls \`transferOwnership(${governance.timelock})\`, then \`governance propose --call ${next.contract} 'acceptOwnership()'\`.`,
     );
   }
   return steps;
@@ -170,7 +170,7 @@ function buildNotes(findings: MoveFindings, { despiteUnsettled }: MoveOptions): 
     users.length > 0 &&
       `Passwords are not copied. Run \`etcdctl user passwd\` for each user that had one: ${users.join(", ")}.`,
     namesakes.length > 0 &&
-      `The new cluster had these users already, of its own or from an earlier run. They keep their passwords there, and get the roles of their namesakes: ${formatList(namesakes)}.`,
+      `These users already existed in the new cluster, possibly from an earlier run. They keep their passwords there, and get the roles that they have in the old cluster: ${formatList(namesakes)}.`,
     extraGrants.length > 0 &&
       `A move revokes nothing, not even what an earlier run has copied. Only the new cluster has these, and keeps them: ${formatList(extraGrants.map(({ text }) => text))}.`,
     jobs.length > 0 &&
@@ -180,7 +180,7 @@ function buildNotes(findings: MoveFindings, { despiteUnsettled }: MoveOptions): 
       `These open proposals concern the old contracts, and will not reach the new ones: ${formatList(proposals)}.`,
     governance !== null && formatStakes(governance, findings.isFollowed),
     unknownTimelock !== null &&
-      `The old contract belongs or is offered to the timelock ${unknownTimelock}. The members do not follow its governance, so its stakes and proposals were not looked at. To include them, run \`governance 0x… --cluster ${old.url} --rpc …\` with the address in the deployment's record.`,
+      `The old contract belongs or is offered to the timelock ${unknownTimelock}. The members do not follow its governance, so its stakes and proposals were not checked. To include them, run \`governance 0x… --cluster ${old.url} --rpc …\` with the address in the deployment's record.`,
     "Revisions, terms and indexes restart from the beginning: reset whatever compares fencing tokens.",
   ];
   return notes.filter((note) => note !== false);

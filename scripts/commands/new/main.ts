@@ -28,7 +28,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     throw error;
   }
   const text = [
-    `Made the service ${name}. Its README.md says more. Next:`,
+    `Created the service ${name}. See its README.md for details. Next steps:`,
     `  cd ${shellWord(folderArgument)}`,
     "  npm install",
     "  npm test",
@@ -41,11 +41,13 @@ export async function main(args: readonly string[]): Promise<Result> {
 function requireUsableName(name: string): void {
   if (!isServiceName(name)) {
     throw new UsageError(
-      `"${name}" cannot name a service: expected a lower-case letter, then up to 62 more, digits or hyphens, such as ${placeholder}`,
+      `"${name}" is not a valid service name: expected a lower-case letter, then up to 62 lower-case letters, digits or hyphens, such as ${placeholder}`,
     );
   }
   if (services.some((service) => service.name === name)) {
-    throw new UsageError(`yours would replace the built-in service ${name}; choose another name`);
+    throw new UsageError(
+      `this name would replace the built-in service ${name}; choose another name`,
+    );
   }
 }
 
@@ -54,7 +56,7 @@ async function requireEmpty(folder: string): Promise<void> {
   const names = await readdir(folder).catch(async (error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") {
       if ((await lstat(folder).catch(() => null)) === null) return [];
-      throw new UsageError(`${folder} is a link that leads nowhere; expected a new folder`);
+      throw new UsageError(`${folder} is a broken symbolic link; expected a new folder`);
     }
     throw new UsageError(
       `${folder} cannot be used (${describeError(error)}); expected a new folder`,
@@ -62,7 +64,7 @@ async function requireEmpty(folder: string): Promise<void> {
   });
   const existingName = names.find((name) => name !== ".git");
   if (existingName !== undefined) {
-    throw new UsageError(`${folder} has ${existingName} in it; expected a new or empty folder`);
+    throw new UsageError(`${folder} contains ${existingName}; expected a new or empty folder`);
   }
 }
 

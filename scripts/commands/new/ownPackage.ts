@@ -47,7 +47,9 @@ export async function packOwnPackage(destination: string): Promise<string> {
     await execute("npm", ["pack", "--pack-destination", destination], { cwd: stagingDir }).catch(
       (error: NodeJS.ErrnoException) => {
         if (error.code !== "ENOENT") throw error;
-        throw new Error("npm is not on the PATH; expected it there: it comes with Node.js");
+        throw new Error(
+          "npm is not on the PATH; install it, or add it to the PATH (it comes with Node.js)",
+        );
       },
     );
   } finally {

@@ -44,13 +44,13 @@ export function command(): Command {
 
 function findOptionProblem({ roster, saveRoster, rpc, contract }: ReceiptOptions): string | null {
   if (roster === undefined && rpc !== undefined && contract === undefined) {
-    return "--rpc needs --contract: a receipt must not choose the contract it is held against";
+    return "--rpc needs --contract: the contract that the receipt names cannot be trusted";
   }
   if (roster !== undefined && saveRoster !== undefined) {
-    return "--save-roster writes what the chain says: expected it without --roster";
+    return "--save-roster saves the roster from the chain, so it cannot be used with --roster";
   }
   if (roster !== undefined && contract !== undefined) {
-    return "--roster names its contract: expected it without --contract";
+    return "--roster already names the contract, so it cannot be used with --contract";
   }
   return null;
 }

@@ -22,8 +22,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   for (const secret of findSecrets(values)) printError(`warning: ${secret}`);
   const composeHash = computeComposeHash(file);
   const replacementNote =
-    previousHash === null || previousHash === composeHash ? "" : `, in place of ${previousHash}`;
-  printError(`${output} is written${replacementNote}; its compose hash:`);
+    previousHash === null || previousHash === composeHash ? "" : `, replacing ${previousHash}`;
+  printError(`wrote ${output}${replacementNote}; its compose hash:`);
   return { exitCode: exitCodes.done, document: { file: output, composeHash }, text: composeHash };
 }
 

@@ -46,7 +46,7 @@ export function command(): Command {
     .option("--add", "add the hash to the contract's allowlist, if the file is fully pinned", false)
     .option("--force", "with --add: add it even if the file is not fully pinned", false)
     .option("--remove", "remove the hash from the allowlist; running nodes keep running", false)
-    .option("--rpc <url>", "the chain", httpUrl)
+    .option("--rpc <url>", "the chain's RPC URL", httpUrl)
     .option("--contract <address>", "the membership contract", address)
     .option("--calldata", "print the owner's call instead of sending it", false);
 }
@@ -54,13 +54,14 @@ export function command(): Command {
 function findOptionProblem(options: HashOptions): string | null {
   const { add, remove, rpc, contract, calldata, force, strict } = options;
   const hasChainOptions = rpc !== undefined || contract !== undefined || calldata;
-  if (force && (strict || !add)) return "--force is for --add alone: expected it without --strict";
-  if (add && remove) return "--add and --remove exclude each other: expected one of them";
+  if (force && (strict || !add)) return "--force requires --add, and cannot be used with --strict";
+  if (add && remove) return "--add and --remove cannot be used together: choose one";
   if (!add && !remove) {
     return hasChainOptions ? "--rpc, --contract and --calldata need --add or --remove" : null;
   }
   if (contract === undefined) return "--add and --remove need --contract";
-  if (calldata && rpc !== undefined) return "--calldata asks no chain: expected it without --rpc";
+  if (calldata && rpc !== undefined)
+    return "--calldata does not contact a chain, so it cannot be used with --rpc";
   if (!calldata && rpc === undefined) return "--add and --remove need --rpc, or --calldata";
   return null;
 }

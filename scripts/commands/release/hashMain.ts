@@ -43,7 +43,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const isIncomplete = refused || report.outcome?.kind === "notSigned";
   const exitCode = isIncomplete ? exitCodes.notDone : exitCodes.done;
   const reportDocument = toDocument(report);
-  const error = "the contract was not asked to allow it; --force does so";
+  const error = "the hash was not added to the allowlist; use --force to add it anyway";
   const document = refused && add ? { ...reportDocument, error } : reportDocument;
   return { exitCode, document, text: formatReport(options, report) };
 }
@@ -93,11 +93,13 @@ function formatReport({ add }: HashOptions, { composeHash, call, outcome }: Repo
   if (outcome === null) return [composeHash, ...manualCallLines].join("\n");
   const { kind, chainId } = outcome;
   if (kind === "notSigned") {
-    const owner = `chain ${chainId} does not sign for ${outcome.owner}, the contract's owner`;
-    return [composeHash, `Nothing was sent: ${owner}. It has to call:`, ...manualCallLines].join(
-      "\n",
-    );
+    const owner = `the contract's owner, ${outcome.owner}, is not an unlocked account on chain ${chainId}`;
+    return [
+      composeHash,
+      `Nothing was sent: ${owner}. The owner has to send this call:`,
+      ...manualCallLines,
+    ].join("\n");
   }
   const state = `The contract ${call.to} of chain ${chainId} ${add ? "allows" : "does not allow"} it`;
-  return `${composeHash}\n${state}: ${kind === "already" ? "as before" : "read back"}.`;
+  return `${composeHash}\n${state}: ${kind === "already" ? "no change was needed" : "updated and confirmed"}.`;
 }

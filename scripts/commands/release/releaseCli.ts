@@ -65,16 +65,16 @@ function findOptionProblem(options: ReleaseOptions, commitGiven: boolean): strin
   const hasRecordingOptions =
     [version, image, build, base].some((option) => option !== undefined) || commitGiven;
   if (options.connectImage !== undefined && image === undefined)
-    return "--connect-image goes with --image; --build makes both";
+    return "--connect-image requires --image; --build builds both images";
   if (check !== undefined) {
     return hasRecordingOptions
-      ? "--check takes all of the record: expected --oci and --record besides"
+      ? "--check reads its settings from the record, so it accepts only --oci and --record"
       : null;
   }
-  if (version === undefined) return "expected --version, or --check with a recorded one";
+  if (version === undefined) return "expected --version, or --check with a recorded version";
   if ((image === undefined) === (build === undefined)) return "expected either --build or --image";
   if (image !== undefined && oci !== undefined)
-    return "--oci writes what is built: it needs --build";
+    return "--oci writes the built images, so it requires --build";
   return null;
 }
 

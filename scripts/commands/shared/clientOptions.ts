@@ -6,6 +6,6 @@ import { withClusterOptions } from "../../target/options.ts";
 /** Adds the options that select a cluster, and `--token`. */
 export function withCluster(command: Command): Command {
   return withClusterOptions(command).addOption(
-    tokenOption("as `login` prints it, for a cluster with permissions on"),
+    tokenOption("a token from `login`, for a cluster with permissions on"),
   );
 }

@@ -8,7 +8,8 @@ import type { ClusterValues } from "../../operations/release/appCompose.ts";
  */
 export function collectValues(text: string, previous: ClusterValues = {}): ClusterValues {
   const [, name = "", value = ""] = /^([A-Z][A-Z0-9_]*)=(.*)$/s.exec(text) ?? [];
-  if (name === "") throw new InvalidArgumentError("Expected NAME=value, of a node's variable.");
+  if (name === "")
+    throw new InvalidArgumentError("Expected NAME=value, where NAME is a node variable.");
   if (name in previous) throw new InvalidArgumentError(`Expected ${name} once.`);
   return { ...previous, [name]: value };
 }

@@ -25,7 +25,9 @@ export function readVerifyOptions(verify: Command): VerifyOptions {
     argument,
   );
   if (target?.startsWith("0x") === true && rest.contract !== undefined) {
-    verify.error("error: --contract pins the contract of a node's URL: expected a URL before it");
+    verify.error(
+      "error: with --contract, the argument must be a node's URL, not a contract address",
+    );
   }
   const targetField = target === undefined ? {} : { target };
   return { ...rest, ...targetField };
@@ -51,7 +53,7 @@ export function withVerifyOptions(command: Command): Command {
     .default([], "the local cluster's");
   command.argument(
     "[target]",
-    "the same as --url or --contract. A node's URL passes only with a contract",
+    "the same as --url or --contract. A node's URL also needs a contract to verify against",
   );
   return withAttestationOptions(withClusterOptions(command, { rpc }));
 }
@@ -119,7 +121,9 @@ function parseTcbPolicy(text: string): readonly TcbStatus[] {
   return text.split(",").map((name) => {
     const status = tcbStatuses.find((known) => known === name.trim());
     if (status !== undefined) return status;
-    throw new InvalidArgumentError(`Expected some of ${tcbStatuses.join(", ")}, with commas.`);
+    throw new InvalidArgumentError(
+      `Expected one or more of ${tcbStatuses.join(", ")}, separated by commas.`,
+    );
   });
 }
 

@@ -19,14 +19,14 @@ export function formatReport(
   const { acknowledged, retries, open, before, after, verdict } = writeAudit;
   return [
     `${formatDuration(run.seconds)} under load, ${run.samples} samples, ${run.restarts} restarts; ` +
-      `drift is judged without the first ${formatDuration(run.warmUpSeconds)} of each boot`,
+      `the drift analysis excludes the first ${formatDuration(run.warmUpSeconds)} of each boot`,
     "",
     ...columns([
       ["series", "node", "from", "to", "unit", "per hour", "growth", "bound", "verdict"],
       ...findings.map(toRow),
     ]),
     "",
-    `writes: ${acknowledged} acknowledged, ${retries} sent again, ${open} left open; the counter ` +
+    `writes: ${acknowledged} acknowledged, ${retries} retried, ${open} with unknown outcome; the counter ` +
       `went from ${before} to ${after}: ${verdict}`,
   ].join("\n");
 }

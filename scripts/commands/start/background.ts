@@ -27,7 +27,7 @@ type BackgroundMessage =
  */
 export function startInBackground(
   args: readonly string[],
-  say: (line: string) => void,
+  print: (line: string) => void,
 ): Promise<ServingOutput> {
   const child = fork(program, ["start", ...args, "--in-background"], {
     detached: true,
@@ -35,17 +35,17 @@ export function startInBackground(
   });
   return new Promise<ServingOutput>((resolve, reject) => {
     child.on("message", (message: BackgroundMessage) => {
-      if (message.kind === "line") say(message.text);
+      if (message.kind === "line") print(message.text);
       else if (message.kind === "serving") resolve(message.serving);
       else reject(new StartError(message.reason));
     });
-    child.once("exit", () => reject(new StartError("the starter in the background has ended")));
+    child.once("exit", () => reject(new StartError("the background process has exited")));
   }).finally(() => detach(child));
 }
 
 /** The background process's connection to the foreground process. */
 export type Foreground = {
-  say(line: string): void;
+  log(line: string): void;
   /** Lets the foreground process exit. Resolves once the message has been sent, or sending has failed. */
   release(serving: ServingOutput): Promise<void>;
   /** Reports that the cluster failed to start, or that it failed later. */
@@ -62,16 +62,16 @@ export function connectToForeground(layout: Layout): Foreground {
     if (!released) disconnection.abort();
   });
   return {
-    say(line) {
+    log(line) {
       if (process.connected) void sendToForeground({ kind: "line", text: line });
-      else log(layout, line);
+      else appendToLog(layout, line);
     },
     release(serving) {
       released = true;
       return sendToForeground({ kind: "serving", serving });
     },
     async fail(reason) {
-      if (released) log(layout, `error: ${reason}`);
+      if (released) appendToLog(layout, `error: ${reason}`);
       released = true;
       await sendToForeground({ kind: "failed", reason });
     },
@@ -87,7 +87,7 @@ function sendToForeground(message: BackgroundMessage): Promise<void> {
   });
 }
 
-function log(layout: Layout, line: string): void {
+function appendToLog(layout: Layout, line: string): void {
   try {
     appendFileSync(layout.log("starter"), `${new Date().toISOString()} ${line}\n`);
   } catch {

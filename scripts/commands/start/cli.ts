@@ -54,14 +54,17 @@ export function command(): Command {
   const options = [
     new Option(
       "--nodes <count>",
-      `the number of nodes, 1 to ${nodeCountMax} (default: as before, else 3)`,
+      `the number of nodes, 1 to ${nodeCountMax} (default: as in the last start, otherwise 3)`,
     ).argParser((text) => wholeNumber(text, 1, nodeCountMax)),
     new Option(
       "--base-port <port>",
-      "node1's port; the others count up from it (default: as before, else 8081)",
+      "node1's port; the others count up from it (default: as in the last start, otherwise 8081)",
     ).argParser((text) => wholeNumber(text, 1_024, basePortMax)),
     new Option("--tls", "serve clients over TLS, each node with the key in its quote"),
-    new Option("--no-tls", "serve plain HTTP (default: as before, else plain HTTP)"),
+    new Option(
+      "--no-tls",
+      "serve plain HTTP (default: as in the last start, otherwise plain HTTP)",
+    ),
     dataDirOption("where the cluster keeps its data"),
     new Option("--fresh", "delete the data and start over").default(false),
     new Option("--detach", "leave it running in the background; `stop` ends it").default(false),

@@ -107,7 +107,7 @@ async function waitUntilGovernanceIsRead(member: string): Promise<void> {
     return ["clustertoken", "clusterparams"].every((name) => (sources[name]?.total ?? 0) > 0);
   }
   if (await pollUntil(isRead, eventsReadMsMax)) return;
-  throw new Error(`they have not read its events within ${eventsReadMsMax / 1_000} s`);
+  throw new Error(`the members have not read its events within ${eventsReadMsMax / 1_000} s`);
 }
 
 /** The URL under which clients outside the containers reach the node. */

@@ -50,7 +50,7 @@ export async function followGovernance(
     const { status, text } = await retryWhileUnavailable(() =>
       put(sourceUrl(name), source, responseTimeoutMs),
     );
-    if (status === unauthorized) throw new Error("permissions are on, and it takes a --token");
+    if (status === unauthorized) throw new Error("permissions are on, so a --token is required");
     if (status !== ok) throw new Error(`${name}: ${status} ${text}`);
   };
   if (await isUnknown("jobbook")) await follow("jobbook", await findJobBookSource(rpc, contract));
@@ -71,7 +71,7 @@ export async function followDeploymentBook(
   const events = deploymentBookAbi.filter(({ type }) => type === "event");
   const source = { address, events, startBlock: 0 };
   const { status, text } = await retryWhileUnavailable(() => put(url, source, responseTimeoutMs));
-  if (status === unauthorized) throw new Error("permissions are on, and it takes a --token");
+  if (status === unauthorized) throw new Error("permissions are on, so a --token is required");
   if (status !== ok) throw new Error(`${status} ${text}`);
 }
 

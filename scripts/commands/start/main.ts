@@ -34,10 +34,10 @@ export async function main(args: readonly string[]): Promise<Result> {
 async function runInForeground(options: StartOptions): Promise<Result> {
   const { promise: served, resolve: serving } = Promise.withResolvers<ServingOutput>();
   const ended = run(options, {
-    ...listenForStop(["the end of its parent", hasParentExited]),
-    say: printLine,
-    ending: "Ctrl-C stops everything.",
-    serving,
+    ...listenForStop(["the parent process exited", hasParentExited]),
+    log: printLine,
+    stopHint: "Ctrl-C stops everything.",
+    onServing: serving,
   }).then(() => endContainers(options));
   const outcome = await Promise.race([served, ended.then(() => stoppedBeforeServing)]);
   return { exitCode: exitCodes.done, ...outcome, rest: ended };
@@ -61,12 +61,12 @@ async function runInBackground(options: StartOptions): Promise<Result> {
   try {
     const hasServed = await run(options, {
       ...stopRequests,
-      requested: AbortSignal.any([stopRequests.requested, foreground.disconnected]),
-      say: foreground.say,
-      ending: `It runs in the background; ${stopCommand(layout)} stops everything.`,
-      serving: foreground.release,
+      stopSignal: AbortSignal.any([stopRequests.stopSignal, foreground.disconnected]),
+      log: foreground.log,
+      stopHint: `It runs in the background; ${stopCommand(layout)} stops everything.`,
+      onServing: foreground.release,
     });
-    if (!hasServed) await foreground.fail("it was stopped before it served");
+    if (!hasServed) await foreground.fail("the cluster was stopped before it was ready");
     return { exitCode: exitCodes.done, ...stoppedBeforeServing };
   } catch (error) {
     await foreground.fail(describeError(error));
@@ -77,28 +77,34 @@ async function runInBackground(options: StartOptions): Promise<Result> {
 type StopRequests = {
   /** Resolves with the name of the signal that requested the stop. */
   readonly stopRequested: Promise<string>;
-  readonly requested: AbortSignal;
+  readonly stopSignal: AbortSignal;
   /** Stops listening, so that the process may end by itself. */
-  readonly ignore: () => void;
+  readonly stopListening: () => void;
 };
 
 type RunContext = StopRequests & {
-  readonly say: (line: string) => void;
-  readonly ending: string;
-  readonly serving: (serving: ServingOutput) => Promise<void> | void;
+  readonly log: (line: string) => void;
+  readonly stopHint: string;
+  readonly onServing: (serving: ServingOutput) => Promise<void> | void;
 };
 
 /** @returns whether the cluster had served before it was asked to stop */
 async function run(options: StartOptions, context: RunContext): Promise<boolean> {
-  const { stopRequested, requested, ignore, ending, serving } = context;
-  const report = (line: string) => context.say(`${elapsed()} ${line}`);
+  const {
+    stopRequested,
+    stopSignal: requested,
+    stopListening: ignore,
+    stopHint: ending,
+    onServing: serving,
+  } = context;
+  const report = (line: string) => context.log(`${elapsed()} ${line}`);
   const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket } = process.env;
   let faultInjection: FaultInjectionHandle | null = null;
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
     const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
     const cluster = await startCluster(clusterOptions, requested);
-    report(`serving    all ${cluster.positions().length} of them`);
+    report(`serving    all ${cluster.positions().length} nodes are ready`);
     if (options.governance) await setUpGovernance(cluster, report);
     const owner = await readOwner(cluster);
     const rpc = createRpcEndpoint(cluster.rpcUrl, 0, requestTimeoutMs);
@@ -136,12 +142,14 @@ async function setUpGovernance(cluster: Cluster, report: (line: string) => void)
     await followGovernance(cluster, firstNodeUrl(cluster));
   } catch (error) {
     const remedy = `\`npx dstack-cluster governance${formatDataDirOption(cluster.layout)}\``;
-    report(`governance is not followed: ${describeError(error)}; ${remedy} has members follow it`);
+    report(
+      `the members do not follow the governance contracts: ${describeError(error)}; run ${remedy} to set it up`,
+    );
   }
   await followDeploymentBook(cluster, firstNodeUrl(cluster)).catch((error: unknown) => {
     const remedy = `\`npx dstack-cluster deployment book${formatDataDirOption(cluster.layout)}\``;
     report(
-      `the deployment book is not followed: ${describeError(error)}; ${remedy} has members follow it`,
+      `the members do not follow the deployment book: ${describeError(error)}; run ${remedy} to set it up`,
     );
   });
 }
@@ -195,7 +203,7 @@ function listenForStop(otherCause: readonly [string, () => boolean] | null): Sto
   const pollTimer = setInterval(() => {
     if (otherCause?.[1]() === true) stop(otherCause[0]);
   }, watchIntervalMs);
-  return { stopRequested, requested: abort.signal, ignore: () => clearInterval(pollTimer) };
+  return { stopRequested, stopSignal: abort.signal, stopListening: () => clearInterval(pollTimer) };
 }
 
 /**

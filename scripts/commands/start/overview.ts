@@ -11,7 +11,7 @@ import { readRecord } from "../../target/record.ts";
 export type OverviewDetails = {
   /** The address of the contract's owner, who is also the store's root user. */
   readonly owner: string;
-  readonly ending: string;
+  readonly stopHint: string;
   readonly contracts: Contracts;
   /** Whether permissions are on, so that every request needs a token. */
   readonly requiresToken: boolean;
@@ -21,7 +21,7 @@ export type OverviewDetails = {
 
 export function formatOverview(
   cluster: Cluster,
-  { owner, ending, contracts, requiresToken, identities }: OverviewDetails,
+  { owner, stopHint: ending, contracts, requiresToken, identities }: OverviewDetails,
 ): string {
   const { rpcUrl, deployment, layout } = cluster;
   const { SERVICES: services = "" } = process.env;
@@ -50,9 +50,9 @@ export function formatOverview(
     ...columns(rows).map((line) => `  ${line}`),
     "",
     `  contract ${deployment.contract} on chain ${deployment.chainId}`,
-    `  owned by ${owner}, for which the chain signs`,
+    `  owner ${owner} (an unlocked development account)`,
     ...(services === "" ? [] : [`  with the services of ${services}: see ${nodes[0]?.url}/docs`]),
-    `  job book ${jobBook}, which asks the receipt verifier ${receiptVerifier}`,
+    `  job book ${jobBook}, receipt verifier ${receiptVerifier}`,
     `  deployment book ${deploymentBook}, governance ${governance}`,
     `  simulated quotes: root certificate ${shortenPath(root)}, collateral at ${pccs}`,
     `  data in ${shortenPath(layout.dataDir)}, logs in ${shortenPath(layout.logDir)}`,
@@ -82,7 +82,7 @@ export function toDocument(cluster: Cluster, contracts: Contracts): object {
 /** The trust settings with which clients check the simulator's quotes. */
 function readTrustSettings({ layout }: Cluster): { readonly root: string; readonly pccs: string } {
   const record = readRecord(layout.record);
-  if (record === null) throw new Error(`${layout.record} is gone`);
+  if (record === null) throw new Error(`${layout.record} no longer exists`);
   const pccs = `http://${host}:${getPccsPort(record.basePort)}`;
   return { root: attestationRoot(record.socketDir), pccs };
 }
@@ -99,7 +99,7 @@ function exampleCommands(urls: readonly string[], requiresToken: boolean): reado
   const authHeader = requiresToken ? ' -H "Authorization: $token"' : "";
   const signIn = [
     `token=$(${curl} -s ${urlAt(0)}/v3/auth/authenticate -d '{"name": "root", "password": "…"}' |`,
-    "  node -p 'JSON.parse(fs.readFileSync(0)).token')   # good for an hour",
+    "  node -p 'JSON.parse(fs.readFileSync(0)).token')   # valid for an hour",
   ];
   return [
     ...(requiresToken ? signIn : []),
@@ -114,7 +114,7 @@ function pinningHint({ nodes, layout }: Cluster): readonly string[] {
   if (!nodes.some(({ url }) => isSecure(url))) return [];
   const dataDirArgument = `--data-dir ${shortenPath(layout.dataDir)}`;
   return [
-    `npx dstack-cluster verify --root dev ${dataDirArgument}   # tells which keys to pin beside -k`,
+    `npx dstack-cluster verify --root dev ${dataDirArgument}   # prints the keys to pin when you use -k`,
   ];
 }
 

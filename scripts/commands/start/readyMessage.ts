@@ -27,7 +27,7 @@ export function formatReadyMessage(cluster: ReadyCluster): string {
   const authHeader = needsToken ? ' -H "Authorization: $token"' : "";
   return [
     "",
-    `The cluster is ready: all ${nodeUrls.length} nodes serve. Their TDX quotes are simulated.`,
+    `The cluster is ready: all ${nodeUrls.length} nodes are serving. Their TDX quotes are simulated.`,
     "",
     ...columns(addressRows).map((row) => `  ${row}`),
     "",

@@ -19,7 +19,7 @@ export type Task =
       readonly file: string;
       readonly prefix: string;
       /** What to do with existing keys that have different values. */
-      readonly others: ConflictPolicy;
+      readonly onConflict: ConflictPolicy;
       readonly leased: boolean;
       readonly acceptLoss: boolean;
     };
@@ -114,7 +114,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
     .option(...lossOption)
     .action((file: string, { keep, overwrite, ...options }: RestoreOptions) => {
       const others = keep ? "keep" : overwrite ? "overwrite" : "refuse";
-      onTask({ kind: "restore", file, others, ...options });
+      onTask({ kind: "restore", file, onConflict: others, ...options });
     });
   return store;
 }

@@ -26,7 +26,9 @@ type TaskOfKind<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind
 export async function main(args: readonly string[]): Promise<Result> {
   const { task, ...options } = parseStoreOptions(args);
   if (task.file === "-" && task.kind === "save" && args.includes("--json")) {
-    throw new UsageError("the standard output cannot have both: expected a file, or no --json");
+    throw new UsageError(
+      "the keys and --json cannot both go to standard output: name a file, or leave out --json",
+    );
   }
   if (task.kind === "save" && task.from !== undefined) {
     return await saveDirectory(task.from, task);
@@ -57,7 +59,7 @@ async function saveDirectory(from: string, task: TaskOfKind<"save">): Promise<Re
   const stored = readDirectory(from, task.acceptLoss);
   if (stored.counter !== null) {
     throw new UsageError(
-      `${from} holds a counter of the first release, and no keys: expected \`dstack-cluster store restore ${from}\`, which carries it into a new cluster`,
+      `${from} holds a counter of the first release, and no keys: expected \`dstack-cluster store restore ${from}\`, which copies it into a new cluster`,
     );
   }
   const selection = createSelection(task.prefix, true);
@@ -73,13 +75,13 @@ async function restoreDirectory(
 ): Promise<Result> {
   const stored = readDirectory(task.file, task.acceptLoss);
   const { directory, revision, counter } = stored;
-  printError(`${directory} reaches to revision ${revision}`);
+  printError(`${directory} contains data up to revision ${revision}`);
   if (counter !== null)
     return await withEtcd(options, (etcd) => restoreLegacyCounter(etcd, counter));
   const selection = createSelection(task.prefix, task.leased);
   const keys = listKeys(stored, selection, task.acceptLoss);
   const restored = await withEtcd(options, async (etcd) =>
-    describeRestored(await restoreKeys(etcd, keys, task.others), selection),
+    describeRestored(await restoreKeys(etcd, keys, task.onConflict), selection),
   );
   return withDamagedKeys(restored, keys);
 }
@@ -98,7 +100,7 @@ async function restoreFile(etcd: Etcd, task: TaskOfKind<"restore">): Promise<Res
     },
   };
   try {
-    return describeRestored(await restoreKeys(etcd, keys, task.others), selection);
+    return describeRestored(await restoreKeys(etcd, keys, task.onConflict), selection);
   } finally {
     await file.close();
   }
@@ -107,7 +109,7 @@ async function restoreFile(etcd: Etcd, task: TaskOfKind<"restore">): Promise<Res
 async function restoreLegacyCounter(etcd: Etcd, counter: LegacyCounter): Promise<Result> {
   await restoreCounter(etcd, counter);
   const { count, keys } = counter;
-  const text = `the counter stands at ${count}, and ${keys.length} idempotency keys keep their responses`;
+  const text = `the counter is at ${count}, and ${keys.length} idempotency keys keep their responses`;
   return {
     exitCode: exitCodes.done,
     document: { counter: count, idempotencyKeys: keys.length },
@@ -143,9 +145,9 @@ async function save(
 function describeRestored({ put, there, kept }: RestoreResult, { counts }: Selection): Result {
   const { leasedLeftOut: leftOut, servicesLeftOut: serviceKeys } = counts;
   const clauses = [`${formatKeyCount(put)} ${put === 1 ? "was" : "were"} put`];
-  if (there > 0) clauses.push(`${there} were there already`);
+  if (there > 0) clauses.push(`${there} already existed`);
   if (leftOut > 0) clauses.push(`${leftOut} had leases, and were left out (--leased)`);
-  if (kept.length > 0) clauses.push(`${kept.length} hold other values, and stayed:`);
+  if (kept.length > 0) clauses.push(`${kept.length} have different values, and were kept:`);
   const noteLines = formatLeftOut(serviceKeys, "To restore them, run this again with");
   const text = [clauses.join("; "), ...kept, ...noteLines].join("\n");
   const document = {

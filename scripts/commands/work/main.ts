@@ -30,7 +30,8 @@ const callTimeoutMs = 30_000;
 export async function main(args: readonly string[]): Promise<Result> {
   const options = command().parse(args, { from: "user" }).opts<WorkOptions>();
   const { docker, wasm, contract = null, contact = null, jobs = null } = options;
-  if (!docker && !wasm) throw new UsageError("expected --docker, --wasm or both: what it runs");
+  if (!docker && !wasm)
+    throw new UsageError("expected --docker, --wasm or both, to choose which jobs to run");
   if (docker) await requireDocker();
   const { agent, walletSecret } = options;
   const signer =
@@ -87,7 +88,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     lost: countOutcomes("lost"),
   };
   const { completed, failed, released } = document;
-  const text = `${completed} jobs completed, ${failed} failed, ${released} given back.`;
+  const text = `${completed} ${completed === 1 ? "job" : "jobs"} completed, ${failed} failed, ${released} released.`;
   return { exitCode: exitCodes.done, document, text };
 }
 
@@ -116,7 +117,7 @@ function listenForInterrupts(): { readonly finishing: AbortSignal; readonly leav
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
       if (finishing.signal.aborted || signal !== "SIGINT") leaving.abort();
-      else printLine("no more jobs; press Ctrl-C again to release the running ones");
+      else printLine("accepting no more jobs; press Ctrl-C again to release the running ones");
       finishing.abort();
     });
   }

@@ -68,7 +68,7 @@ export function readValue(
 function readChecked(version: StoredVersion): Buffer | null {
   const { file, offset } = version;
   if (!(file instanceof ReadOnlyFile)) return null;
-  const bytes = file.content.readNow(offset, sizeInFile(version));
+  const bytes = file.content.readBlocking(offset, sizeInFile(version));
   // Close the file after each read: reading in key order may jump between more files than a process can keep open.
   file.content.close();
   return matchesValueHash(version, bytes) ? bytes : null;

@@ -108,7 +108,7 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
       endpoints,
       quorum,
       contract,
-      newestNumber: () => newestNumber,
+      newestBlockNumber: () => newestNumber,
     }),
   };
 }

@@ -83,7 +83,9 @@ test("processes left by a killed `start` command are reported by the next `start
   const place = await reserveLocation();
   const own = { SUSPECT_AFTER_MS: "2000" };
   const detached = await runScript("start", startArgs(place, "--nodes", "1", "--detach"), own);
-  expect(detached.output).toContain("governance is not followed: SUSPECT_AFTER_MS is set");
+  expect(detached.output).toContain(
+    "the members do not follow the governance contracts: SUSPECT_AFTER_MS is set",
+  );
   expect(detached.output).toContain("It runs in the background");
   expect(detached.code).toBe(0);
   const processes = recordedProcesses(place);
@@ -113,7 +115,9 @@ test("`start` detects a chain that lost its state, and leaves nothing running", 
     ROOT_PASSWORD: "none",
   });
   await waitForOutput(first, "Ctrl-C stops everything.");
-  expect(first.output()).toContain("governance is not followed: permissions are on");
+  expect(first.output()).toContain(
+    "the members do not follow the governance contracts: permissions are on",
+  );
   first.process.kill("SIGHUP");
   expect(await first.exited).toBe(0);
   await rm(createLayout(place.dataDir).chainState);

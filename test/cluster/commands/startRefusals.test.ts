@@ -76,7 +76,7 @@ test("a stale pid in cluster.json does not prevent a start", async () => {
 
   expect(output).toContain(`port is in use: ${place.basePort}`);
   const stopped = await runScript("stop", ["--data-dir", place.dataDir]);
-  expect(stopped.output).toContain("nothing runs on");
+  expect(stopped.output).toContain("no cluster is running in");
 });
 
 test("a damaged cluster.json is reported with a remedy", async () => {

@@ -94,7 +94,9 @@ export function lastTransaction(
   { anvil }: World,
   { funds }: ClusterChain,
 ): Promise<MinedTransaction> {
-  return anvil.rpc<MinedTransaction>("eth_getTransactionByHash", [funds.recent()[0]?.hash]);
+  return anvil.rpc<MinedTransaction>("eth_getTransactionByHash", [
+    funds.recentTransactions()[0]?.hash,
+  ]);
 }
 
 export function testBootKey(node: number): BootKey {

@@ -81,7 +81,7 @@ test("one lying endpoint of three cannot forge a mandate when the quorum is two"
   await eventually(() => lines.filter(({ level }) => level === "warn")).toHaveLength(1);
   const [warning] = lines.filter(({ level }) => level === "warn");
   expect(warning).toMatchObject({
-    sentence: "the endpoint disagrees about the cluster: it lags, or it lies",
+    sentence: "the endpoint disagrees about the cluster: it is lagging or returns false data",
     fields: { says: { mandate: 99 }, agreed: { mandate: 1 } },
   });
   expect(JSON.stringify(warning?.fields)).toContain('"endpoint":"rpc 1 (127.0.0.1:');
@@ -105,13 +105,15 @@ test("a lying endpoint is logged once for each lie, and once when it stops", asy
   await chain.read();
   await world.anvil.rpc("evm_mine");
   await chain.read();
-  await eventually(() => chain.disagreeing()).toEqual([expect.stringMatching(/^rpc 1 \(127/)]);
+  await eventually(() => chain.disagreeingEndpoints()).toEqual([
+    expect.stringMatching(/^rpc 1 \(127/),
+  ]);
   tamper(0, (_, forward) => forward());
   await world.anvil.rpc("evm_mine");
   await chain.read();
 
-  await eventually(() => lines.at(-1)?.sentence).toBe("the endpoint agrees again");
-  expect(chain.disagreeing()).toEqual([]);
+  await eventually(() => lines.at(-1)?.sentence).toBe("the endpoint agrees with the others again");
+  expect(chain.disagreeingEndpoints()).toEqual([]);
   expect(lines.filter(({ level }) => level === "warn")).toHaveLength(1);
 });
 
@@ -125,8 +127,8 @@ test("an unreachable endpoint is logged once while others respond", async () => 
   await chain.read();
 
   await eventually(() => lines.map(({ sentence }) => sentence)).toEqual([
-    "the endpoint does not answer; others do",
-    "the endpoint agrees again",
+    "the endpoint is not responding, but others are",
+    "the endpoint agrees with the others again",
   ]);
   expect(JSON.stringify(lines[0]?.fields)).toMatch(/"endpoint":"rpc 3 .*socket hang up/);
 });
@@ -244,7 +246,7 @@ test("a member list that cannot be decoded makes an endpoint unreachable", async
   }
   expect(await catchFault(chain.read())).toEqual({
     code: "chain.unreachable",
-    reason: expect.stringContaining("the contract's answer cannot be read"),
+    reason: expect.stringContaining("the contract's response cannot be decoded"),
   });
 });
 

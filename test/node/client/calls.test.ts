@@ -194,7 +194,7 @@ test("a timeout reports whether the command may have been applied, and its idemp
   await expect(noLeader).rejects.toMatchObject({
     name: "UnansweredError",
     outcome: "definite",
-    message: "no answer in 5000 ms from http://a (leader.unknown: leader.unknown)",
+    message: "no response in 5000 ms from http://a (leader.unknown: leader.unknown)",
     cause: { message: "leader.unknown: leader.unknown" },
   });
   const maybeApplied = createCounterClient(
@@ -213,9 +213,9 @@ test("a timeout reports whether the command may have been applied, and its idemp
 test("the client's default timeout applies to calls without their own", async () => {
   const client = createCounterClient(stubMembers({ [a]: [silent] }), { timeoutMs: 2_000 });
   const call = settleWithFakeTimers(client.call("GET /counter"));
-  await expect(call).rejects.toThrow("no answer in 2000 ms");
+  await expect(call).rejects.toThrow("no response in 2000 ms");
   const other = settleWithFakeTimers(client.call("GET /counter", { timeoutMs: 3_000 }));
-  await expect(other).rejects.toThrow("no answer in 3000 ms");
+  await expect(other).rejects.toThrow("no response in 3000 ms");
 });
 
 test("a timeout lists each member's last error", async () => {
@@ -225,7 +225,7 @@ test("a timeout lists each member's last error", async () => {
     createCounterClient(cluster).call("GET /counter", { timeoutMs: 5_000 }),
   );
   await expect(call).rejects.toThrow(
-    "no answer in 5000 ms from http://a (fetch failed: down), http://b (x: x)",
+    "no response in 5000 ms from http://a (fetch failed: down), http://b (x: x)",
   );
 });
 
@@ -289,7 +289,7 @@ test("a token function that hangs or fails ends the call with the correct outcom
   await expect(settleWithFakeTimers(late)).rejects.toMatchObject({
     name: "UnansweredError",
     outcome: "definite",
-    cause: { message: "the token has not come yet" },
+    cause: { message: "still waiting for the token" },
   });
   expect(cluster.asked).toEqual([]);
   const tokens = ["first"];
@@ -301,7 +301,7 @@ test("a token function that hangs or fails ends the call with the correct outcom
     outcome: "indefinite",
     idempotencyKey: "k",
     cause: { message: "fetch failed" },
-    message: "there is no token to ask with: TypeError: fetch failed",
+    message: "could not get a token: TypeError: fetch failed",
   });
 });
 

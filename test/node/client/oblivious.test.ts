@@ -350,7 +350,7 @@ test("a call fails immediately if no key can ever pass the check", async () => {
   await expect(client.call("POST /increment")).rejects.toMatchObject({
     name: "UnansweredError",
     outcome: "definite",
-    message: expect.stringMatching(/^no member can be asked: .*it leads to another root/),
+    message: expect.stringMatching(/^no member can be called: .*it leads to another root/),
   });
 });
 
@@ -380,7 +380,7 @@ test("the error names the unreachable members if none is left to confirm a key",
   const call = createObliviousClient(network, options)
     .service<typeof counter>()
     .call("POST /increment");
-  const why = `expected three members that answer, or a \`check\`; ${b} confirms no third one's key`;
+  const why = `expected three reachable members, or a \`check\`; ${b} does not confirm the key of any third member`;
   await expect(call).rejects.toMatchObject({
     name: "UnansweredError",
     outcome: "definite",

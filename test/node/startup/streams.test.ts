@@ -33,6 +33,6 @@ test("pending, removed, revoked and refused nodes get no streams", () => {
     findBootForStreams(replica, bob),
     findBootForStreams({ ...replica, membership: withValidBoot(bob) }, bob),
     findBootForStreams({ ...replica, view: { ...view, revoked: [alice] } }, alice),
-    findBootForStreams({ ...replica, refused: new Set([registered]) }, alice),
+    findBootForStreams({ ...replica, refusedBoots: new Set([registered]) }, alice),
   ]).toEqual([null, null, null, null]);
 });

@@ -37,7 +37,7 @@ test("entries name their author once the cluster version is raised", () => {
   for (const entry of [before, raised, after]) leader.apply(entry);
   expect(readClusterVersion(leader.store())).toBe(2);
   expect(() => follower.apply(raised)).toThrow(
-    "the cluster's version is 2, and this program knows those up to 1",
+    "the cluster's version is 2, and this program supports versions up to 1",
   );
 });
 

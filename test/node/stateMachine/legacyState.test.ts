@@ -52,7 +52,7 @@ test("members reach the same state from a legacy log and from a legacy snapshot"
   expect(finish(restored.hash())).toBe(finish(whole.hash()));
   expect(finish(restored.capture())).toEqual(finish(whole.capture()));
   // Checkpoints in that log hold another kind of hash.
-  expect([whole, restored].map((machine) => machine.isComparable())).toEqual([false, false]);
+  expect([whole, restored].map((machine) => machine.isHashComparable())).toEqual([false, false]);
 });
 
 test("an upgraded cluster keeps its counter and its idempotency keys", () => {
@@ -75,7 +75,7 @@ test("an upgraded cluster keeps its counter and its idempotency keys", () => {
     ...position,
     payload: requirePayload(leader.propose(encodeRaiseVersion(2), position)),
   });
-  expect(leader.isComparable()).toBe(true);
+  expect(leader.isHashComparable()).toBe(true);
 });
 
 test("uncommitted legacy entries can be read, for recovery after most disks are lost", () => {

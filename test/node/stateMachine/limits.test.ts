@@ -78,7 +78,7 @@ test("a store that is full of keys without values takes writes again once they a
   })();
   await expect(full).rejects.toThrow("database space exceeded");
   await ask("etcdserverpb.KV/DeleteRange", { key: base64("k"), range_end: base64("l") });
-  expect(store.size().held).toBe(0);
+  expect(store.size().liveBytes).toBe(0);
   for (let count = 0; count < 20; count += 1) await put("again");
   expect(store.size().all).toBeLessThan(100_000);
 });

@@ -30,7 +30,7 @@ test("values in files count towards the disk quota, and deleting them makes room
   const member = await openMember({ quota });
   expect(await fill(member)).toBe(20);
   const size = measureStoreSize(member.machine.store(), quota);
-  expect([size.isFull, size.held > size.quotaBytes]).toEqual([true, true]);
+  expect([size.isFull, size.liveBytes > size.quotaBytes]).toEqual([true, true]);
   await member.transact({ success: [makeDelete("k", { range_end: toBytes("l") })] });
   expect(await fill(member, "m")).toBe(20);
 });

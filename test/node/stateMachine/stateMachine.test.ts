@@ -167,7 +167,7 @@ test("an error thrown by a handler is reported, truncated if long, and does not 
       ? proposed.fault.reason
       : expect.fail("it did not fail");
   };
-  expect(reasonFor("trap")).toBe("trap: something that cannot be shown");
+  expect(reasonFor("trap")).toBe("trap: a value that cannot be converted to text");
   expect(reasonFor("long")).toMatch(/^long: x{4096}… \(cut: it has 9000000 characters\)$/);
 });
 

@@ -51,7 +51,7 @@ test("concurrent writes are in neither the snapshot nor its hash", () => {
   const [store, hashes] = [emptyStore(), hasher()];
   const write = (from: number, count: number, value: string) => {
     for (let at = from; at < from + count; at += 1) {
-      for (const version of put(store, `k${at % 700}`, value)) hashes.note("data", version);
+      for (const version of put(store, `k${at % 700}`, value)) hashes.recordChange("data", version);
     }
   };
   write(0, 1_000, "before");

@@ -19,12 +19,12 @@ function createFilledState(count: number) {
   const hasher = createStateHasher(sha256Bytes);
   const write = (space: SpaceName, key: string, value: string) => {
     const written = { key: toBytes(key), value: toBytes(value), lease, salt: makeSalt() };
-    hasher.note(space, put(store[space], written, store[space].revision + 1));
+    hasher.recordChange(space, put(store[space], written, store[space].revision + 1));
   };
   for (let at = 0; at < count; at += 1) write("data", `key ${at}`, `value ${at}`);
   write("system", "secret", "1");
   const prove = (key: string) => {
-    const at = hasher.hashedAt();
+    const at = hasher.hashedMoment();
     return at && hasher.prove(toBytes(key), versionAt(store.data, toBytes(key), at.data));
   };
   const steps = () => hasher.hash(currentMoment(store));
@@ -61,7 +61,7 @@ test("a proof reveals nothing about the cluster's own keys", () => {
 
 test("every key is proven absent in an empty state", () => {
   const hasher = createStateHasher(sha256Bytes);
-  expect(hasher.hashedAt()).toBeNull();
+  expect(hasher.hashedMoment()).toBeNull();
   const hash = finish(hasher.hash(currentMoment(emptyStore())));
   const { proof } = hasher.prove(toBytes("a"), null) ?? expect.fail();
   expect(proof).toMatchObject({ siblings: [], neighbour: null });

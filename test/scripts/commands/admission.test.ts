@@ -11,7 +11,7 @@ test("the error for a missing guest agent suggests --agent, and the local cluste
   const dataDir = temporaryFolder();
   const admission = () => main([url, "--dir", dataDir, "--data-dir", dataDir]);
 
-  await expect(admission()).rejects.toThrow(/; expected a CVM, or --agent$/);
+  await expect(admission()).rejects.toThrow(/; run this inside a CVM, or pass --agent$/);
   await writeRecord(createLayout(dataDir).record, {
     format: 2,
     basePort: 8081,

@@ -29,7 +29,7 @@ async function relay(endpoint: (own: string) => string) {
 
 test("login does not sign a message relayed from another node", async () => {
   const login = await relay(() => "https://node.example");
-  await expect(login()).rejects.toThrow('this node calls itself "https://node.example"');
+  await expect(login()).rejects.toThrow('this node identifies itself as "https://node.example"');
 });
 
 test("login does not sign a message from a cluster other than --contract", async () => {

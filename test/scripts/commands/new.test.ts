@@ -37,6 +37,6 @@ test("a dangling symlink is reported as such", async () => {
   symlinkSync(join(folder, "gone"), join(folder, "link"));
   expect(await runCommand(["new", join(folder, "link")])).toMatchObject({
     code: 2,
-    complaint: expect.stringContaining("is a link that leads nowhere"),
+    complaint: expect.stringContaining("is a broken symbolic link"),
   });
 });

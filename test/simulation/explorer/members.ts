@@ -33,7 +33,7 @@ export function* memberOptions(cluster: Cluster, at: number): Generator<Option> 
       yield { text, costs: ["mandates"], change: change("oldest") };
     }
   }
-  if (leadership !== null && leadership.contested !== null) {
+  if (leadership !== null && leadership.blockedBy !== null) {
     const change = (draft: Draft) => raiseTerm(draft, at, leadership.term);
     yield { text: `raise ${name}`, costs: ["terms"], change };
   }

@@ -51,13 +51,13 @@ export function isRefused({ refused }: World, { processes }: Host): boolean {
 /** To be called regularly: the process updates its verdicts. */
 export function updateVerdicts({ refused }: World, process: Process): void {
   const now = [...refused].flatMap(([bootKey, times]) => (times > 0 ? [bootKey] : []));
-  const known = process.replica().refused;
+  const known = process.replica().refusedBoots;
   if (known.size === now.length && now.every((bootKey) => known.has(bootKey))) return;
-  process.input({ kind: "attested", refused: now });
+  process.input({ kind: "attested", refusedBoots: now });
 }
 
 /** Whether the two would keep a channel, judged only by their verdicts. */
 export function acceptEachOther(one: Process, other: Process): boolean {
-  const refuses = (by: Process, key: BootKey) => by.replica().refused.has(key);
+  const refuses = (by: Process, key: BootKey) => by.replica().refusedBoots.has(key);
   return !refuses(one, other.boot.bootKey) && !refuses(other, one.boot.bootKey);
 }

@@ -102,7 +102,7 @@ export const beginningRules: readonly Rule[] = [
       },
       {
         file: "leadership/promises.ts",
-        find: 'begins ? "unconfirmed" : null',
+        find: 'beginsLog ? "unconfirmed" : null',
         replace: "null",
       },
     ],

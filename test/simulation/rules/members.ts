@@ -8,7 +8,7 @@ export const memberRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/membershipChanges.ts",
-        find: "isLive && learner.matchIndex >= Math.max(startIndex, goal.index)",
+        find: "isLive && learner.matchIndex >= Math.max(startIndex, catchUpGoal.index)",
         replace: "isLive",
       },
     ],
@@ -49,7 +49,7 @@ export const memberRules: readonly Rule[] = [
   {
     name: "a leader that is to go hands over",
     section: "11.5",
-    edits: [{ file: "leadership/leaderTick.ts", find: " || leaves", replace: "" }],
+    edits: [{ file: "leadership/leaderTick.ts", find: " || shouldLeave", replace: "" }],
     threatens: "liveness",
   },
   {
@@ -87,7 +87,7 @@ export const memberRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/stepDown.ts",
-        find: 'successor.status === "normal" || unfetched || isRevoked',
+        find: 'successor.status === "normal" || cannotFetchLog || isRevoked',
         replace: 'successor.status === "normal" || isRevoked',
       },
     ],

@@ -56,7 +56,7 @@ export const replicationRules: readonly Rule[] = [
     edits: [
       {
         file: "replication/replicate.ts",
-        find: " || entryAt(replica.log, held)?.term !== leadership.term",
+        find: " || entryAt(replica.log, replicatedIndex)?.term !== leadership.term",
         replace: "",
       },
     ],
@@ -129,7 +129,7 @@ export const replicationRules: readonly Rule[] = [
     edits: [
       {
         file: "replication/reads.ts",
-        find: "!isQuorumOfEach([leadership.roster], both)",
+        find: "!isQuorumOfEach([leadership.roster], confirmingMembers)",
         replace: "false",
       },
     ],

@@ -104,7 +104,7 @@ export const takeoverRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: "return stay({ ...replica, leadership: { ...leadership, judged } });",
+        find: "return stay({ ...replica, leadership: { ...leadership, provisionalLog } });",
         replace:
           "return entries.length > 0 ? mergeEntries(replica, entries) : truncateAfter(replica, last.index);",
       },
@@ -117,7 +117,7 @@ export const takeoverRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: "...dropReplacedRosters(membership, Math.min(known, last.index)).rosters.map(\n      ({ roster }) => roster,\n    ),",
+        find: "...dropReplacedRosters(membership, Math.min(knownCommitIndex, last.index)).rosters.map(\n      ({ roster }) => roster,\n    ),",
         replace: "",
       },
     ],

@@ -27,7 +27,7 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
       return () => `view: ${describeView(view)}${cold}`;
     }
     case "attested":
-      return () => `attestation refuses ${input.refused.map(nameOf).join(" ") || "nobody"}`;
+      return () => `attestation refuses ${input.refusedBoots.map(nameOf).join(" ") || "nobody"}`;
     case "attesting":
       return () =>
         `waits for the attestation of ${input.members.map(letterOf).join(" ") || "nobody"}`;
@@ -45,7 +45,8 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
     case "read":
       return () => "read";
     case "answers":
-      return () => `${nameOf(input.boot.bootKey)} answers${input.answers ? " again" : " no more"}`;
+      return () =>
+        `${nameOf(input.boot.bootKey)} answers${input.isResponsive ? " again" : " no more"}`;
     case "timeout-changed":
       return () => `a leader may be silent for ${input.suspectAfterMs} ms`;
     case "files-fetched":

@@ -36,12 +36,12 @@ export type AdmissionOptions = {
    * Number of the newest block that this node has read. If a response comes from an earlier block, the read waits for
    * the other endpoints.
    */
-  readonly newestNumber: () => bigint;
+  readonly newestBlockNumber: () => bigint;
 };
 
 /** The returned function throws ChainError chain.unreachable, chain.disputed. */
 export function createAdmissionReader(options: AdmissionOptions): ReadAdmission {
-  const { endpoints, quorum, contract, newestNumber } = options;
+  const { endpoints, quorum, contract, newestBlockNumber } = options;
   return async (request) => {
     const { admission } = await readWithQuorum(endpoints, quorum, {
       query: async (endpoint) => {
@@ -52,14 +52,14 @@ export function createAdmissionReader(options: AdmissionOptions): ReadAdmission 
         };
       },
       toKey: ({ admission }) => JSON.stringify(admission),
-      preferred: ({ block }) => block.number >= newestNumber(),
+      isPreferred: ({ block }) => block.number >= newestBlockNumber(),
     });
     return admission;
   };
 }
 
 async function readAdmissionAt(
-  { callAt, decoded }: ViewCalls,
+  { callAt, decodeOrThrow }: ViewCalls,
   { composeHash, deviceId, osImageHash }: AdmissionQuery,
   { hash: blockHash }: Block,
 ): Promise<Admission> {
@@ -68,7 +68,7 @@ async function readAdmissionAt(
     parameters: readonly unknown[],
   ): Promise<T> => {
     const data = await callAt(definition, parameters, { blockHash });
-    return decoded(() => AbiFunction.decodeResult(definition, data) as T);
+    return decodeOrThrow(() => AbiFunction.decodeResult(definition, data) as T);
   };
   const [
     appId,

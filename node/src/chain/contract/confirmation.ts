@@ -8,7 +8,7 @@ import { type ContractReader, mandateKey, type Snapshot } from "./contractReader
 export type ConfirmationOptions = {
   readonly endpoints: readonly Endpoint[];
   readonly quorum: number;
-  readonly readerOf: (endpoint: Endpoint) => ContractReader;
+  readonly getReader: (endpoint: Endpoint) => ContractReader;
   /** The number of blocks that a mandate must have, including its own. With 1, every mandate is confirmed at once. */
   readonly confirmations: number;
   readonly log: Log;
@@ -29,7 +29,7 @@ type CachedCheck = { readonly snapshot: Snapshot; readonly confirmed: Promise<bo
 export function createConfirmationCheck(
   options: ConfirmationOptions,
 ): (key: string) => Promise<boolean> {
-  const { endpoints, quorum, readerOf, confirmations } = options;
+  const { endpoints, quorum, getReader: readerOf, confirmations } = options;
   const reportOldStateError = createOldStateWarning(options);
   const lastChecks = new Map<Endpoint, CachedCheck>();
 
@@ -67,16 +67,13 @@ export function createConfirmationCheck(
     return confirmed;
   }
 
-  async function hadMandateEarlier(
-    endpoint: Endpoint,
-    { state: shown }: Snapshot,
-  ): Promise<boolean> {
-    const number = shown.block.number - BigInt(confirmations - 1);
+  async function hadMandateEarlier(endpoint: Endpoint, { state }: Snapshot): Promise<boolean> {
+    const number = state.block.number - BigInt(confirmations - 1);
     if (number < 0n) return false;
     try {
       const key = await readerOf(endpoint).readMandateAt(number);
       reportOldStateError(endpoint, null);
-      return key === mandateKey(shown.view);
+      return key === mandateKey(state.view);
     } catch (error) {
       if (error instanceof RpcRefusal) reportOldStateError(endpoint, error.message);
       throw error;
@@ -92,11 +89,11 @@ export function createConfirmationCheck(
  */
 function checkUsingPrevious(
   previousCheck: CachedCheck | undefined,
-  { state: shown, parentHash }: Snapshot,
+  { state, parentHash }: Snapshot,
   query: () => Promise<boolean>,
 ): Promise<boolean> {
   if (previousCheck?.snapshot.state.block.hash !== parentHash) return query();
-  const beganInThisBlock = mandateKey(previousCheck.snapshot.state.view) !== mandateKey(shown.view);
+  const beganInThisBlock = mandateKey(previousCheck.snapshot.state.view) !== mandateKey(state.view);
   if (beganInThisBlock) return Promise.resolve(false);
   return previousCheck.confirmed.then(
     (wasConfirmed) => wasConfirmed || query(),

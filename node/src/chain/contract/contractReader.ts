@@ -42,8 +42,8 @@ export type ContractReader = {
   readonly latest: () => Snapshot | null;
   /** The `mandateKey` at that block. Fails where the contract is not deployed yet. */
   readonly readMandateAt: (number: bigint) => Promise<string>;
-  /** A wallet's registration and token, at the block of `snapshot`. */
-  readonly readNode: (wallet: MemberId, blockSelector: Block) => Promise<NodeRecord>;
+  /** A wallet's registration and token, at the given block. */
+  readonly readNode: (wallet: MemberId, block: Block) => Promise<NodeRecord>;
 };
 
 export type NodeRecord = {
@@ -86,7 +86,7 @@ export function createContractReader(
   contract: string,
   digest: Digest,
 ): ContractReader {
-  const { callAt, decoded } = createViewCalls(endpoint, contract);
+  const { callAt, decodeOrThrow } = createViewCalls(endpoint, contract);
   let lastSnapshot: Snapshot | null = null;
 
   async function snapshot(): Promise<Snapshot> {
@@ -95,17 +95,25 @@ export function createContractReader(
     const block = toBlock(header);
     const blockSelector = { blockHash: block.hash };
     const [cluster, pending, anchor, owner, workloads] = await Promise.all([
-      callAt(clusterFunction, [], blockSelector).then((data) => decoded(() => decodeCluster(data))),
-      callAt(pendingFunction, [], blockSelector).then((data) => decoded(() => decodePending(data))),
-      callAt(anchorFunction, [], blockSelector).then((data) => decoded(() => decodeAnchor(data))),
-      callAt(ownerFunction, [], blockSelector).then((data) => decoded(() => decodeOwner(data))),
+      callAt(clusterFunction, [], blockSelector).then((data) =>
+        decodeOrThrow(() => decodeCluster(data)),
+      ),
+      callAt(pendingFunction, [], blockSelector).then((data) =>
+        decodeOrThrow(() => decodePending(data)),
+      ),
+      callAt(anchorFunction, [], blockSelector).then((data) =>
+        decodeOrThrow(() => decodeAnchor(data)),
+      ),
+      callAt(ownerFunction, [], blockSelector).then((data) =>
+        decodeOrThrow(() => decodeOwner(data)),
+      ),
       readWorkloads(createViewCalls(endpoint, workloadsContract), contract, blockSelector),
     ]);
     const results = [cluster, pending, anchor, owner, workloads];
     const text = JSON.stringify(results, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,
     );
-    const state = decoded(() => toContractState({ cluster, pending, anchor }, digest));
+    const state = decodeOrThrow(() => toContractState({ cluster, pending, anchor }, digest));
     lastSnapshot = {
       state: { ...state, owner, workloads, block },
       parentHash: header.parentHash,
@@ -116,8 +124,8 @@ export function createContractReader(
 
   async function readMandateAt(number: bigint): Promise<string> {
     const data = await callAt(clusterFunction, [], toBlockTag(number));
-    const cluster = decoded(() => decodeCluster(data));
-    return decoded(() =>
+    const cluster = decodeOrThrow(() => decodeCluster(data));
+    return decodeOrThrow(() =>
       mandateKey(toContractState({ cluster, pending: [], anchor: null }, digest).view),
     );
   }
@@ -129,7 +137,7 @@ export function createContractReader(
       callAt(nodeOfFunction, [address], blockSelector),
       callAt(tokenForFunction, [address], blockSelector),
     ]);
-    return decoded(() => {
+    return decodeOrThrow(() => {
       const { standing, tokenId } = AbiFunction.decodeResult(nodeOfFunction, node);
       const knownToken = AbiFunction.decodeResult(tokenForFunction, token);
       return { standing: parseStanding(standing), registeredToken: tokenId, knownToken };
@@ -232,10 +240,11 @@ function toContractState(
   const pending = listed.pending.map(toMemberRecord);
   const leader = members.find(({ slot }) => slot === cluster.leader);
   const started = cluster.mandate > 0n;
-  if (started && leader === undefined) throw new Error("its leader is not among its members");
+  if (started && leader === undefined)
+    throw new Error("the contract's leader is not among its members");
   // Even if the endpoint forged its response, no wallet may count as two members.
   const wallets = new Set(members.map(({ id }) => id));
-  if (wallets.size < members.length) throw new Error("it lists a wallet in two slots");
+  if (wallets.size < members.length) throw new Error("the contract lists a wallet in two slots");
   const view: UnconfirmedView = {
     mandate: mandate(exactNumber(cluster.mandate)),
     leader: started ? (leader?.id ?? null) : null,
@@ -267,7 +276,7 @@ function toMemberRecord(member: ListedMember): MemberRecord {
 
 function parseStanding(position: number): NodeRecord["standing"] {
   const name = standings[position];
-  if (name === undefined) throw new Error(`there is no standing ${position}`);
+  if (name === undefined) throw new Error(`unknown node standing ${position}`);
   return name;
 }
 
@@ -282,6 +291,6 @@ function parseBootKey(word: string): BootKey {
 /** Mandates are uint64 on the chain and numbers here, which are exact only up to 2^53. */
 function exactNumber(value: bigint): number {
   const number = Number(value);
-  if (!Number.isSafeInteger(number)) throw new Error(`${value} is beyond 2^53`);
+  if (!Number.isSafeInteger(number)) throw new Error(`${value} exceeds 2^53`);
   return number;
 }

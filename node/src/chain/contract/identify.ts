@@ -12,7 +12,7 @@ export type IdentifyOptions = {
   readonly endpoints: readonly Endpoint[];
   readonly quorum: number;
   readonly contract: string;
-  readonly readerOf: (endpoint: Endpoint) => ContractReader;
+  readonly getReader: (endpoint: Endpoint) => ContractReader;
   readonly log: Log;
   readonly onWaiting?: ((reason: string) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -53,7 +53,7 @@ export async function identifyChain(
 
 async function fetchIdentity(
   endpoint: Endpoint,
-  { contract, readerOf }: IdentifyOptions,
+  { contract, getReader: readerOf }: IdentifyOptions,
 ): Promise<ChainIdentity> {
   const [id, code] = await Promise.all([
     endpoint.call("eth_chainId", []),

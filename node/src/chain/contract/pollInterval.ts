@@ -4,7 +4,7 @@ export type PollInterval = {
   /** The time from the last read to the next. */
   pauseMs(): number;
   recordRead(isUnreachable: boolean): void;
-  /** Polls frequently for a while. Call this after an event that further changes may follow. */
+  /** Polls frequently for a while. Call this after an event that may be followed by further changes. */
   speedUp(): void;
   /** Like `speedUp`, but rate-limited, because anyone who can reach this node can trigger it. */
   requestSpeedUp(): void;

@@ -14,7 +14,7 @@ export function toChainError(name: string, error: unknown): ChainError {
   if (/revert/i.test(error.message)) return reverted(name, error.message);
   return new ChainError(
     { code: "chain.refused", call: name, reason: error.message },
-    `no endpoint takes the transaction ${name}: ${error.message}`,
+    `no endpoint accepts the transaction ${name}: ${error.message}`,
     { cause: error },
   );
 }

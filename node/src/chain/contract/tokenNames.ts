@@ -3,7 +3,7 @@
  * may be millions of blocks old. The search uses the cheapest way that the endpoint allows:
  *
  * 1. One request for the logs of all blocks. 2. If the endpoint limits the range, the newest blocks, because a token is
- * usually minted just before it is used. 3. A binary search for the block at which `totalMintedCalldata` reached the token's
+ * usually minted just before it is used. 3. A binary search for the block at which `totalMinted()` reached the token's
  * id. This needs old state. 4. If old state is pruned, one range after the other, backwards, up to a limit for the life
  * of the process.
  *

@@ -38,8 +38,8 @@ export async function identifyContract(
   const isBeforeVersion1 = (await callView(termFunction)) !== null;
   return {
     problem: isBeforeVersion1
-      ? "it is of an earlier version than 1, which counts terms: run the release that created it, or deploy a new contract"
-      : "it refuses mandate(): expected the address at which `deploy` created the membership contract",
+      ? "it predates version 1 and counts terms instead of mandates: run the release that created it, or deploy a new contract"
+      : "it does not implement mandate(): expected the address at which `deploy` created the membership contract",
   };
 }
 
@@ -61,7 +61,7 @@ function checkVersion(version: number): ContractIdentity {
   if (version > 1 && version <= newestContractVersion) return { version };
   return {
     problem:
-      `its version is ${version}, and this program knows those up to ${newestContractVersion}: ` +
+      `its version is ${version}, and this program supports versions up to ${newestContractVersion}: ` +
       "run the release that created it, or a later one",
   };
 }

@@ -18,27 +18,27 @@ export type ViewCalls = {
     block: BlockSelector,
   ) => Promise<`0x${string}`>;
   /** @throws ChainError chain.unreachable when `decode` throws, as a real endpoint would not respond like that */
-  readonly decoded: <T>(decode: () => T) => T;
+  readonly decodeOrThrow: <T>(decode: () => T) => T;
 };
 
 export const hexSchema = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]*$/)]);
 
 export function createViewCalls(endpoint: Endpoint, contract: string): ViewCalls {
-  function decoded<T>(decode: () => T): T {
+  function decodeOrThrow<T>(decode: () => T): T {
     try {
       return decode();
     } catch (error) {
-      const reason = `${endpoint.name}: the contract's answer cannot be read`;
+      const reason = `${endpoint.name}: the contract's response cannot be decoded`;
       throw unreachable(reason, { cause: error });
     }
   }
 
   return {
-    decoded,
+    decodeOrThrow,
     async callAt(definition, parameters, block) {
       const data = AbiFunction.encodeData(definition, parameters as never);
       const response = await endpoint.call("eth_call", [{ to: contract, data }, block]);
-      return decoded(() => hexSchema.parse(response));
+      return decodeOrThrow(() => hexSchema.parse(response));
     },
   };
 }

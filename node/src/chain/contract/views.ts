@@ -11,33 +11,33 @@ export type Views = {
    */
   read(): Promise<ChainView>;
   /** Number of the last block read; 0 if none. */
-  newestNumber(): bigint;
+  newestBlockNumber(): bigint;
 };
 
 export function createViews(
   options: ConfirmationOptions & { readonly onSettled: (settled: Settled<Snapshot>) => void },
 ): Views {
-  const { endpoints, quorum, readerOf, onSettled } = options;
+  const { endpoints, quorum, getReader: readerOf, onSettled } = options;
   const isConfirmed = createConfirmationCheck(options);
   let newest: { readonly text: string; readonly chainView: ChainView } | null = null;
 
   async function read(): Promise<ChainView> {
-    const { state: shown, text } = await readWithQuorum(endpoints, quorum, {
+    const { state, text } = await readWithQuorum(endpoints, quorum, {
       query: (endpoint) => readerOf(endpoint).snapshot(),
       toKey: ({ text }) => text,
       // A lagging endpoint must not take the node back to an older block while other endpoints may have a newer block.
-      preferred: ({ state: shown }) => shown.block.number >= newestNumber(),
+      isPreferred: ({ state }) => state.block.number >= newestBlockNumber(),
       onSettled,
     });
-    const confirmed = await isConfirmed(mandateKey(shown.view));
+    const confirmed = await isConfirmed(mandateKey(state.view));
     const previousView = newest?.chainView;
-    const isUnchanged = newest?.text === text && previousView?.block.hash === shown.block.hash;
+    const isUnchanged = newest?.text === text && previousView?.block.hash === state.block.hash;
     if (previousView !== undefined && isUnchanged && previousView.view.confirmed === confirmed)
       return previousView;
-    newest = { text, chainView: { ...shown, view: { ...shown.view, confirmed } } };
+    newest = { text, chainView: { ...state, view: { ...state.view, confirmed } } };
     return newest.chainView;
   }
 
-  const newestNumber = () => newest?.chainView.block.number ?? 0n;
-  return { read, newestNumber };
+  const newestBlockNumber = () => newest?.chainView.block.number ?? 0n;
+  return { read, newestBlockNumber };
 }

@@ -12,7 +12,7 @@ export type Watch = {
    */
   refresh(): void;
   /** Reads frequently for a while: something has happened that may change the contract. */
-  hurry(): void;
+  speedUp(): void;
   /** Resolves when the signal has ended the watch. */
   readonly ended: Promise<void>;
 };
@@ -98,7 +98,7 @@ export function watchChain(options: {
   }
 
   signal.addEventListener("abort", wake, { once: true });
-  return { refresh, hurry: interval.requestSpeedUp, ended: run() };
+  return { refresh, speedUp: interval.requestSpeedUp, ended: run() };
 }
 
 function isUnreachable(outcome: ChainView | ChainError): boolean {

@@ -20,13 +20,13 @@ const workloadsOf = AbiFunction.fromAbi(workloadsAbi, "workloadsOf");
  * @throws ChainError chain.unreachable, RpcRefusal
  */
 export async function readWorkloads(
-  { callAt, decoded }: ViewCalls,
+  { callAt, decodeOrThrow }: ViewCalls,
   membership: string,
   block: BlockSelector,
 ): Promise<readonly WorkloadRole[]> {
   const data = await callAt(workloadsOf, [membership], block);
   if (data === "0x") return [];
-  return decoded(() =>
+  return decodeOrThrow(() =>
     AbiFunction.decodeResult(workloadsOf, data).map(({ appId, composeHash, role }) => ({
       user: `${appId.slice(2)}/${composeHash.slice(2)}`.toLowerCase(),
       role,

@@ -15,36 +15,43 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
   const problems = new Map<string, string>();
   let disagreeing: readonly string[] = [];
 
-  function record({ results: given, failed, agreed }: Settled<Snapshot>): void {
-    const outvoted = given.filter(({ key }) => key !== agreed?.key);
+  function record({ results, failed, agreed }: Settled<Snapshot>): void {
+    const outvoted = results.filter(({ key }) => key !== agreed?.key);
     disagreeing = outvoted.map(({ endpoint }) => endpoint.name);
-    for (const { endpoint, value: answer, key } of given) {
+    for (const { endpoint, value: snapshot, key } of results) {
       const { name } = endpoint;
       if (key === agreed?.key) {
-        if (problems.delete(name)) log.info({ endpoint: name }, "the endpoint agrees again");
+        if (problems.delete(name))
+          log.info({ endpoint: name }, "the endpoint agrees with the others again");
         continue;
       }
       if (problems.get(name) === key) continue;
       problems.set(name, key);
       count("chain_disagreements_total", { endpoint: name });
       const agreedSummary = agreed === null ? null : summarize(agreed.value);
-      const fields = { endpoint: name, says: summarize(answer), agreed: agreedSummary };
-      log.warn(fields, "the endpoint disagrees about the cluster: it lags, or it lies");
+      const fields = { endpoint: name, says: summarize(snapshot), agreed: agreedSummary };
+      log.warn(
+        fields,
+        "the endpoint disagrees about the cluster: it is lagging or returns false data",
+      );
     }
     // Without a quorum the read itself fails, and its error names all the failed endpoints.
     if (agreed === null) return;
     for (const { endpoint, reason } of failed) {
       if (problems.get(endpoint.name) === reason) continue;
       problems.set(endpoint.name, reason);
-      log.warn({ endpoint: endpoint.name, reason }, "the endpoint does not answer; others do");
+      log.warn(
+        { endpoint: endpoint.name, reason },
+        "the endpoint is not responding, but others are",
+      );
     }
   }
 
   return { record, disagreeing: () => disagreeing };
 }
 
-function summarize({ state: shown }: Snapshot): object {
-  const { view, block } = shown;
+function summarize({ state }: Snapshot): object {
+  const { view, block } = state;
   const { mandate, leader, beginnings, roster } = view;
   const beginning = beginnings.at(-1);
   return { block: block.number.toString(), mandate, leader, beginning, rosterHash: roster.hash };

@@ -65,7 +65,7 @@ export function allFailedError(
     .join("; ");
   const findCause = (kind: RefusalKind) => errors.find((error) => classifyError(error) === kind);
   if (method === "eth_getLogs" && findCause("tooLarge") !== undefined) {
-    const text = `no endpoint returns so many logs at once: ${reason}`;
+    const text = `no endpoint returns that many logs in one response: ${reason}`;
     return new ChainError({ code: "chain.tooLarge", reason }, text);
   }
   return unreachable(reason, { cause: findCause("busy") ?? errors[0] });

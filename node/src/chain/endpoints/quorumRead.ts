@@ -7,7 +7,7 @@ export type QuorumRead<T> = {
   /** Results with equal keys are equal. */
   readonly toKey: (value: T) => string;
   /** If a result is not preferred, the remaining endpoints are awaited first. */
-  readonly preferred?: (value: T) => boolean;
+  readonly isPreferred?: (value: T) => boolean;
   /** Called once all endpoints have responded or failed. The call may have returned before. */
   readonly onSettled?: (settled: Settled<T>) => void;
 };
@@ -35,7 +35,7 @@ export function readWithQuorum<T>(
   quorum: number,
   read: QuorumRead<T>,
 ): Promise<T> {
-  const { query, toKey, preferred = () => true, onSettled } = read;
+  const { query, toKey, isPreferred = () => true, onSettled } = read;
   const results: EndpointResult<T>[] = [];
   const failed: EndpointFailure[] = [];
 
@@ -44,7 +44,7 @@ export function readWithQuorum<T>(
       const agreed = findQuorum(results, quorum);
       const settled = results.length + failed.length === endpoints.length;
       // A promise settles only once, so later calls of resolve and reject have no effect.
-      if (agreed !== null && (settled || preferred(agreed.value))) resolve(agreed.value);
+      if (agreed !== null && (settled || isPreferred(agreed.value))) resolve(agreed.value);
       if (!settled) return;
       if (agreed === null) reject(noQuorumError(results, failed, quorum));
       onSettled?.({ results, failed, agreed });
@@ -78,7 +78,7 @@ function noQuorumError<T>(
 ): ChainError {
   if (results.length < quorum) return unreachable(failed.map(({ reason }) => reason).join("; "));
   const names = results.map(({ endpoint }) => endpoint.name).join(", ");
-  const reason = `${names} disagree, and fewer than ${quorum} say the same`;
+  const reason = `${names} disagree, and fewer than ${quorum} return the same result`;
   return new ChainError({ code: "chain.disputed", reason }, `the chain is disputed: ${reason}`);
 }
 

@@ -96,7 +96,7 @@ export function createRpcEndpoint(url: string, position: number, callTimeoutMs: 
     const signal = AbortSignal.timeout(timeoutMs);
     const response = await exchange(body, signal, isRepeatable(method, params), takeItem).catch(
       (error: Error) => {
-        const reason = signal.aborted ? `no answer in ${timeoutMs} ms` : error.message;
+        const reason = signal.aborted ? `no response in ${timeoutMs} ms` : error.message;
         const cause = signal.aborted ? new LimitExceeded(reason) : error;
         throw unreachable(`${name}, ${method}: ${reason}`, { cause });
       },
@@ -185,7 +185,7 @@ export function parseResult<Schema extends z.ZodType>(
 ): z.infer<Schema> {
   const checked = schema.safeParse(response);
   if (checked.success) return checked.data;
-  throw unreachable(`the answer to ${method} cannot be read`, { cause: checked.error });
+  throw unreachable(`the response to ${method} cannot be parsed`, { cause: checked.error });
 }
 
 /** Matches hex-encoded numbers as well as bytes. */
@@ -203,12 +203,12 @@ async function readText(response: http.IncomingMessage): Promise<string> {
   for await (const chunk of response as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (bytes > responseBytesMax)
-      throw new LimitExceeded(`the answer exceeds ${responseBytesMax} bytes`);
+      throw new LimitExceeded(`the response exceeds ${responseBytesMax} bytes`);
     chunks.push(chunk);
   }
   const text = Buffer.concat(chunks);
   if (countJsonValues(text) > valuesMax)
-    throw new LimitExceeded(`the answer has more than ${valuesMax} values`);
+    throw new LimitExceeded(`the response has more than ${valuesMax} values`);
   return text.toString("utf8");
 }
 
@@ -223,7 +223,7 @@ function describeInvalidResponse(status: number, text: string): string {
   const words = withoutTags.replaceAll(/\s+/g, " ").trim();
   const excerpt =
     words.length <= excerptCharactersMax ? words : `${words.slice(0, excerptCharactersMax)}…`;
-  return `status ${status}, and no JSON-RPC: ${excerpt === "" ? "nothing" : `"${printable(excerpt)}"`}`;
+  return `status ${status}, and the body is not JSON-RPC: ${excerpt === "" ? "nothing" : `"${printable(excerpt)}"`}`;
 }
 
 function toRefusal(

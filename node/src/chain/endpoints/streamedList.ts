@@ -43,7 +43,7 @@ export async function takeItems(
     }
     text = text.slice(from);
   }
-  if (isInList) throw new Error("the answer was cut short");
+  if (isInList) throw new Error("the response was truncated");
   return text;
 }
 

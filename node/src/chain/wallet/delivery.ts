@@ -7,7 +7,7 @@ import { z } from "zod";
 import { allFailedError, type Endpoints, failover, isFinal } from "../endpoints/failover.ts";
 import { retryWhileBusy } from "../endpoints/retries.ts";
 import { classifyError, type Endpoint, hexCount } from "../endpoints/rpc.ts";
-import type { Sent } from "./unmined.ts";
+import type { SentTransaction } from "./unmined.ts";
 
 export type Delivery = {
   /**
@@ -33,7 +33,7 @@ export type Receipt = z.infer<typeof receiptSchema>;
  */
 export function createDelivery(
   allEndpoints: readonly Endpoint[],
-  unmined: () => readonly Sent[],
+  unmined: () => readonly SentTransaction[],
 ): Delivery {
   const endpoints = failover(allEndpoints);
   let lastRebroadcastMs = 0;

@@ -24,7 +24,7 @@ export function createFeeEstimator(
   return async () => {
     await readWithQuorum(endpoints, quorum, {
       query: async (endpoint) => feesByEndpoint.set(endpoint, await fetchFees(endpoint)),
-      toKey: () => "an answer of any kind",
+      toKey: () => "any response",
     }).catch((error: unknown) => {
       // For a transaction, one endpoint that responds is enough.
       if (feesByEndpoint.size === 0) throw error;
@@ -33,7 +33,7 @@ export function createFeeEstimator(
       a.maxFeePerGas < b.maxFeePerGas ? -1 : 1,
     );
     const [median] = ascending.slice(Math.floor((ascending.length - 1) / 2));
-    if (median === undefined) throw new Error("no price after an answer");
+    if (median === undefined) throw new Error("an endpoint responded, but no price was recorded");
     return median;
   };
 }

@@ -15,11 +15,11 @@ export type Funds = {
   /** In the chain's native currency; null if not known yet. */
   balance(): number | null;
   /** How many changes of leader the wallet can pay for at current prices; null if not known yet. */
-  leaderChanges(): number | null;
+  affordableLeaderChanges(): number | null;
   /** Why the last transaction failed, or why transactions will soon fail; null if there is no problem. */
   problem(): string | null;
   /** The last transactions since this node's start, newest first. */
-  recent(): readonly Transaction[];
+  recentTransactions(): readonly Transaction[];
   recordTransaction(transaction: Transaction): void;
   /** Call this with the reason when a transaction failed, or with null when it was mined. */
   recordFailure(reason: string | null): void;
@@ -82,22 +82,23 @@ export function watchFunds(options: {
     const wasLow = lowBalanceWarning !== null;
     const isLow = leaderChanges < leaderChangesMin;
     lowBalanceWarning = isLow
-      ? `the wallet ${wallet} pays for ${leaderChanges} more changes of leader at present prices: send it money`
+      ? `the wallet ${wallet} can pay for ${leaderChanges} more changes of leader at current prices: add funds to it`
       : null;
     if (lowBalanceWarning !== null && !wasLow)
       log.warn({ balance: inCoins(balance) }, lowBalanceWarning);
-    if (wasLow && !isLow) log.info({ balance: inCoins(balance) }, "the wallet has money again");
+    if (wasLow && !isLow)
+      log.info({ balance: inCoins(balance) }, "the wallet has enough funds again");
   }
 
   return {
     checkBalance,
     balance: () => inCoins(balance),
-    leaderChanges: () => (affordableChanges === null ? null : Number(affordableChanges)),
+    affordableLeaderChanges: () => (affordableChanges === null ? null : Number(affordableChanges)),
     problem: () =>
       [lastFailure, feeCapWarning, lowBalanceWarning]
         .filter((warning) => warning !== null)
         .join("; ") || null,
-    recent: () => recent,
+    recentTransactions: () => recent,
     recordTransaction(transaction) {
       recent = [transaction, ...recent].slice(0, recentMax);
     },

@@ -74,7 +74,7 @@ function createWalletFactory(
       );
     }
     const gas = (BigInt(parseResult(hexCount, estimate, "eth_estimateGas")) * 12n) / 10n;
-    return { gas, market: marketFees, feeMax: options.costMax / gas };
+    return { gas, marketFees, feeMax: options.costMax / gas };
   }
 
   function signOutgoing(
@@ -102,17 +102,17 @@ function createWalletFactory(
     address: wallet.address,
     chain,
     async sign(outgoing, nonceMin) {
-      const { gas, market: marketFees, feeMax } = await estimateCost(wallet, outgoing);
+      const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
       const count = await endpoints.call("eth_getTransactionCount", [wallet.address, "latest"]);
       const mined = Number(parseResult(hexCount, count, "eth_getTransactionCount"));
       const nonce = Math.max(nonceMin, mined);
       return signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, marketFees));
     },
     async raiseFee(outgoing, previous) {
-      const { gas, market: marketFees, feeMax } = await estimateCost(wallet, outgoing);
+      const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
       const fees = replacementFees(parseFees(previous), marketFees, feeMax);
       if (fees === null) {
-        const reason = `${previous.hash} waits for its block, and a higher price would not help it`;
+        const reason = `${previous.hash} is still pending, and a higher fee would not help`;
         throw new ChainError({ code: "chain.congested", waiting: 1 }, reason);
       }
       return signOutgoing(wallet, outgoing, gas, previous.nonce, fees);
@@ -139,7 +139,7 @@ async function sendAny(
       hash,
       refusal === null ? timeoutMs : refusedReceiptTimeoutMs,
     );
-    if (receipt === null) throw new Error(`${hash} is in no block`);
+    if (receipt === null) throw new Error(`${hash} has not been mined`);
     const succeeded = BigInt(receipt.status) === 1n;
     return { hash, block: Number(receipt.blockNumber), succeeded };
   });

@@ -1,8 +1,8 @@
 /**
  * Transactions from the node's wallet: simulated, signed, sent and awaited.
  *
- * Liveness assumes: one endpoint passes transactions on. Nothing here matters for safety: only the next
- * agreed read of the contract counts.
+ * Liveness assumes: one endpoint forwards transactions. Nothing here matters for safety, because the node acts only on
+ * the next quorum read of the contract.
  */
 import type { Wallet } from "../../runtime/attestation.ts";
 import type { ChainFault, Count } from "../../runtime/ports.ts";
@@ -14,7 +14,7 @@ import { type Fees, signTransaction } from "../signed/envelope.ts";
 import { createDelivery } from "./delivery.ts";
 import { capFees } from "./fees.ts";
 import type { Funds } from "./funds.ts";
-import { type Sent, trackUnmined } from "./unmined.ts";
+import { type SentTransaction, trackUnmined } from "./unmined.ts";
 
 export type ContractCall = {
   /** The name of the contract's function, for messages and counters. */
@@ -60,7 +60,7 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
   let queue: Promise<unknown> = Promise.resolve();
 
   async function send(call: ContractCall): Promise<void> {
-    let sent: Sent | undefined;
+    let sent: SentTransaction | undefined;
     function recordOutcome(outcome: string): void {
       count("chain_transactions_total", { call: call.name, outcome });
       funds.recordTransaction({
@@ -88,31 +88,31 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
     }
   }
 
-  async function submit(call: ContractCall): Promise<Sent> {
+  async function submit(call: ContractCall): Promise<SentTransaction> {
     const [gas, marketFees, counts] = await Promise.all([
       estimateGas(endpoints, toCallRequest(call)),
       options.currentFees(),
-      unmined.count(),
+      unmined.fetchCounts(),
     ]);
     const feeMax = options.costMax / gas;
     const cost = gas * marketFees.maxFeePerGas;
     funds.recordFeeCap(cost > options.costMax ? formatFeeCapWarning(call, cost, options) : null);
-    const priced = unmined.next(counts, capFees(feeMax, marketFees), feeMax);
+    const priced = unmined.nextNonceAndFees(counts, capFees(feeMax, marketFees), feeMax);
     const to = contract as `0x${string}`;
     const signed = signTransaction(wallet, { chainId, to, data: call.data, gas, ...priced });
     await delivery.broadcast(signed.raw);
     const sent = { ...signed, ...priced };
-    unmined.sent(sent);
+    unmined.recordSent(sent);
     return sent;
   }
 
-  async function waitUntilMined(call: ContractCall, sent: Sent): Promise<void> {
+  async function waitUntilMined(call: ContractCall, sent: SentTransaction): Promise<void> {
     const receipt = await delivery.waitForReceipt(sent.hash, minedTimeoutMs);
     if (receipt === null) {
-      unmined.overdue(sent);
+      unmined.recordOverdue(sent);
       throw notMined(call, sent.hash, minedTimeoutMs);
     }
-    unmined.settled(sent);
+    unmined.recordMined(sent);
     if (BigInt(receipt.status) === 1n) return;
     throw await explainRevert(endpoints, call.name, toCallRequest(call), receipt.blockNumber);
   }
@@ -151,7 +151,7 @@ async function explainRevert(
 ): Promise<ChainError> {
   try {
     await endpoints.call("eth_call", [request, blockNumber]);
-    return reverted(name, "for a reason that has passed since");
+    return reverted(name, "for a reason that no longer applies");
   } catch (error) {
     const refusal = toChainError(name, error);
     return refusal.fault.code === "chain.reverted" ? refusal : reverted(name, refusal.message);
@@ -171,5 +171,5 @@ function formatFeeCapWarning(
   { costMax }: SenderOptions,
 ): string {
   const [costText, maxText] = [cost, costMax].map((wei) => `${wei / weiPerGwei} gwei`);
-  return `${name} may cost ${costText} at present, but TRANSACTION_GWEI_MAX is ${maxText}: it bids no more, and may wait`;
+  return `${name} may cost ${costText} at current prices, but TRANSACTION_GWEI_MAX is ${maxText}: its fee is capped, so it may be delayed`;
 }

@@ -12,18 +12,21 @@ import { ChainError } from "../errors.ts";
 import type { Fees } from "../signed/envelope.ts";
 import { replacementFees } from "./fees.ts";
 
-export type Priced = { readonly nonce: number; readonly fees: Fees };
-export type Sent = Priced & { readonly hash: `0x${string}`; readonly raw: `0x${string}` };
+export type NonceAndFees = { readonly nonce: number; readonly fees: Fees };
+export type SentTransaction = NonceAndFees & {
+  readonly hash: `0x${string}`;
+  readonly raw: `0x${string}`;
+};
 
 /**
  * The wallet's transaction counts. `mined` counts those in blocks, and `pending` also includes those in the endpoint's
  * mempool.
  */
-export type Counts = { readonly mined: number; readonly pending: number };
+export type TransactionCounts = { readonly mined: number; readonly pending: number };
 
-export type Unmined = {
+export type UnminedTransactions = {
   /** @throws ChainError chain.unreachable */
-  count(): Promise<Counts>;
+  fetchCounts(): Promise<TransactionCounts>;
   /**
    * The nonce and fees for a new transaction. The fees are higher if it replaces an overdue transaction.
    *
@@ -31,17 +34,17 @@ export type Unmined = {
    * @param feeMax in wei per gas
    * @throws ChainError chain.congested
    */
-  next(counts: Counts, marketFees: Fees, feeMax: bigint): Priced;
-  sent(transaction: Sent): void;
+  nextNonceAndFees(counts: TransactionCounts, marketFees: Fees, feeMax: bigint): NonceAndFees;
+  recordSent(transaction: SentTransaction): void;
   /** Call this when a transaction was mined, even if it was reverted. */
-  settled(transaction: Sent): void;
+  recordMined(transaction: SentTransaction): void;
   /**
    * Call this when a transaction was not mined in time. Nobody waits for it any more, so
    * the next one may use its nonce.
    */
-  overdue(transaction: Sent): void;
+  recordOverdue(transaction: SentTransaction): void;
   /** All unmined transactions, lowest nonce first. */
-  all(): readonly Sent[];
+  all(): readonly SentTransaction[];
 };
 
 /**
@@ -50,16 +53,20 @@ export type Unmined = {
  */
 const unminedMax = 8;
 
-export function trackUnmined(endpoints: Endpoints, wallet: string): Unmined {
-  const unmined = new Map<number, Sent>();
-  const overdue = new Set<Sent>();
+export function trackUnmined(endpoints: Endpoints, wallet: string): UnminedTransactions {
+  const unmined = new Map<number, SentTransaction>();
+  const overdue = new Set<SentTransaction>();
 
-  async function count(): Promise<Counts> {
+  async function fetchCounts(): Promise<TransactionCounts> {
     const [mined, pending] = await Promise.all([countAt("latest"), countAt("pending")]);
     return { mined, pending };
   }
 
-  function next({ mined, pending }: Counts, marketFees: Fees, feeMax: bigint): Priced {
+  function nextNonceAndFees(
+    { mined, pending }: TransactionCounts,
+    marketFees: Fees,
+    feeMax: bigint,
+  ): NonceAndFees {
     for (const nonce of unmined.keys()) if (nonce < mined) forget(nonce);
     const lastOverdue = Math.max(...[...overdue].map(({ nonce }) => nonce), -1);
     // Start with the lowest nonce, because all later transactions wait for it. An earlier boot may have used that
@@ -91,14 +98,14 @@ export function trackUnmined(endpoints: Endpoints, wallet: string): Unmined {
   }
 
   return {
-    count,
-    next,
-    sent(transaction) {
+    fetchCounts,
+    nextNonceAndFees,
+    recordSent(transaction) {
       forget(transaction.nonce);
       unmined.set(transaction.nonce, transaction);
     },
-    settled: ({ nonce }) => forget(nonce),
-    overdue(transaction) {
+    recordMined: ({ nonce }) => forget(nonce),
+    recordOverdue(transaction) {
       if (unmined.get(transaction.nonce) === transaction) overdue.add(transaction);
     },
     all: () => [...unmined.values()].sort((a, b) => a.nonce - b.nonce),
@@ -108,6 +115,6 @@ export function trackUnmined(endpoints: Endpoints, wallet: string): Unmined {
 function congested(waiting: number): ChainError {
   return new ChainError(
     { code: "chain.congested", waiting },
-    `${waiting} transactions of this wallet wait for a block: no more are sent before one is mined`,
+    `${waiting} transactions of this wallet are pending: no more are sent until one is mined`,
   );
 }

@@ -53,7 +53,7 @@ export type Certification = {
    */
   readonly unsigned: UnsignedCheckpoint | null;
   /** The latest checkpoint that this member signed. */
-  readonly own: SignedCheckpoint | null;
+  readonly ownSigned: SignedCheckpoint | null;
   readonly lastSentMs: number;
   /** When the contract's anchor last changed, or when this leader last requested a new anchor. */
   readonly anchoredMs: number;

@@ -17,11 +17,11 @@ const spacingEntriesMin = 500;
  * @returns null when `size` is before the first retained entry or after the last entry
  */
 export function frontierAt(
-  { trees, log, setup }: Replica,
+  { frontiers, log, setup }: Replica,
   size: number,
   entries: readonly Entry[] = [],
 ): Frontier | null {
-  const startFrontier = trees.findLast((frontier) => frontier.size <= size);
+  const startFrontier = frontiers.findLast((frontier) => frontier.size <= size);
   if (startFrontier === undefined) return null;
   const firstAdoptedIndex = entries[0]?.index ?? Number.POSITIVE_INFINITY;
   const localEntries = sliceEntries(log, startFrontier.size, Math.min(size, firstAdoptedIndex - 1));
@@ -33,16 +33,19 @@ export function frontierAt(
 
 /** Caches the frontier of a checkpoint, so that the next frontier need not be computed from the start of the log. */
 export function rememberFrontier(replica: Replica, frontier: Frontier): Replica {
-  const { trees } = replica;
-  const newest = trees.at(-1);
+  const { frontiers } = replica;
+  const newest = frontiers.at(-1);
   if (newest !== undefined && newest.size >= frontier.size) return replica;
-  const secondNewest = trees.at(-2);
+  const secondNewest = frontiers.at(-2);
   const isClose =
     secondNewest !== undefined && frontier.size - secondNewest.size < spacingEntriesMin;
-  return { ...replica, trees: [...(isClose ? trees.slice(0, -1) : trees), frontier] };
+  return { ...replica, frontiers: [...(isClose ? frontiers.slice(0, -1) : frontiers), frontier] };
 }
 
 /** Drops the frontiers up to `base.size`, after these entries were compacted. */
-export function rebaseFrontiers(trees: readonly Frontier[], base: Frontier): readonly Frontier[] {
-  return [base, ...trees.filter(({ size }) => size > base.size)];
+export function rebaseFrontiers(
+  frontiers: readonly Frontier[],
+  base: Frontier,
+): readonly Frontier[] {
+  return [base, ...frontiers.filter(({ size }) => size > base.size)];
 }

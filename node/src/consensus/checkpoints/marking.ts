@@ -25,28 +25,28 @@ export function nextMarkOrCheckpoint(replica: Replica): {
   const { leadership, setup, nowMs, log } = replica;
   const noEntry = { replica, bodies: [] };
   if (leadership?.stage !== "active") return noEntry;
-  const { at, covered, unmarked, sinceMs } = leadership.marks;
-  const awaitsCheckpoint = covered < at;
+  const { at: lastIndex, coveredIndex, unmarkedCount, sinceMs } = leadership.marks;
+  const awaitsCheckpoint = coveredIndex < lastIndex;
   // If a mark was compacted away before a checkpoint covered it, a new mark is needed.
-  if (awaitsCheckpoint && at > log.before.index)
+  if (awaitsCheckpoint && lastIndex > log.before.index)
     return nextCheckpoint(replica, leadership) ?? noEntry;
   const ageMs = nowMs - sinceMs;
-  const hasEnoughEntries = unmarked >= setup.checkpointEvery && ageMs >= spacingMs;
+  const hasEnoughEntries = unmarkedCount >= setup.checkpointEvery && ageMs >= spacingMs;
   const isDue = hasEnoughEntries || ageMs >= setup.checkpointMs;
-  return isDue && (unmarked > 0 || awaitsCheckpoint)
+  return isDue && (unmarkedCount > 0 || awaitsCheckpoint)
     ? { replica, bodies: [{ kind: "mark" }] }
     : noEntry;
 }
 
 /** The checkpoint for the last mark, once the state hash at that mark is known. */
 function nextCheckpoint(replica: Replica, { marks }: Leading) {
-  const { hashed, setup, membership } = replica;
-  if (hashed === null || hashed.index !== marks.at) return null;
+  const { lastStateHash, setup, membership } = replica;
+  if (lastStateHash === null || lastStateHash.index !== marks.at) return null;
   const frontier = frontierAt(replica, marks.at);
   const logRoot = frontier === null ? null : rootOf(frontier, setup.treeHash);
   if (frontier === null || logRoot === null) return null;
   const { newestBeginning: beginning } = membership;
-  const checkpoint = { beginning, index: marks.at, logRoot, stateHash: hashed.stateHash };
+  const checkpoint = { beginning, index: marks.at, logRoot, stateHash: lastStateHash.stateHash };
   const bodies: Body[] = [{ kind: "checkpoint", checkpoint }];
   return { replica: rememberFrontier(replica, frontier), bodies };
 }

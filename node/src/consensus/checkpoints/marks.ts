@@ -6,31 +6,31 @@ export type Marks = {
   /** Index of the last mark; 0 if the log holds none. */
   readonly at: number;
   /** Index of the last mark that a checkpoint covers. */
-  readonly covered: number;
+  readonly coveredIndex: number;
   /** Number of entries after the last mark, not counting marks and checkpoints. */
-  readonly unmarked: number;
-  /** When the first of the `unmarked` entries arrived, as far as this leader knows. */
+  readonly unmarkedCount: number;
+  /** When the first of the `unmarkedCount` entries arrived, as far as this leader knows. */
   readonly sinceMs: number;
 };
 
 /** Reads the marks from the log of a leader that takes over. */
 export function readMarks(log: Log, nowMs: number): Marks {
-  const noMarks: Marks = { at: 0, covered: 0, unmarked: 0, sinceMs: nowMs };
+  const noMarks: Marks = { at: 0, coveredIndex: 0, unmarkedCount: 0, sinceMs: nowMs };
   return updateMarks(noMarks, sliceEntries(log, log.before.index, log.last.index), nowMs);
 }
 
 export function updateMarks(marks: Marks, entries: readonly Entry[], nowMs: number): Marks {
-  let { at, covered, unmarked, sinceMs } = marks;
+  let { at: lastIndex, coveredIndex, unmarkedCount, sinceMs } = marks;
   for (const { index, body } of entries) {
     if (body.kind === "mark") {
-      at = index;
-      unmarked = 0;
+      lastIndex = index;
+      unmarkedCount = 0;
     } else if (body.kind === "checkpoint") {
-      covered = Math.max(covered, body.checkpoint.index);
+      coveredIndex = Math.max(coveredIndex, body.checkpoint.index);
     } else {
-      if (unmarked === 0) sinceMs = nowMs;
-      unmarked += 1;
+      if (unmarkedCount === 0) sinceMs = nowMs;
+      unmarkedCount += 1;
     }
   }
-  return { at, covered, unmarked, sinceMs };
+  return { at: lastIndex, coveredIndex, unmarkedCount, sinceMs };
 }

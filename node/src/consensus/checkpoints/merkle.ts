@@ -52,7 +52,7 @@ export function rootOf({ roots }: Frontier, hash: TreeHash): Hash | null {
  */
 export type Subtrees = (start: number, width: number) => Hash;
 /** Caches subtree roots. In a committed log the roots of perfect subtrees never change. */
-export type SubtreeCache = (start: number, width: number, make: () => Hash) => Hash;
+export type SubtreeCache = (start: number, width: number, compute: () => Hash) => Hash;
 
 /** The inclusion path of entry `index` in the tree of `size` leaves, from the leaf up. */
 export function inclusionPath(
@@ -87,7 +87,7 @@ export function createSubtreeLookup(
   before: Frontier,
   entryHashAt: (index: number) => Hash,
   hash: TreeHash,
-  cache: SubtreeCache = (_start, _width, make) => make(),
+  cache: SubtreeCache = (_start, _width, compute) => compute(),
 ): Subtrees {
   const frontierSubtrees = indexSubtrees(before);
   function subtreeAt(start: number, width: number): Hash {
@@ -98,8 +98,8 @@ export function createSubtreeLookup(
     }
     if (width === 1) return hash.leaf(entryHashAt(start + 1));
     const half = width / 2;
-    const make = () => hash.node(subtreeAt(start, half), subtreeAt(start + half, half));
-    return cache(start, width, make);
+    const compute = () => hash.node(subtreeAt(start, half), subtreeAt(start + half, half));
+    return cache(start, width, compute);
   }
   return subtreeAt;
 }

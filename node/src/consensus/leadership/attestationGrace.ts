@@ -13,9 +13,11 @@ export const attestationGraceMs = 60_000;
 
 /** Excludes the time since the last tick from the leader's timeout, if it was spent on attestation. */
 export function discountAttestation(replica: Replica, before: Replica): Replica {
-  const { attesting, suspicion, leadership, setup } = replica;
-  if (attesting.length === 0) return replica;
-  const isDelayed = attesting.some((id) => id === setup.self.member || isAwaited(replica, id));
+  const { attestingMembers, suspicion, leadership, setup } = replica;
+  if (attestingMembers.length === 0) return replica;
+  const isDelayed = attestingMembers.some(
+    (id) => id === setup.self.member || isAwaited(replica, id),
+  );
   if (!isDelayed || !isInGrace(replica)) return replica;
   return startTimeoutAt(replica, {
     awakeMs: suspicion.mandateSeenAwakeMs + (replica.awakeMs - before.awakeMs),

@@ -16,7 +16,7 @@ export type DamagedDisk = { readonly member: MemberId; readonly damageId: string
 export function findBlockingDisks(replica: Replica): readonly DamagedDisk[] {
   const { view } = replica;
   if (view === null) return [];
-  const rosters = [view.roster, ...(asCandidate(replica)?.judged?.joint ?? [])];
+  const rosters = [view.roster, ...(asCandidate(replica)?.provisionalLog?.jointRosters ?? [])];
   const disks = rosters.flatMap((roster) => findBlockingDisksIn(replica, roster));
   return [...new Map(disks.map((disk) => [disk.member, disk])).values()];
 }

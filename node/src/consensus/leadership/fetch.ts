@@ -16,8 +16,8 @@ import {
   stay,
 } from "../state/replica.ts";
 
-/** A log that could not be fetched is excluded ("set aside") for this many suspicion times. */
-const setAsideTimeouts = 4;
+/** A log that could not be fetched is excluded for this many suspicion times. */
+const exclusionTimeouts = 4;
 
 /** Requests all entries after this replica's commit index. All logs are identical up to that index. */
 export function fetchFrom(
@@ -53,12 +53,12 @@ export function onFetched(replica: Replica, from: Boot, { after, entries }: Fetc
   if (leadership.from.bootKey !== from.bootKey) return stay(replica);
   if (fetchedUpTo(leadership).hash !== after.hash) return stay(replica);
   const last = entries.at(-1);
-  if (last === undefined) return stay(setAsideLog(replica));
+  if (last === undefined) return stay(excludeLog(replica));
   const extended = { ...leadership, fetched: [...leadership.fetched, ...entries] };
   if (last.index < leadership.target.index) return sendFetch(replica, extended);
   return last.hash === leadership.target.hash
     ? stay({ ...replica, leadership: resumeGathering(extended) })
-    : stay(setAsideLog(replica));
+    : stay(excludeLog(replica));
 }
 
 export function onFetchFailed(replica: Replica, from: Boot): Step {
@@ -67,7 +67,7 @@ export function onFetchFailed(replica: Replica, from: Boot): Step {
     return stay(replica);
   }
   const base = findLaterBase(replica, leadership);
-  return base === null ? stay(setAsideLog(replica)) : sendFetch(replica, { ...leadership, base });
+  return base === null ? stay(excludeLog(replica)) : sendFetch(replica, { ...leadership, base });
 }
 
 /**
@@ -79,7 +79,7 @@ function findLaterBase(
   { log }: Replica,
   { from, base, fetched, promises }: Fetching,
 ): Position | null {
-  const holderCommitIndex = promises.get(from.bootKey)?.made.commitIndex ?? 0;
+  const holderCommitIndex = promises.get(from.bootKey)?.promise.commitIndex ?? 0;
   const laterBase = positionAt(log, Math.min(holderCommitIndex, log.last.index));
   return fetched.length === 0 && laterBase !== null && laterBase.index > base.index
     ? laterBase
@@ -89,11 +89,11 @@ function findLaterBase(
 /**
  * Excludes a log that can no longer be fetched. The takeover continues if a quorum remains without that log's promise.
  */
-export function setAsideLog(replica: Replica): Replica {
+export function excludeLog(replica: Replica): Replica {
   const { leadership } = replica;
   if (leadership?.stage !== "fetching") return replica;
-  const setAside = new Map(leadership.setAside).set(leadership.from.bootKey, replica.nowMs);
-  return { ...replica, leadership: { ...resumeGathering(leadership), fetched: [], setAside } };
+  const excludedLogs = new Map(leadership.excludedLogs).set(leadership.from.bootKey, replica.nowMs);
+  return { ...replica, leadership: { ...resumeGathering(leadership), fetched: [], excludedLogs } };
 }
 
 function resumeGathering({ from, target, base, sentMs, ...gathered }: Fetching): Gathering {
@@ -103,12 +103,12 @@ function resumeGathering({ from, target, base, sentMs, ...gathered }: Fetching):
 /**
  * Retries the excluded logs after some time, because messages may have been lost and a holder may be reachable again.
  */
-export function retrySetAsideLogs(replica: Replica): Replica {
+export function retryExcludedLogs(replica: Replica): Replica {
   const { leadership, nowMs, setup } = replica;
-  if (leadership?.stage !== "gathering" || leadership.setAside.size === 0) return replica;
-  const stillSetAside = [...leadership.setAside].filter(
-    ([, sinceMs]) => nowMs - sinceMs < setup.suspectAfterMs * setAsideTimeouts,
+  if (leadership?.stage !== "gathering" || leadership.excludedLogs.size === 0) return replica;
+  const stillExcluded = [...leadership.excludedLogs].filter(
+    ([, sinceMs]) => nowMs - sinceMs < setup.suspectAfterMs * exclusionTimeouts,
   );
-  if (stillSetAside.length === leadership.setAside.size) return replica;
-  return { ...replica, leadership: { ...leadership, setAside: new Map(stillSetAside) } };
+  if (stillExcluded.length === leadership.excludedLogs.size) return replica;
+  return { ...replica, leadership: { ...leadership, excludedLogs: new Map(stillExcluded) } };
 }

@@ -22,19 +22,19 @@ export function changeMembers(replica: Replica, responsiveMembers: ReadonlySet<M
   if (view.mandate !== leadership.mandate || view.roster.hash !== leadership.roster.hash)
     return stay(replica);
   if (!isQuorumOfEach([view.roster], responsiveMembers)) return stay(replica);
-  if (nowMs - leadership.requestedMs < setup.suspectAfterMs * 2) return stay(replica);
+  if (nowMs - leadership.changeRequestedMs < setup.suspectAfterMs * 2) return stay(replica);
   const change =
     nextRemoval(replica, leadership, view, responsiveMembers) ??
     nextAdmission(replica, leadership, view) ??
     nextWithdrawal(replica, view);
   if (change === null) return stay(replica);
-  return emit({ ...replica, leadership: { ...leadership, requestedMs: nowMs } }, change);
+  return emit({ ...replica, leadership: { ...leadership, changeRequestedMs: nowMs } }, change);
 }
 
 /** True when this leader itself must be removed, which only another leader can do. */
-export function mustLeave({ view, setup, refused }: Replica): boolean {
+export function mustLeave({ view, setup, refusedBoots }: Replica): boolean {
   const { member, bootKey } = setup.self;
-  return view !== null && (isLeaving(view, member) || refused.has(bootKey));
+  return view !== null && (isLeaving(view, member) || refusedBoots.has(bootKey));
 }
 
 /**
@@ -64,11 +64,11 @@ function nextRemoval(
 /** The responsive members that hold all entries committed one suspicion time ago. */
 function caughtUpMembers(
   { setup }: Replica,
-  { progress, goal, startIndex }: Leading,
+  { progress, catchUpGoal, startIndex }: Leading,
   responsiveMembers: ReadonlySet<MemberId>,
 ): ReadonlySet<MemberId> {
   const caughtUp = [...progress.values()]
-    .filter(({ matchIndex }) => matchIndex >= Math.max(startIndex, goal.index))
+    .filter(({ matchIndex }) => matchIndex >= Math.max(startIndex, catchUpGoal.index))
     .map(({ boot }) => boot.member);
   return new Set([setup.self.member, ...caughtUp].filter((id) => responsiveMembers.has(id)));
 }
@@ -94,15 +94,16 @@ function nextWithdrawal(replica: Replica, { mandate, pending }: ContractView): E
  * it registered: that boot has never lost any state, so it may count towards a quorum at once.
  */
 function nextAdmission(
-  { nowMs, setup, refused }: Replica,
-  { progress, goal, startIndex }: Leading,
+  { nowMs, setup, refusedBoots }: Replica,
+  { progress, catchUpGoal, startIndex }: Leading,
   view: ContractView,
 ): Effect | null {
   const ready = view.pending.find(({ id, bootKey }) => {
     const learner = progress.get(bootKey);
-    if (learner === undefined || learner.boot.member !== id || refused.has(bootKey)) return false;
+    if (learner === undefined || learner.boot.member !== id || refusedBoots.has(bootKey))
+      return false;
     const isLive = nowMs - learner.ackedMs < setup.suspectAfterMs;
-    return isLive && learner.matchIndex >= Math.max(startIndex, goal.index);
+    return isLive && learner.matchIndex >= Math.max(startIndex, catchUpGoal.index);
   });
   if (ready === undefined) return null;
   return { kind: "admit", mandate: view.mandate, member: ready.id, bootKey: ready.bootKey };
@@ -112,9 +113,10 @@ function nextAdmission(
 export function updateCatchUpGoal(replica: Replica): Replica {
   const { nowMs, setup, commitIndex } = replica;
   const leadership = asLeader(replica);
-  if (leadership === null || nowMs - leadership.goal.sinceMs < setup.suspectAfterMs) return replica;
+  if (leadership === null || nowMs - leadership.catchUpGoal.sinceMs < setup.suspectAfterMs)
+    return replica;
   return {
     ...replica,
-    leadership: { ...leadership, goal: { index: commitIndex, sinceMs: nowMs } },
+    leadership: { ...leadership, catchUpGoal: { index: commitIndex, sinceMs: nowMs } },
   };
 }

@@ -31,7 +31,7 @@ import {
 } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
 import { onFirstChannel } from "./attestationGrace.ts";
-import { setAsideLog } from "./fetch.ts";
+import { excludeLog } from "./fetch.ts";
 import { buildPrepare, maybeAdoptLog } from "./takeover.ts";
 
 /** A peer is forgotten after this many suspicion times without a connection or a message. */
@@ -42,15 +42,15 @@ export function onConnected(replica: Replica, boot: Boot): Step {
   const peer: Peer = {
     boot,
     connected: true,
-    answers: true,
+    isResponsive: true,
     heardAwakeMs: replica.awakeMs,
     report: existing?.report ?? null,
   };
   const updated = withPeer(existing === undefined ? onFirstChannel(replica, boot) : replica, peer);
-  const { own } = updated.certification;
+  const { ownSigned } = updated.certification;
   const effects = [
     sendReport(updated, boot),
-    ...(own === null ? [] : [sendSignature(boot, own, false)]),
+    ...(ownSigned === null ? [] : [sendSignature(boot, ownSigned, false)]),
   ];
   return andThen(emit(updated, ...effects), (next) => contactAsLeader(next, peer));
 }
@@ -80,16 +80,16 @@ export function onDisconnected(replica: Replica, boot: Boot): Step {
   );
   const { leadership } = disconnected;
   return leadership?.stage === "fetching" && leadership.from.bootKey === boot.bootKey
-    ? maybeAdoptLog(setAsideLog(disconnected))
+    ? maybeAdoptLog(excludeLog(disconnected))
     : stay(disconnected);
 }
 
 export function recordResponsiveness(
   replica: Replica,
-  { boot, answers }: ResponsivenessChanged,
+  { boot, isResponsive }: ResponsivenessChanged,
 ): Replica {
   const existing = replica.peers.get(boot.bootKey);
-  return existing === undefined ? replica : withPeer(replica, { ...existing, answers });
+  return existing === undefined ? replica : withPeer(replica, { ...existing, isResponsive });
 }
 
 export function onReport(replica: Replica, from: Boot, report: Report): Step {
@@ -97,7 +97,7 @@ export function onReport(replica: Replica, from: Boot, report: Report): Step {
   const peer: Peer = {
     boot: from,
     connected: existing?.connected ?? false,
-    answers: existing?.answers ?? true,
+    isResponsive: existing?.isResponsive ?? true,
     heardAwakeMs: replica.awakeMs,
     report,
   };
@@ -114,7 +114,7 @@ export function recordContact(replica: Replica, from: Boot): Replica {
     return withPeer(onFirstChannel(replica, from), {
       boot: from,
       connected: false,
-      answers: true,
+      isResponsive: true,
       heardAwakeMs: replica.awakeMs,
       report: null,
     });
@@ -158,9 +158,9 @@ export function forgetSilentPeers(replica: Replica): Replica {
   }
   // Return early: each tick calls this, and there is hardly ever a peer to forget.
   if (silent.length === 0) return replica;
-  const kept = new Map(peers);
-  for (const bootKey of silent) kept.delete(bootKey);
-  return { ...replica, peers: kept };
+  const remainingPeers = new Map(peers);
+  for (const bootKey of silent) remainingPeers.delete(bootKey);
+  return { ...replica, peers: remainingPeers };
 }
 
 /**
@@ -173,7 +173,7 @@ export type Candidate = LogHistory & {
   readonly boot: Boot;
   readonly slot: number;
   /** The member was heard from very recently and it responds, so messages get through in both directions. */
-  readonly inTouch: boolean;
+  readonly isReachable: boolean;
   readonly status: Status;
   /** The mandate in its view of the contract. */
   readonly mandate: Mandate;
@@ -181,7 +181,7 @@ export type Candidate = LogHistory & {
   readonly beginning: Hash;
   readonly commitIndex: number;
   /** False if its log belongs to a cluster that never existed. The log then counts as empty. */
-  readonly founded: boolean;
+  readonly hasKnownBeginning: boolean;
 };
 
 /**
@@ -193,27 +193,28 @@ export function recentlyHeard(
   roster: Roster,
   withinMs: number,
 ): readonly Candidate[] {
-  const { setup, peers, refused, awakeMs } = replica;
+  const { setup, peers, refusedBoots, awakeMs } = replica;
   const latest = new Map<MemberId, Peer>();
   for (const peer of peers.values()) {
     const otherBoot = latest.get(peer.boot.member);
-    if (refused.has(peer.boot.bootKey)) continue;
+    if (refusedBoots.has(peer.boot.bootKey)) continue;
     if (peer.report === null || awakeMs - peer.heardAwakeMs > withinMs) continue;
     if (otherBoot === undefined || otherBoot.heardAwakeMs < peer.heardAwakeMs)
       latest.set(peer.boot.member, peer);
   }
   const candidates = roster.members.flatMap(({ id, slot }) => {
     if (id === setup.self.member) {
-      if (refused.has(setup.self.bootKey)) return [];
+      if (refusedBoots.has(setup.self.bootKey)) return [];
       return [
-        toCandidate(replica, { slot, boot: setup.self, inTouch: true }, buildReport(replica)),
+        toCandidate(replica, { slot, boot: setup.self, isReachable: true }, buildReport(replica)),
       ];
     }
     const peer = latest.get(id);
     if (peer === undefined || peer.report === null) return [];
     const { boot, report, heardAwakeMs } = peer;
-    const inTouch = peer.answers && awakeMs - heardAwakeMs <= setup.suspectAfterMs * freshFraction;
-    return [toCandidate(replica, { slot, boot, inTouch }, report)];
+    const isReachable =
+      peer.isResponsive && awakeMs - heardAwakeMs <= setup.suspectAfterMs * freshFraction;
+    return [toCandidate(replica, { slot, boot, isReachable }, report)];
   });
   return emptySuperseded(candidates);
 }
@@ -234,15 +235,23 @@ function toCandidate(
   identity: Pick<Candidate, "boot" | "slot" | "inTouch">,
   report: Report,
 ): Candidate {
-  const { status, mandate: seen, last, beginning, commitIndex, damageId, superseded } = report;
-  const founded = isKnownBeginning(view, beginning);
+  const {
+    status,
+    mandate: reportedMandate,
+    last,
+    beginning,
+    commitIndex,
+    damageId,
+    superseded,
+  } = report;
+  const hasKnownBeginning = isKnownBeginning(view, beginning);
   const common = {
     ...identity,
-    mandate: seen,
-    founded,
+    mandate: reportedMandate,
+    founded: hasKnownBeginning,
     ...(damageId === undefined ? {} : { damageId }),
   };
-  return founded
+  return hasKnownBeginning
     ? { ...common, status, last, beginning, commitIndex, superseded: superseded ?? [] }
     : { ...common, status: "recovering", last: origin, beginning: noHash, commitIndex: 0 };
 }
@@ -265,7 +274,7 @@ export function chooseSuccessor(
   const isLeaving = ({ boot }: Candidate) => view.departing.includes(boot.member);
   const isIdle = ({ boot }: Candidate) => suspicion.idleLeaders.has(boot.member);
   const pickBetter = (a: Candidate, b: Candidate): Candidate => {
-    if (a.inTouch !== b.inTouch) return a.inTouch ? a : b;
+    if (a.isReachable !== b.isReachable) return a.isReachable ? a : b;
     if (!byLogAlone && isLeaving(a) !== isLeaving(b)) return isLeaving(b) ? a : b;
     if (!byLogAlone && a.status !== b.status) return a.status === "normal" ? a : b;
     if (!byLogAlone && isIdle(a) !== isIdle(b)) return isIdle(b) ? a : b;

@@ -73,21 +73,21 @@ export function claimedBeginning(claim: Exclude<Claim, Prepare>): Hash {
  */
 function refuseLog(
   { view, membership }: Replica,
-  claimed: Mandate,
+  claimedMandate: Mandate,
   beginning: Hash,
 ): RefusalReason | "behind" | null {
   if (beginning === membership.beginning || isKnownBeginning(view, beginning)) return null;
-  return view === null || view.mandate < claimed ? "behind" : "unknown-beginning";
+  return view === null || view.mandate < claimedMandate ? "behind" : "unknown-beginning";
 }
 
 /**
  * The beginning of a log must not be reverted, and the leader's RPC endpoint may have lied about it. So each member
  * checks for itself that the chain has confirmed the beginning.
  */
-function refuseUnconfirmed({ view, log }: Replica, claimed: Mandate): "unconfirmed" | null {
-  if (view === null || view.mandate !== claimed || view.confirmed) return null;
-  const begins = view.coldMandate === claimed || log.last.index === 0;
-  return begins ? "unconfirmed" : null;
+function refuseUnconfirmed({ view, log }: Replica, claimedMandate: Mandate): "unconfirmed" | null {
+  if (view === null || view.mandate !== claimedMandate || view.confirmed) return null;
+  const beginsLog = view.coldMandate === claimedMandate || log.last.index === 0;
+  return beginsLog ? "unconfirmed" : null;
 }
 
 /**
@@ -96,10 +96,10 @@ function refuseUnconfirmed({ view, log }: Replica, claimed: Mandate): "unconfirm
  */
 function refuseWhileRecovering(
   { view, setup, status }: Replica,
-  claimed: Mandate,
+  claimedMandate: Mandate,
 ): RefusalReason | null {
   if (status === "normal") return null;
-  if (view?.mandate !== claimed || view.coldMandate !== claimed) return "recovering";
+  if (view?.mandate !== claimedMandate || view.coldMandate !== claimedMandate) return "recovering";
   const listed = findMember(view.roster, setup.self.member);
   const isNamed = listed === undefined || listed.bootKey === setup.self.bootKey;
   return isNamed ? null : "recovering";
@@ -110,8 +110,8 @@ export function promiseTo(replica: Replica, leader: Boot, inTerm: Term): Step {
   if (replica.promised?.term === inTerm) return stay(replica);
   const promised = { term: inTerm, leaderBootKey: leader.bootKey };
   const isOutdated = replica.leadership !== null && replica.leadership.term < inTerm;
-  return andThen(isOutdated ? becomeFollower(replica) : stay(replica), (freed) =>
-    emit({ ...freed, promised }, { kind: "persist", writes: [{ kind: "promise", promised }] }),
+  return andThen(isOutdated ? becomeFollower(replica) : stay(replica), (updated) =>
+    emit({ ...updated, promised }, { kind: "persist", writes: [{ kind: "promise", promised }] }),
   );
 }
 

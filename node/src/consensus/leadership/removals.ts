@@ -65,12 +65,12 @@ export function isLeaving({ revoked, departing }: ContractView, member: MemberId
 
 /** Checks only the member's current boot. It no longer matters if a previous boot failed attestation. */
 function isRefused(
-  { membership, refused }: Replica,
+  { membership, refusedBoots }: Replica,
   { roster }: ContractView,
   member: MemberId,
 ): boolean {
   const validKey = validBoot(membership, roster, member);
-  return validKey !== undefined && refused.has(validKey);
+  return validKey !== undefined && refusedBoots.has(validKey);
 }
 
 export function isSilentFor(
@@ -85,12 +85,12 @@ export function isSilentFor(
  * Records, for each member in the contract, since when it has been silent. Boots that fail attestation count as silent.
  */
 export function recordSilence(replica: Replica): Replica {
-  const { view, peers, refused, setup, awakeMs, silentSince } = replica;
+  const { view, peers, refusedBoots, setup, awakeMs, silentSince } = replica;
   if (view === null) return replica;
   const recentlyHeardIds = new Set(
     [...peers.values()]
       .filter(({ boot, heardAwakeMs }) => {
-        return !refused.has(boot.bootKey) && awakeMs - heardAwakeMs <= setup.suspectAfterMs;
+        return !refusedBoots.has(boot.bootKey) && awakeMs - heardAwakeMs <= setup.suspectAfterMs;
       })
       .map(({ boot }) => boot.member),
   );
@@ -121,14 +121,14 @@ export function onRemoval(replica: Replica, from: Boot, removal: Removal): Step 
   return stay(withConsent(replica, from.member, removal));
 }
 
-function withConsent(replica: Replica, by: MemberId, removal: Removal): Replica {
+function withConsent(replica: Replica, signer: MemberId, removal: Removal): Replica {
   const { awakeMs } = replica;
   const leadership = asLeader(replica);
   if (leadership === null || leadership.mandate !== removal.mandate) return replica;
   const otherConsents = unexpiredConsents(replica, leadership).filter(
-    (other) => other.by !== by || other.message.member !== removal.member,
+    (other) => other.signer !== signer || other.message.member !== removal.member,
   );
-  const consents = [...otherConsents, { by, message: removal, heardAwakeMs: awakeMs }];
+  const consents = [...otherConsents, { by: signer, message: removal, heardAwakeMs: awakeMs }];
   return { ...replica, leadership: { ...leadership, consents } };
 }
 
@@ -145,14 +145,14 @@ export function findRemovalCertificate(
   member: MemberId,
 ): Effect | null {
   const memberConsents = unexpiredConsents(replica, leadership).filter(
-    ({ by, message }) => message.member === member && !view.revoked.includes(by),
+    ({ signer, message }) => message.member === member && !view.revoked.includes(signer),
   );
   for (const deadline of new Set(memberConsents.map(({ message }) => message.deadline))) {
     const agreeing = memberConsents.filter(({ message }) => message.deadline === deadline);
-    if (!isQuorumOfEach([view.roster], new Set(agreeing.map(({ by }) => by)))) continue;
+    if (!isQuorumOfEach([view.roster], new Set(agreeing.map(({ signer }) => signer)))) continue;
     const signatures = agreeing
-      .filter(({ by }) => findMember(view.roster, by) !== undefined)
-      .map(({ by, message }) => ({ member: by, signature: message.signature }));
+      .filter(({ signer }) => findMember(view.roster, signer) !== undefined)
+      .map(({ signer, message }) => ({ member: signer, signature: message.signature }));
     return { kind: "submit-removal", mandate: view.mandate, member, deadline, signatures };
   }
   return null;

@@ -10,7 +10,7 @@ export function handOverIfStalled(replica: Replica): Step {
   const { leadership, view, setup, nowMs } = replica;
   if (!isDiskStalled(replica) || leadership?.stage !== "active") return stay(replica);
   if (view?.leader !== setup.self.member) return stay(replica);
-  if (nowMs - leadership.requestedMs < setup.suspectAfterMs * 2) return stay(replica);
+  if (nowMs - leadership.changeRequestedMs < setup.suspectAfterMs * 2) return stay(replica);
 
   // The successor needs a quorum of promises, and this member cannot persist a promise.
   const healthyFollowers = followersWithWorkingDisks(replica, leadership);
@@ -22,7 +22,7 @@ export function handOverIfStalled(replica: Replica): Step {
   if (successor === undefined) return stay(replica);
 
   return emit(
-    { ...replica, leadership: { ...leadership, requestedMs: nowMs } },
+    { ...replica, leadership: { ...leadership, changeRequestedMs: nowMs } },
     {
       kind: "note",
       severity: "error",
@@ -35,10 +35,10 @@ export function handOverIfStalled(replica: Replica): Step {
 
 /** An ack waits for all earlier writes, so a recent ack shows that the follower's disk works. */
 function followersWithWorkingDisks(replica: Replica, leadership: Leading): ReadonlySet<MemberId> {
-  const { setup, nowMs, refused } = replica;
+  const { setup, nowMs, refusedBoots } = replica;
   const members = [...leadership.progress.values()]
     .filter(({ ackedMs }) => nowMs - ackedMs < setup.suspectAfterMs)
-    .filter(({ boot }) => !refused.has(boot.bootKey))
+    .filter(({ boot }) => !refusedBoots.has(boot.bootKey))
     .filter(({ boot, status }) => isCounted(replica, leadership, boot, status))
     .map(({ boot }) => boot.member);
   return new Set(members);

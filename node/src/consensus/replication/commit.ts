@@ -27,7 +27,7 @@ export function haltIfReplaced(replica: Replica): Step {
   return emit(replica, {
     kind: "halt",
     reason: "replaced",
-    detail: "another boot of this member has rejoined: this one no longer counts",
+    detail: "another boot of this member has rejoined: this boot has been replaced",
   });
 }
 

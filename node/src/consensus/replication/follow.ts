@@ -25,8 +25,10 @@ export function recordLeaderContact(
   const { nowMs, awakeMs, setup } = replica;
   const previous = replica.following?.leader.bootKey === from.bootKey ? replica.following : null;
   const wasActive = previous?.term === term && previous.active;
-  const askedMs = previous?.term === term ? previous.rejoinAskedMs : Number.NEGATIVE_INFINITY;
-  const requestsRejoin = active && needsRejoin(replica) && nowMs - askedMs >= setup.heartbeatMs * 2;
+  const lastRejoinRequestMs =
+    previous?.term === term ? previous.rejoinRequestedMs : Number.NEGATIVE_INFINITY;
+  const requestsRejoin =
+    active && needsRejoin(replica) && nowMs - lastRejoinRequestMs >= setup.heartbeatMs * 2;
   const following = {
     term,
     mandate,
@@ -35,7 +37,7 @@ export function recordLeaderContact(
     wasActiveBefore: !active && previous !== null && (previous.active || previous.wasActiveBefore),
     heardMs: nowMs,
     heardAwakeMs: wasActive && !active ? previous.heardAwakeMs : awakeMs,
-    rejoinAskedMs: requestsRejoin ? nowMs : askedMs,
+    rejoinAskedMs: requestsRejoin ? nowMs : lastRejoinRequestMs,
     rollback: previous?.term === term ? previous.rollback : null,
   };
   const effects: Effect[] = requestsRejoin

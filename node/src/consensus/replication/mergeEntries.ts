@@ -74,12 +74,20 @@ export function isOnMadeUpLog(replica: Replica, beginning: Hash): boolean {
 export function haltOnMadeUpLog(replica: Replica): Step {
   const { snapshot, membership } = replica;
   const problem =
-    `the log here began with ${membership.beginning}, which the contract does not show: an endpoint lied to ` +
+    `this node's log began with ${membership.beginning}, which the contract does not show: an RPC endpoint gave false data to ` +
     "this node";
   return emit(
     replica,
     snapshot === null
-      ? { kind: "halt", reason: "misled", detail: `${problem}; its next boot follows the others` }
-      : { kind: "halt", reason: "invariant", detail: `${problem}; its disk has to be emptied` },
+      ? {
+          kind: "halt",
+          reason: "misled",
+          detail: `${problem}; after a restart it will follow the other members`,
+        }
+      : {
+          kind: "halt",
+          reason: "invariant",
+          detail: `${problem}; erase its data before you restart it`,
+        },
   );
 }

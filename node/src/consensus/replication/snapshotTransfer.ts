@@ -58,7 +58,12 @@ export function onStateCaptured(replica: Replica, { index, state }: StateCapture
   if (tree === null || base === null) return stay(replica);
   const captured: Snapshot = { at, membership, tree, state };
   return emit(
-    { ...replica, snapshot: captured, log: compacted, trees: rebaseFrontiers(replica.trees, base) },
+    {
+      ...replica,
+      snapshot: captured,
+      log: compacted,
+      frontiers: rebaseFrontiers(replica.frontiers, base),
+    },
     {
       kind: "persist",
       writes: [{ kind: "snapshot", snapshot: captured, keepAfter: compacted.before.index }],
@@ -180,7 +185,7 @@ export function onSnapshotChunk(replica: Replica, from: Boot, chunk: SnapshotChu
 
 function receiveChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
   if (chunk.at.index <= replica.commitIndex) return acknowledgeSnapshot(replica, from, chunk);
-  const inProgress = replica.incoming;
+  const inProgress = replica.incomingSnapshot;
   const continues =
     inProgress?.from === from.bootKey &&
     inProgress.at.hash === chunk.at.hash &&
@@ -198,18 +203,19 @@ function receiveChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step 
       };
   const isNextChunk = chunk.offset === current.offset;
   if (isNextChunk) current.state.set(chunk.bytes, chunk.offset);
-  const incoming = isNextChunk
+  const incomingSnapshot = isNextChunk
     ? { ...current, offset: current.offset + chunk.bytes.length }
     : current;
-  const updated = { ...replica, incoming };
-  if (incoming.offset < incoming.totalBytes) return acknowledgeChunk(updated, from, chunk);
-  const { at, state, hasFiles } = incoming;
-  if (hasFiles === true || replica.setup.namesFiles?.(state) !== true) {
-    return andThen(installSnapshot(updated, incoming), (installed) =>
+  const updated = { ...replica, incoming: incomingSnapshot };
+  if (incomingSnapshot.offset < incomingSnapshot.totalBytes)
+    return acknowledgeChunk(updated, from, chunk);
+  const { at, state, hasFiles } = incomingSnapshot;
+  if (hasFiles === true || replica.setup.referencesFiles?.(state) !== true) {
+    return andThen(installSnapshot(updated, incomingSnapshot), (installed) =>
       acknowledgeSnapshot(installed, from, chunk),
     );
   }
-  const fetching = { ...updated, incoming: { ...incoming, deferred: { from, chunk } } };
+  const fetching = { ...updated, incoming: { ...incomingSnapshot, deferred: { from, chunk } } };
   return andThen(emit(fetching, { kind: "fetch-files", from, at, state }), (next) =>
     acknowledgeChunk(next, from, chunk),
   );
@@ -224,7 +230,7 @@ function acknowledgeChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): S
       kind: "snapshot-ack",
       term: chunk.term,
       atIndex: chunk.at.index,
-      offset: replica.incoming?.offset ?? 0,
+      offset: replica.incomingSnapshot?.offset ?? 0,
     },
   });
 }
@@ -251,10 +257,10 @@ function installSnapshot(
     ...replica,
     log,
     snapshot,
-    trees: [tree],
+    frontiers: [tree],
     membership: membershipAfter(openMembership(snapshot), suffix),
     commitIndex: at.index,
-    incoming: null,
+    incomingSnapshot: null,
   });
   const effects = [{ kind: "persist", writes } as const, { kind: "restore", snapshot } as const];
   return andThen(emit(installed, ...effects), haltIfReplaced);

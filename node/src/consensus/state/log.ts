@@ -16,13 +16,13 @@ export type Log = {
   /** The position before the first entry kept. Earlier entries are part of a snapshot. */
   readonly before: Position;
   readonly last: Position;
-  readonly shared: Entry[];
+  readonly sharedEntries: Entry[];
 };
 
 export const origin: Position = { index: 0, term: term(0), hash: noHash };
 
 export function logAfter(before: Position): Log {
-  return { before, last: before, shared: [] };
+  return { before, last: before, sharedEntries: [] };
 }
 
 /** The entries must continue the log: the caller has chained their hashes. */
@@ -30,9 +30,10 @@ export function append(log: Log, entries: readonly Entry[]): Log {
   const newest = entries.at(-1);
   if (newest === undefined) return log;
   const length = log.last.index - log.before.index;
-  const shared = log.shared.length === length ? log.shared : log.shared.slice(0, length);
-  for (const entry of entries) shared.push(entry);
-  return { before: log.before, last: toPosition(newest), shared };
+  const sharedEntries =
+    log.sharedEntries.length === length ? log.sharedEntries : log.sharedEntries.slice(0, length);
+  for (const entry of entries) sharedEntries.push(entry);
+  return { before: log.before, last: toPosition(newest), sharedEntries };
 }
 
 /** Keeps entries up to and including `index`. */
@@ -46,12 +47,12 @@ export function truncate(log: Log, index: number): Log {
 export function compact(log: Log, index: number): Log {
   const before = positionAt(log, index);
   if (before === null || index <= log.before.index) return log;
-  return { before, last: log.last, shared: [...sliceEntries(log, index, log.last.index)] };
+  return { before, last: log.last, sharedEntries: [...sliceEntries(log, index, log.last.index)] };
 }
 
 export function entryAt(log: Log, index: number): Entry | undefined {
   if (index > log.last.index) return undefined;
-  return log.shared[index - log.before.index - 1];
+  return log.sharedEntries[index - log.before.index - 1];
 }
 
 /** @returns null when `index` was compacted away or is past the end of the log */
@@ -65,7 +66,7 @@ export function positionAt(log: Log, index: number): Position | null {
 /** Entries after `from`, up to and including `to`. */
 export function sliceEntries(log: Log, from: number, to: number): Entry[] {
   const end = Math.min(to, log.last.index);
-  return log.shared.slice(from - log.before.index, Math.max(end - log.before.index, 0));
+  return log.sharedEntries.slice(from - log.before.index, Math.max(end - log.before.index, 0));
 }
 
 /** Entries after `from`, as many as fit in `bytesMax` (one at least). */

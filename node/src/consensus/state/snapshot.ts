@@ -4,6 +4,7 @@ import type { Membership } from "./membership.ts";
 
 /** Everything that a replica needs in place of the entries up to `at`. */
 export type Snapshot = {
+  /** The last entry that the snapshot covers. */
   readonly at: Position;
   /** The membership at `at`. The valid boots and the rosters are stored and sent with the state. */
   readonly membership: Membership;

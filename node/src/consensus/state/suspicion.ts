@@ -26,15 +26,19 @@ export type Suspicion = {
   readonly idleMandates: number;
   /** The leaders of those mandates. Other members are preferred as successors, until every member has had a turn. */
   readonly idleLeaders: ReadonlySet<MemberId>;
+  /** Since when this replica has suspected the leader; null if it does not. */
   readonly sinceMs: number | null;
   /** Why this replica suspects the leader; null if it does not. */
   readonly cause: Cause | null;
   readonly ownVote: NoConfidence | null;
+  /** When this replica last asked the runtime to sign a vote. */
   readonly signingMs: number;
   readonly lastSentMs: number;
   readonly votes: ReadonlyMap<MemberId, Vote>;
+  /** Since when a quorum of matching votes has been available. */
   readonly quorumMs: number | null;
   readonly submittedMs: number;
+  /** When this replica last voted on the chain. */
   readonly castMs: number | null;
   /**
    * When this replica withdrew its on-chain vote. It repeats the withdrawal later, in case the vote itself was still in

@@ -45,7 +45,7 @@ export function* startReadAhead(message: unknown): Steps<ReadAhead> {
 
   return {
     *load() {
-      while (unread[nextIndex]?.isTaken === true) nextIndex += 1;
+      while (unread[nextIndex]?.isEncoded === true) nextIndex += 1;
       let [bytes, extraValues] = [0, 0];
       for (
         let index = nextIndex;

@@ -265,7 +265,7 @@ async function proof(
     isWithin(key, keys),
   );
   if (!isPublic) await requireReadable(dependencies, context, key);
-  const release = dependencies.proofShares.take(getClientNetwork(context.env?.incoming));
+  const release = dependencies.proofShares.tryAcquire(getClientNetwork(context.env?.incoming));
   if (release === null) throw overloaded("too many proofs are asked for already");
   const signed = await dependencies.service.proof(key).finally(release);
   // Check again, because the proof may be for a later state, in which this caller may no longer read the key.

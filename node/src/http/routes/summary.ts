@@ -22,7 +22,7 @@ const timeoutMs = 2_000;
 /** @param dispatch the app's own handler for requests */
 export function summaryRoute(summaries: readonly Summary[], dispatch: FetchHandler): Endpoint {
   async function fetchFigures(
-    { name, path, sum }: Summary,
+    { name, path, aggregate: sum }: Summary,
     { req, env }: Context<Bindings>,
   ): Promise<ServiceFigures> {
     const request = new Request(new URL(path, req.url), { headers: req.raw.headers });

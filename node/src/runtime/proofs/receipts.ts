@@ -44,7 +44,7 @@ export function createReceipts(replica: () => Replica, certificates: Certificate
     async of(index, mayRead = () => true) {
       requireRetained(replica().log, index);
       const certificate = await certificates.newest();
-      const { log, trees, setup } = replica();
+      const { log, frontiers: trees, setup } = replica();
       // The log may have been compacted meanwhile.
       const entry = requireRetained(log, index);
       if (certificate === null || entry === null || index > certificate.checkpoint.index) {
@@ -52,7 +52,7 @@ export function createReceipts(replica: () => Replica, certificates: Certificate
       }
       requireLeaseAccess(entry, mayRead);
       const { checkpoint } = certificate;
-      const path = buildMerklePath({ log, trees, setup }, entry, checkpoint, cache);
+      const path = buildMerklePath({ log, frontiers: trees, setup }, entry, checkpoint, cache);
       return {
         format: 1,
         index,
@@ -127,7 +127,7 @@ function notCertifiedError(index: number, certifiedIndex: number): ReceiptError 
 }
 
 function buildMerklePath(
-  { log, trees, setup }: Pick<Replica, "log" | "trees" | "setup">,
+  { log, frontiers: trees, setup }: Pick<Replica, "log" | "trees" | "setup">,
   { index, hash: entryHash }: Entry,
   { index: size, logRoot }: Checkpoint,
   cache: SubtreeMemory,

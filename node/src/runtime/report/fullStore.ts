@@ -25,7 +25,7 @@ export function createFullStoreLog({ measure, nowMs, log }: FullStoreLogOptions)
       if (nowMs() < pausedUntilMs) return;
       const usages = measure();
       for (const { kind, variable } of quotas) {
-        const { held: usedBytes, quotaBytes } = usages[kind];
+        const { liveBytes: usedBytes, quotaBytes } = usages[kind];
         const isFull = usedBytes > quotaBytes;
         if (isFull === wasFull[kind]) continue;
         wasFull[kind] = isFull;

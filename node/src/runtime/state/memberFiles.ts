@@ -57,13 +57,13 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
 }
 
 /**
- * Lists the connected boots. Boots that respond to pings (`answers`) come first. Any boot may supply a value, because
+ * Lists the connected boots. Boots that respond to pings (`isResponsive`) come first. Any boot may supply a value, because
  * the value's hash is known.
  */
 function listReachable({ peers }: Replica): Boot[] {
   return [...peers.values()]
     .filter(({ connected }) => connected)
-    .sort((a, b) => Number(b.answers) - Number(a.answers))
+    .sort((a, b) => Number(b.isResponsive) - Number(a.isResponsive))
     .map(({ boot }) => boot);
 }
 

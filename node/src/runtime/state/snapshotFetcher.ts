@@ -44,7 +44,7 @@ export function createSnapshotFetcher(options: SnapshotFetcherOptions): Snapshot
       const isWhole = await files.fetch(offer, createPieceFetcher(offer));
       if (currentOffer !== offer) continue;
       currentOffer = null;
-      report({ kind: "files-fetched", state: offer.state, isWhole });
+      report({ kind: "files-fetched", state: offer.state, isComplete: isWhole });
     }
     working = null;
   }

@@ -14,15 +14,22 @@ import {
   z,
 } from "../../framework/service.ts";
 import { parseInput } from "../../framework/validation.ts";
-import { defaultDurationMs, type Load, measure, measured, settings, toLoad } from "./measure.ts";
+import {
+  defaultDurationMs,
+  type Load,
+  measure,
+  resultsSchema,
+  settings,
+  toLoad,
+} from "./measure.ts";
 
 const guarded = { guarded: true } as const;
 const runOwner = z.object({ id: z.string(), member: z.string() });
 const tables = {
   keys: table(z.string(), guarded),
-  /** `endTimer` is the id of the timer that cleans up the benchmark if it does not end normally. */
+  /** `end` is the id of the timer that cleans up the benchmark if it does not end normally. */
   current: value(runOwner.extend({ startedMs: z.number(), end: z.string() }), guarded),
-  last: value(runOwner.extend({ endedMs: z.number(), ...measured.shape }), guarded),
+  last: value(runOwner.extend({ endedMs: z.number(), ...resultsSchema.shape }), guarded),
 };
 
 /** Grace period after the planned end. After it, the benchmark's member is considered lost. */
@@ -54,7 +61,7 @@ const writeReport = base.report(
   },
 );
 
-const endedReport = base.report("ended", measured.extend({ id: z.string() }), (context) => {
+const endedReport = base.report("ended", resultsSchema.extend({ id: z.string() }), (context) => {
   const current = context.current.get();
   // A stopped benchmark still reports its results, but they are ignored if another benchmark is running.
   if (current !== undefined && current.id !== context.input.id) return;
@@ -73,7 +80,7 @@ function clearBenchmark(context: Omit<TimerContext<typeof tables, unknown>, "inp
 export const benchmark = base
   .query(
     "GET /api/v1/benchmark",
-    { open: true, about: "the running benchmark, and the figures of the last one" },
+    { open: true, about: "the running benchmark, and the results of the last one" },
     ({ current, last }) => {
       const { id, member, startedMs } = current.get() ?? {};
       const running = id === undefined ? null : { id, member, startedMs };
@@ -99,7 +106,10 @@ export const benchmark = base
         });
       }
       runBenchmark(id, load, memberContext).catch((error) =>
-        memberContext.warn({ reason: getErrorMessage(error) }, "a benchmark's figures are lost"),
+        memberContext.warn(
+          { reason: getErrorMessage(error) },
+          "failed to record the benchmark's results",
+        ),
       );
       return Response.json({ id, member: memberContext.member, lastsMs, concurrency });
     },
@@ -148,10 +158,10 @@ async function runBenchmark(
       if (!response.ok) throw new Error(`the response has status ${response.status}`);
     },
   };
-  const figures = await measure(
+  const results = await measure(
     operations,
     load,
     AbortSignal.any([memberContext.signal, stopped.signal]),
   );
-  await memberContext.report(endedReport, { id, ...figures });
+  await memberContext.report(endedReport, { id, ...results });
 }

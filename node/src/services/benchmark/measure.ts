@@ -30,7 +30,7 @@ export const defaultDurationMs = 5_000;
 /** The delay after a failed operation. Without a leader, retrying immediately would only inflate the failure count. */
 const retryDelayMs = 100;
 
-const figures = z.object({
+const statsSchema = z.object({
   count: z.int(),
   failed: z.int(),
   perSecond: z.number(),
@@ -38,7 +38,7 @@ const figures = z.object({
   p50Ms: z.number().nullable(),
   p99Ms: z.number().nullable(),
 });
-export const measured = z.object({ writes: figures, reads: figures });
+export const resultsSchema = z.object({ writes: statsSchema, reads: statsSchema });
 
 type Operations = {
   /** Both reject with an Error if the operation failed. */
@@ -46,12 +46,12 @@ type Operations = {
   read(): Promise<void>;
 };
 
-/** @param signal ends it early; operations in flight are awaited */
+/** @param signal ends the benchmark early; operations in flight are awaited */
 export async function measure(
   { write, read }: Operations,
   { clients, lastsMs, writesMax }: Load,
   signal: AbortSignal,
-): Promise<z.output<typeof measured>> {
+): Promise<z.output<typeof resultsSchema>> {
   const startMs = performance.now();
   const [writes, reads] = [createLatencyRecorder(), createLatencyRecorder()];
   let writesLeft = writesMax;
@@ -60,8 +60,8 @@ export async function measure(
   async function runClient(key: string): Promise<void> {
     while (isRunning() && writesLeft > 0) {
       writesLeft -= 1;
-      await writes.take(() => write(key), signal);
-      if (isRunning()) await reads.take(read, signal);
+      await writes.record(() => write(key), signal);
+      if (isRunning()) await reads.record(read, signal);
     }
   }
 
@@ -69,14 +69,14 @@ export async function measure(
     Array.from({ length: clients }, (_, clientIndex) => runClient(`${clientIndex}`)),
   );
   const seconds = (performance.now() - startMs) / 1_000;
-  return { writes: writes.figures(seconds), reads: reads.figures(seconds) };
+  return { writes: writes.summarize(seconds), reads: reads.summarize(seconds) };
 }
 
 function createLatencyRecorder() {
   const latenciesMs: number[] = [];
   let failed = 0;
   return {
-    async take(operation: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    async record(operation: () => Promise<void>, signal: AbortSignal): Promise<void> {
       const startMs = performance.now();
       try {
         await operation();
@@ -88,7 +88,7 @@ function createLatencyRecorder() {
         await pause(retryDelayMs);
       }
     },
-    figures(seconds: number): z.output<typeof figures> {
+    summarize(seconds: number): z.output<typeof statsSchema> {
       // A run of several minutes produces millions of samples, and only a typed array sorts that many quickly.
       const sorted = Float64Array.from(latenciesMs).sort();
       const percentile = (share: number) => sorted[Math.floor((sorted.length - 1) * share)] ?? null;

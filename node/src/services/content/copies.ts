@@ -8,6 +8,7 @@ import type { FileRow, MemberContext } from "./table.ts";
 
 const repairIntervalMs = 10_000;
 
+/** `readPart` requests a file's bytes from the offset `at`. `take` asks the receiver to fetch a copy from the member `preferredMembers`. */
 const request = z.union([
   z.strictObject({ part: cid, at: z.int().min(0) }),
   z.strictObject({ take: cid, from: z.string() }),
@@ -18,15 +19,15 @@ const encodeRequest = (message: z.output<typeof request>): Uint8Array =>
 /** Encrypting a part takes a millisecond or more, so one is sent in each turn of the event loop. */
 let sendQueue: Promise<unknown> = Promise.resolve();
 
-/** Answers the requests of other members. */
+/** Handles the requests of other members. */
 export async function handlePeerRequest(
   bytes: Uint8Array,
   context: MemberContext,
 ): Promise<Uint8Array> {
   const parsed = request.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
   if ("part" in parsed) {
-    const part = await context.files.part(parsed.part, parsed.at);
-    if (part === null) throw new Error(`${parsed.part} is not here`);
+    const part = await context.files.readPart(parsed.part, parsed.at);
+    if (part === null) throw new Error(`${parsed.part} is not stored at this member`);
     sendQueue = sendQueue.then(() => others());
     await sendQueue;
     return part;
@@ -72,7 +73,7 @@ export async function readFromAnyHolder<Result>(
   const reasons = new Set<string>();
   for (const member of new Set([...preferredMembers, ...context.members()])) {
     try {
-      return await read((from) => context.ask(member, encodeRequest({ part: name, at: from })));
+      return await read((offset) => context.ask(member, encodeRequest({ part: name, at: offset })));
     } catch (error) {
       reasons.add(getErrorMessage(error));
     }
@@ -126,7 +127,7 @@ async function repairFile(name: string, file: FileRow, context: MemberContext): 
 async function fetchCopy(
   name: string,
   context: MemberContext,
-  from?: readonly string[],
+  preferredMembers?: readonly string[],
 ): Promise<void> {
   if (!(await isIntact(name, context))) {
     const parts: Uint8Array[] = [];
@@ -137,7 +138,7 @@ async function fetchCopy(
         parts.length = 0;
         return verifyFile(name, readPart, (part) => parts.push(part));
       },
-      from,
+      preferredMembers,
     );
     await context.files.write(name, parts);
   }
@@ -147,7 +148,8 @@ async function fetchCopy(
 /** @throws Error if this member's file store is not available */
 async function isIntact(name: string, { files }: MemberContext): Promise<boolean> {
   if (!(await files.has(name))) return false;
-  const readPart = async (from: number) => (await files.part(name, from)) ?? new Uint8Array(0);
+  const readPart = async (offset: number) =>
+    (await files.readPart(name, offset)) ?? new Uint8Array(0);
   return verifyFile(name, readPart).then(
     () => true,
     () => false,
@@ -155,7 +157,7 @@ async function isIntact(name: string, { files }: MemberContext): Promise<boolean
 }
 
 const reportHolding = (name: string, isHeld: boolean, context: MemberContext): Promise<void> =>
-  context.report(context.reports.held, { cid: name, isHeld });
+  context.report(context.reports.holdingChanged, { cid: name, isHeld });
 
 /** Ranks the members for storing a file. The order is different for each file (rendezvous hashing). */
 function rankMembers(name: string, context: MemberContext): readonly string[] {

@@ -11,8 +11,8 @@ import { partBytes } from "./parts.ts";
 /** Every function throws an Error if the store itself is not available. */
 export type FileStore = {
   has(cid: string): Promise<boolean>;
-  /** Returns up to `partBytes` from that byte on, unchecked; null if the file is not here. */
-  part(cid: string, from: number): Promise<Uint8Array | null>;
+  /** Returns up to `partBytes` bytes starting at the offset, unverified; null if this member does not have the file. */
+  readPart(cid: string, offset: number): Promise<Uint8Array | null>;
   write(cid: string, parts: readonly Uint8Array[]): Promise<void>;
   delete(cid: string): Promise<void>;
 };
@@ -27,13 +27,13 @@ export function createDiskFileStore(folder: string): FileStore {
     });
   return {
     has: async (cid) => (await nullIfMissing(stat(filePath(cid)))) !== null,
-    async part(cid, from) {
+    async readPart(cid, offset) {
       const file = await nullIfMissing(open(filePath(cid)));
       if (file === null) return null;
       try {
         // Allocate without zeroing: zeroing would take the main thread longer than the read takes its I/O thread.
         const part = Buffer.allocUnsafeSlow(partBytes);
-        const { buffer, bytesRead } = await file.read(part, 0, partBytes, from);
+        const { buffer, bytesRead } = await file.read(part, 0, partBytes, offset);
         return buffer.subarray(0, bytesRead);
       } finally {
         await file.close();

@@ -36,15 +36,15 @@ export function createKuboFileStore(url: string): FileStore {
     (await call("pin/ls", { arg: cidSchema.parse(cid), type: "recursive" })).succeeded;
   return {
     has,
-    async part(cid, from) {
+    async readPart(cid, offset) {
       // For a missing file, the node would search the whole network.
-      if (from === 0 && !(await has(cid))) return null;
-      const range = { offset: String(from), length: String(partBytes) };
+      if (offset === 0 && !(await has(cid))) return null;
+      const range = { offset: String(offset), length: String(partBytes) };
       const { succeeded, bytes } = await call("cat", { arg: cid, offline: "true", ...range });
       if (succeeded) return bytes;
       // Some Kubo nodes refuse to read at the end of a file. If a part is really missing, verification of the whole
       // file fails.
-      return from === 0 ? null : new Uint8Array(0);
+      return offset === 0 ? null : new Uint8Array(0);
     },
     async write(cid, parts) {
       const body = new FormData();
@@ -55,7 +55,9 @@ export function createKuboFileStore(url: string): FileStore {
         body,
       );
       if (succeeded && (await has(cid))) return;
-      throw new Error(`the Kubo node of IPFS_API_URL has not kept ${cid}: ${Buffer.from(bytes)}`);
+      throw new Error(
+        `the Kubo node of IPFS_API_URL failed to store ${cid}: ${Buffer.from(bytes)}`,
+      );
     },
     async delete(cid) {
       await call("pin/rm", { arg: cidSchema.parse(cid) });
@@ -65,7 +67,7 @@ export function createKuboFileStore(url: string): FileStore {
 
 type KuboResponse = { readonly succeeded: boolean; readonly bytes: Uint8Array };
 
-/** @throws Error if no Kubo node answers */
+/** @throws Error if the Kubo node is unreachable */
 async function callKubo(
   url: string,
   headers: Readonly<Record<string, string>>,
@@ -77,10 +79,10 @@ async function callKubo(
   const response = await fetch(url, { ...options, signal }).catch((error: Error) => {
     throw unreachableError(getErrorMessage(error.cause ?? error), error);
   });
-  // Kubo answers 500 if it cannot execute a command.
+  // Kubo responds with 500 if it cannot execute a command.
   if (!response.ok && response.status !== 500)
-    throw unreachableError(`it answers ${response.status}`);
-  // The body breaks off if the node finds that it lacks a block.
+    throw unreachableError(`it responded with status ${response.status}`);
+  // The body is cut off if the Kubo node finds that a block is missing.
   const bytes = await readBody(response).catch(() => null);
   return { succeeded: response.ok && bytes !== null, bytes: bytes ?? new Uint8Array(0) };
 }
@@ -93,7 +95,7 @@ async function readBody({ body }: Response): Promise<Uint8Array> {
   let bytes = 0;
   for await (const chunk of body ?? []) {
     bytes += chunk.length;
-    if (bytes > partBytes) throw new Error(`it answers with more than ${partBytes} bytes`);
+    if (bytes > partBytes) throw new Error(`it responded with more than ${partBytes} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

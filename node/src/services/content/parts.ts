@@ -11,8 +11,8 @@ export const fileBytesMax = 64 * 1_048_576;
 /** The size of a part, between members and to clients. */
 export const partBytes = 512 * 1_024;
 
-/** Returns up to `partBytes` from that byte on. */
-export type ReadPart = (from: number) => Promise<Uint8Array>;
+/** Returns up to `partBytes` bytes starting at the offset. */
+export type ReadPart = (offset: number) => Promise<Uint8Array>;
 
 export type VerifiedFile = { readonly bytes: number; readonly digests: readonly string[] };
 
@@ -31,14 +31,15 @@ export async function verifyFile(
     for (;;) {
       const part = await readPart(bytes);
       bytes += part.length;
-      if (bytes > fileBytesMax) throw new Error(`${name} has more bytes than a file can have`);
+      if (bytes > fileBytesMax) throw new Error(`${name} exceeds the maximum file size`);
       onPart(part);
       yield part;
       if (part.length < partBytes) return;
     }
   }
   const actualCid = await computeCid(parts());
-  if (actualCid !== name) throw new Error(`what is kept as ${name} is ${actualCid}`);
+  if (actualCid !== name)
+    throw new Error(`the file stored as ${name} has a different CID: ${actualCid}`);
   return bytes;
 }
 
@@ -65,7 +66,7 @@ export function streamVerifiedFile(
         if (partIndex === digests.length) return controller.close();
         const part = await readPart(partIndex * partBytes);
         if (sha256Hex(part) !== digests[partIndex])
-          throw new Error("the file has changed meanwhile");
+          throw new Error("the file changed after it was verified");
         partIndex += 1;
         controller.enqueue(part);
       },

@@ -75,7 +75,7 @@ function updateUsage(context: UsageTotals, { bytes, isStrangers }: FileRow, sign
 export function declareReports(content: Service<typeof fields>) {
   return {
     /** Reports that the member now stores the file, or no longer stores it. */
-    held: content.report(
+    holdingChanged: content.report(
       "held",
       z.object({ cid, isHeld: z.boolean() }),
       ({ files, input, member }) => {
@@ -89,7 +89,7 @@ export function declareReports(content: Service<typeof fields>) {
       },
     ),
     /** Reports that a client has uploaded the file to the member. */
-    given: content.report(
+    uploaded: content.report(
       "given",
       z.object({
         cid,

@@ -9,11 +9,12 @@ import { jobTables } from "../jobs/tables.ts";
 import { address, recoverSigner, type Signer, signCall } from "../signed.ts";
 import { type Domain, typedCall } from "../typedCall.ts";
 
-/**
- * The jobs service's index of jobs, which is only read here. The key prefix "held" lists jobs by worker, and "asks"
- * lists jobs by creator.
- */
+/** The jobs service's index of jobs, which is only read here. */
 export const jobLookupFields = { jobsBy: jobTables.lookup };
+
+/** The stored key prefixes under which the index lists jobs. */
+const byWorkerPrefix = "held";
+const byCreatorPrefix = "asks";
 
 const uploadCall = (cid: string) => ({ route: "POST /api/v1/content", body: { cid }, nonce: 0 });
 
@@ -26,14 +27,17 @@ export function signUpload(signer: Signer, domain: Domain, cid: string): string 
 /** @returns the address in the query; null if there is none, or it has no unfinished job as creator or worker */
 export function findUploader(
   query: URLSearchParams,
-  { jobsBy }: { readonly jobsBy: Rows<unknown> },
+  { jobsBy: jobIndex }: { readonly jobsBy: Rows<unknown> },
 ): string | null {
-  const { success, data: by } = address.safeParse(query.get("by"));
+  const { success, data: uploader } = address.safeParse(query.get("by"));
   if (!success) return null;
-  const hasIndexedJob = (prefix: string) => jobsBy.entries(`${prefix}/${by}/`).next().done !== true;
-  return hasIndexedJob("held") || hasIndexedJob("asks") ? by : null;
+  const hasIndexedJob = (prefix: string) =>
+    jobIndex.entries(`${prefix}/${uploader}/`).next().done !== true;
+  return hasIndexedJob(byWorkerPrefix) || hasIndexedJob(byCreatorPrefix) ? uploader : null;
 }
 
-export function hasSigned(by: string, cid: string, query: URLSearchParams, domain: Domain) {
-  return recoverSigner(typedCall(domain, uploadCall(cid)), query.get("signature") ?? "") === by;
+export function hasSigned(uploader: string, cid: string, query: URLSearchParams, domain: Domain) {
+  return (
+    recoverSigner(typedCall(domain, uploadCall(cid)), query.get("signature") ?? "") === uploader
+  );
 }

@@ -15,7 +15,7 @@ export const counter = service(
   .command(
     "POST /increment",
     {
-      about: "raises the counter",
+      about: "increments the counter",
       body: z
         .strictObject({
           by: z
@@ -27,11 +27,11 @@ export const counter = service(
         .default({ by: 1 }),
     },
     ({ total, body, term, index, leader, refuse }) => {
-      const raised = (total.get() ?? 0) + body.by;
-      if (raised > counterMax)
+      const newValue = (total.get() ?? 0) + body.by;
+      if (newValue > counterMax)
         refuse(409, "counter.full", { detail: `it holds at most ${counterMax}` });
-      total.set(raised);
-      return { value: raised, term, index, leader };
+      total.set(newValue);
+      return { value: newValue, term, index, leader };
     },
   )
   .query("GET /counter", { about: "the counter's value" }, ({ total, seen }) => ({

@@ -3,7 +3,7 @@ import { fromSnakeCase } from "../../framework/alias.ts";
 import type { Served, Timer } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { frontsAfterRollback, type PortRange, requireFreeFronts } from "./front/fronts.ts";
-import { scheduleReconcile, stop } from "./placement.ts";
+import { scheduleReconcile, stopReplica } from "./placement.ts";
 import { type DeploymentSpec, deploymentSpec, mergeFields, sameTemplate } from "./spec.ts";
 import {
   type Deployment,
@@ -98,12 +98,12 @@ export function storeDeployment(
     for (const [id] of context.happenings.entries(`${name}/`)) context.happenings.delete(id);
     return;
   }
-  const former = findRollbackVersion(context, deployment);
+  const rollbackVersion = findRollbackVersion(context, deployment);
   const existing = context.deployments.get(name);
   if (existing !== undefined && existing.generation !== deployment.generation)
     storeVersions(context, existing);
-  if (former === null) context.formers.delete(name);
-  else context.formers.set(name, former);
+  if (rollbackVersion === null) context.formers.delete(name);
+  else context.formers.set(name, rollbackVersion);
   context.deployments.set(name, deployment);
   context.waiting.delete(name);
   const { by, spec } = deployment;
@@ -121,12 +121,12 @@ export function findRollbackVersion(
   { name, generation, spec }: Deployment,
 ): PreviousVersion | null {
   const existing = context.deployments.get(name);
-  const former = context.formers.get(name);
+  const rollbackVersion = context.formers.get(name);
   if (existing !== undefined && existing.generation !== generation && existing.wasHealthy) {
     return toRollbackVersion(existing);
   }
-  if (existing === undefined || former === undefined) return null;
-  if (former.generation === generation) {
+  if (existing === undefined || rollbackVersion === undefined) return null;
+  if (rollbackVersion.generation === generation) {
     // This is a rollback from a version that was never healthy.
     const other = healthyVersions(context, existing).findLast(
       (version) => version.generation !== generation,
@@ -135,7 +135,9 @@ export function findRollbackVersion(
   }
   // Scaling alone applies to the running replicas, whichever version they run.
   const isScaled = existing.generation === generation;
-  return isScaled ? { ...former, spec: { ...former.spec, replicas: spec.replicas } } : former;
+  return isScaled
+    ? { ...rollbackVersion, spec: { ...rollbackVersion.spec, replicas: spec.replicas } }
+    : rollbackVersion;
 }
 
 const toRollbackVersion = ({ spec, image, generation }: PreviousVersion): PreviousVersion => ({
@@ -163,17 +165,17 @@ export function rollBack(
 ) {
   const deployment = requireDeployment(context);
   const { spec } = deployment;
-  const former = toRollbackVersion(versionToRun(context, deployment, number));
+  const rollbackVersion = toRollbackVersion(findVersionToRestore(context, deployment, number));
   const restored = {
     ...deployment,
-    ...former,
+    ...rollbackVersion,
     by: context.caller,
     changedMs: context.now,
     wasHealthy: true,
   };
-  const { front, closed } = frontsAfterRollback(spec, former.spec);
+  const { front, closed } = frontsAfterRollback(spec, rollbackVersion.spec);
   const retained = { replicas: spec.replicas, ...(front.length > 0 && { front }) };
-  const targetSpec = parseSpec({ ...former.spec, ...retained }, context.refuse);
+  const targetSpec = parseSpec({ ...rollbackVersion.spec, ...retained }, context.refuse);
   requireFreeFronts(context, deployment.name, targetSpec, frontPorts);
   const view = applyDeployment(context, { ...restored, spec: targetSpec }, reconcileTimer);
   for (const { at, port } of closed) {
@@ -183,7 +185,7 @@ export function rollBack(
   return { ...view, closedFronts: closed };
 }
 
-function versionToRun(
+function findVersionToRestore(
   context: ChangeContext,
   deployment: Deployment,
   number: string | null,
@@ -231,7 +233,7 @@ export function removeVolume(
     const detail = `replica ${replicaUsingVolume.id} at ${memberName(context, member)} uses ${id}: with --force (?force=true) it ends, and the next one begins without this data`;
     context.refuse(409, "volume.used", { detail });
   }
-  if (replicaUsingVolume !== undefined) stop(context, replicaUsingVolume);
+  if (replicaUsingVolume !== undefined) stopReplica(context, replicaUsingVolume);
   // A member that has left cannot confirm the deletion, so drop the row now. The data stays on its machine.
   if (context.cluster.members.includes(member))
     context.volumes.set(key, { ...volume, wanted: false });
@@ -268,7 +270,7 @@ export function buildDeployment(
   context: DeploymentTables,
   name: string,
   spec: DeploymentSpec,
-  by: string | null,
+  changedBy: string | null,
 ): Deployment {
   const existing = context.deployments.get(name);
   const isSameTemplate =
@@ -282,7 +284,7 @@ export function buildDeployment(
   return {
     name,
     spec,
-    by,
+    by: changedBy,
     image: isPinned ? spec.image : previousImage,
     generation: isSameTemplate ? existing.generation : context.index,
     createdMs: existing?.createdMs ?? context.now,

@@ -3,7 +3,7 @@ import type { Rows } from "../../framework/tables.ts";
 import { explainAssignment, plan } from "../scheduler/plan.ts";
 import { findStrategy, type WithStrategies } from "../scheduler/strategy.ts";
 import type { Job, Worker } from "../scheduler/types.ts";
-import { checkSealedRoom, type Question, type Verdict } from "./sealedRoom.ts";
+import { type CapacityQuestion, checkSealedRoom, type Verdict } from "./sealedRoom.ts";
 import { lostMs, memberSilenceMs } from "./silence.ts";
 import type { DeploymentSpec } from "./spec.ts";
 import {
@@ -31,7 +31,7 @@ type PlacementResult = {
   /** Why the remaining replicas cannot start; null if there is room for all of them. */
   readonly waiting: string | null;
   /** Capacity checks that are still needed, for members whose capacity is sealed and that may have room. */
-  readonly toAsk: readonly Question[];
+  readonly capacityQuestions: readonly CapacityQuestion[];
 };
 type DeploymentToPlace = Pick<Deployment, "name" | "spec" | "generation">;
 
@@ -41,7 +41,7 @@ export function placeReplicas(
   deployment: DeploymentToPlace,
   count: number,
 ): PlacementResult {
-  if (count === 0) return { starts: [], waiting: null, toAsk: [] };
+  if (count === 0) return { starts: [], waiting: null, capacityQuestions: [] };
   const remainingMembers = context.cluster.members.filter(
     (member) => !context.cluster.departing.includes(member),
   );
@@ -90,7 +90,7 @@ function placeWithVolumes(
   return {
     starts,
     waiting,
-    toAsk: attempts.flatMap(({ toAsk: capacityQuestions }) => capacityQuestions),
+    toAsk: attempts.flatMap(({ capacityQuestions }) => capacityQuestions),
   };
 }
 
@@ -100,16 +100,13 @@ function placeAtHome(
   member: string,
 ): PlacementResult {
   const unreachableReason = explainUnreachableHome(context, member);
-  if (unreachableReason !== null) return { starts: [], waiting: unreachableReason, toAsk: [] };
-  const {
-    starts,
-    waiting,
-    toAsk: capacityQuestions,
-  } = placeAmong(context, deployment, 1, [member]);
+  if (unreachableReason !== null)
+    return { starts: [], waiting: unreachableReason, capacityQuestions: [] };
+  const { starts, waiting, capacityQuestions } = placeAmong(context, deployment, 1, [member]);
   return {
     starts: starts.map(() => ({ member, placement: "its volumes are there" })),
     waiting: waiting && `its volumes are at ${memberName(context, member)}, and ${waiting}`,
-    toAsk: capacityQuestions,
+    capacityQuestions,
   };
 }
 
@@ -135,10 +132,10 @@ function placeAmong(
   candidateMembers: readonly string[],
 ): PlacementResult {
   const { name, spec, generation } = deployment;
-  const capacityQuestions: Question[] = [];
+  const capacityQuestions: CapacityQuestion[] = [];
   const hosts = findCandidateHosts(context, deployment, candidateMembers, capacityQuestions);
-  if (typeof hosts === "string") return { starts: [], waiting: hosts, toAsk: capacityQuestions };
-  const job = (index: number): Job => ({
+  if (typeof hosts === "string") return { starts: [], waiting: hosts, capacityQuestions };
+  const createJob = (index: number): Job => ({
     id: String(index).padStart(3, "0"),
     kind: "docker",
     needs: spec.resources,
@@ -154,7 +151,7 @@ function placeAmong(
     provider: null,
     replicaOf: `${name}/${generation}`,
   });
-  const jobs = Array.from({ length: count }, (_, index) => job(index));
+  const jobs = Array.from({ length: count }, (_, index) => createJob(index));
   const strategy = findStrategy(context, "containers");
   // Skip the expensive search if the default plan places nothing. The search would find no room either, and such
   // deployments are reconciled repeatedly.
@@ -167,7 +164,7 @@ function placeAmong(
       return !isOnePerMember(spec) || all.findIndex((each) => each.worker === worker) === index;
     })
     .map((each) => ({ member: each.worker, placement: explainAssignment(chosenPlan, each) }));
-  if (starts.length === count) return { starts, waiting: null, toAsk: [] };
+  if (starts.length === count) return { starts, waiting: null, capacityQuestions: [] };
   const [unplaced] = waiting;
   const reason =
     unplaced === undefined
@@ -176,7 +173,7 @@ function placeAmong(
   return {
     starts,
     waiting: `there is no room for ${count - starts.length} more: ${reason}`,
-    toAsk: capacityQuestions,
+    capacityQuestions,
   };
 }
 
@@ -235,7 +232,7 @@ function findCandidateHosts(
   context: PlacementContext,
   { name, spec, generation }: DeploymentToPlace,
   candidateMembers: readonly string[],
-  capacityQuestions: Question[],
+  capacityQuestions: CapacityQuestion[],
 ): readonly Worker[] | string {
   const { members: allowed } = spec.constraints;
   const isAllowed = (member: string) => allowed.length === 0 || allowed.includes(member);

@@ -27,7 +27,7 @@ export function onOrder(
   else if (!wasOverruled(context, event, order)) {
     const desired = resolveOrder(context, order);
     if (typeof desired === "string") {
-      console.warn(`deployments: passed over event ${event.nth} of ${source}: ${desired}`);
+      console.warn(`deployments: skipped event ${event.nth} of ${source}: ${desired}`);
       return;
     }
     recordUndo(context, event, desired);

@@ -9,7 +9,7 @@ import {
   type ReplicaStart,
 } from "./chooseMembers.ts";
 import { isDone, nextStep, type RolloutStep } from "./rollout.ts";
-import { type Question, verdictKey } from "./sealedRoom.ts";
+import { type CapacityQuestion, verdictKey } from "./sealedRoom.ts";
 import { certainlyStoppedAfterMs, describeSilence, lostMs, memberSilenceMs } from "./silence.ts";
 import {
   type Deployment,
@@ -48,14 +48,14 @@ export function scheduleReconcile(context: DeploymentTables, reconcileTimer: Tim
  */
 export function reconcileAll(
   context: DeploymentTables,
-  checkCapacity: Effect<readonly Question[]>,
+  checkCapacity: Effect<readonly CapacityQuestion[]>,
 ): boolean {
   context.isLookDue.delete();
   let changes = markLostReplicas(context);
   for (const [, replica] of context.replicas.entries()) {
     if (changes >= changesMax) return true;
     if (!replica.wanted || context.deployments.has(replica.deployment)) continue;
-    stop(context, replica);
+    stopReplica(context, replica);
     changes += 1;
   }
   let hasMore = false;
@@ -71,24 +71,24 @@ export function reconcileAll(
 function reconcileDeployment(
   context: DeploymentTables,
   deployment: Deployment,
-  checkCapacity: Effect<readonly Question[]>,
+  checkCapacity: Effect<readonly CapacityQuestion[]>,
 ) {
-  const former = context.formers.get(deployment.name) ?? null;
-  const { step, placed } = decideNextStep(context, deployment, former);
-  for (const replica of step.stop) stop(context, replica);
+  const rollbackVersion = context.formers.get(deployment.name) ?? null;
+  const { step, placed } = decideNextStep(context, deployment, rollbackVersion);
+  for (const replica of step.stop) stopReplica(context, replica);
   for (const [startIndex, replicaStart] of placed.starts.entries())
     startReplica(context, deployment, replicaStart, startIndex);
   // Place the new replicas first, so that restored replicas of the previous version cannot take the capacity that was
   // freed for them.
-  const previousVersion = { ...deployment, ...former };
+  const previousVersion = { ...deployment, ...rollbackVersion };
   const restored = placeReplicas(context, previousVersion, step.restore);
   const { length } = placed.starts;
   for (const [startIndex, replicaStart] of restored.starts.entries())
     startReplica(context, previousVersion, replicaStart, length + startIndex);
-  const toAsk = [...placed.toAsk, ...restored.toAsk];
-  for (const { left, ...question } of toAsk)
+  const capacityQuestions = [...placed.capacityQuestions, ...restored.capacityQuestions];
+  for (const { left, ...question } of capacityQuestions)
     context.verdicts.set(verdictKey(question), { left, hasRoom: null });
-  if (toAsk.length > 0) context.run(checkCapacity, toAsk);
+  if (capacityQuestions.length > 0) context.run(checkCapacity, capacityQuestions);
   // While a capacity check is pending, the reason for waiting stays visible.
   const reason =
     deployment.image === null
@@ -100,7 +100,7 @@ function reconcileDeployment(
     recordEvent(context, deployment.name, { text: `waiting: ${waitingReason}` });
   const started = length + restored.starts.length;
   return {
-    changes: step.stop.length + started + toAsk.length + Number(isChanged),
+    changes: step.stop.length + started + capacityQuestions.length + Number(isChanged),
     hasMore: started > 0 && (waitingReason ?? restored.waiting) !== null,
   };
 }
@@ -109,7 +109,7 @@ function reconcileDeployment(
 export function decideNextStep(
   context: PlacementContext,
   deployment: Deployment,
-  former: PreviousVersion | null,
+  rollbackVersion: PreviousVersion | null,
 ) {
   const isPinnedToHome = hasVolumes(deployment.spec);
   const remaining = listPossiblyRunning(context, deployment.name).map((replica): Replica => {
@@ -122,11 +122,15 @@ export function decideNextStep(
   const departing = isPinnedToHome
     ? findHomes(context, deployment).spare
     : context.cluster.departing;
-  const step = nextStep(deployment, remaining, { former, departing });
+  const step = nextStep(deployment, remaining, { rollbackVersion, departing });
   const placed = placeReplicas(context, deployment, step.start);
   if (placed.waiting === null || placed.starts.length > 0) return { step, placed };
   // A running replica may hold the resources that the next one needs.
-  const stepWithoutRoom = nextStep(deployment, remaining, { former, departing, hasRoom: false });
+  const stepWithoutRoom = nextStep(deployment, remaining, {
+    rollbackVersion,
+    departing,
+    hasRoom: false,
+  });
   return { step: freesRoom(context, deployment, stepWithoutRoom) ? stepWithoutRoom : step, placed };
 }
 
@@ -145,9 +149,9 @@ function explainUnresolvedImage(context: DeploymentTables, { name }: Deployment)
 function freesRoom(
   context: PlacementContext,
   deployment: Deployment,
-  { stop }: RolloutStep,
+  { stop: stopReplica }: RolloutStep,
 ): boolean {
-  const stoppingKeys = stop.map(({ id }) => `${deployment.name}/${id}`);
+  const stoppingKeys = stopReplica.map(({ id }) => `${deployment.name}/${id}`);
   const replicas = toRows(
     [...context.replicas.entries()].filter(
       ([replicaKey, { wanted }]) => wanted && !stoppingKeys.includes(replicaKey),
@@ -162,7 +166,7 @@ function freesRoom(
     1,
   );
   // A member with sealed capacity counts as having room. It is checked once the replicas have stopped.
-  return placed.starts.length + placed.toAsk.length > 0;
+  return placed.starts.length + placed.capacityQuestions.length > 0;
 }
 
 /** Wraps entries as `Rows`. A plain `Map` would satisfy the type, but its `entries` ignores the prefix. */
@@ -179,7 +183,7 @@ function toRows<Row>(entries: readonly [string, Row][]): Rows<Row> {
 /** Explains why no more replicas can start; null if nothing prevents it. */
 export function explainBlockedStart(
   context: Pick<PlacementContext, "members">,
-  { mayRun }: Pick<RolloutStep, "mayRun">,
+  { possiblyRunning: mayRun }: Pick<RolloutStep, "mayRun">,
 ) {
   if (mayRun === null) return null;
   const memberLabel = memberName(context, mayRun.member);
@@ -238,7 +242,7 @@ function startReplica(
   recordEvent(context, name, { replica: id, member, state: "pending" });
 }
 
-export function stop(context: DeploymentTables, replica: Replica): void {
+export function stopReplica(context: DeploymentTables, replica: Replica): void {
   const { deployment, id, member } = replica;
   const stopping = { ...replica, wanted: false, state: "stopping", sinceMs: context.now } as const;
   context.replicas.set(`${deployment}/${id}`, stopping);

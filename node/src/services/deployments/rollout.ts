@@ -11,12 +11,12 @@ export type RolloutStep = {
   readonly restore: number;
   readonly stop: readonly Replica[];
   /** A replica that may still be running, and has to stop before more replicas start; null if there is none. */
-  readonly mayRun: Replica | null;
+  readonly possiblyRunning: Replica | null;
 };
 
 type RolloutContext = {
   /** The last other version that was healthy; null if there was none. */
-  readonly former: PreviousVersion | null;
+  readonly rollbackVersion: PreviousVersion | null;
   /** Members that are about to leave. Their replicas are replaced like those of an old version. */
   readonly departing: readonly string[];
   /**
@@ -36,7 +36,7 @@ type RolloutContext = {
 export function nextStep(
   { spec, generation, image, wasHealthy }: Deployment,
   replicas: readonly Replica[],
-  { former, departing, hasRoom = true }: RolloutContext,
+  { rollbackVersion, departing, hasRoom = true }: RolloutContext,
 ): RolloutStep {
   const wanted = replicas.filter((candidate) => candidate.wanted);
   const isCurrent = (candidate: Replica) =>
@@ -50,22 +50,24 @@ export function nextStep(
   const surplus = worstFirst(current).slice(0, Math.max(0, current.length - spec.replicas));
   const missingCount = image === null ? 0 : Math.max(0, spec.replicas - current.length);
   // Only a version that always restarts is restored. A one-off task that was replaced is not started again.
-  const keepsPreviousVersion = !wasHealthy && former?.spec.policy.restart === "always";
-  const previousCount = keepsPreviousVersion ? Math.min(former.spec.replicas, spec.replicas) : 0;
+  const keepsPreviousVersion = !wasHealthy && rollbackVersion?.spec.policy.restart === "always";
+  const previousCount = keepsPreviousVersion
+    ? Math.min(rollbackVersion.spec.replicas, spec.replicas)
+    : 0;
   if (spec.policy.atMostOnce) {
     const stop = image === null ? surplus : [...old, ...surplus];
     const restore = image === null && replicas.length === 0 ? previousCount : 0;
     if (missingCount === 0 || replicas.length === 0) {
-      return { start: missingCount, restore, stop, mayRun: null };
+      return { start: missingCount, restore, stop, possiblyRunning: null };
     }
-    const mayRun = replicas.find(({ state }) => state === "lost") ?? null;
-    return { start: 0, restore: 0, stop, mayRun };
+    const possiblyRunning = replicas.find(({ state }) => state === "lost") ?? null;
+    return { start: 0, restore: 0, stop, possiblyRunning };
   }
   // Until the new image is resolved, no replacement can start, so no old replica may be stopped.
   const maxUnavailable = image === null ? 0 : (spec.update.maxUnavailable ?? (hasRoom ? 0 : 1));
   const availableMin = Math.max(0, spec.replicas - maxUnavailable);
   // Prefer a temporarily unhealthy replica of a version that has been healthy to a replica of a version that never was.
-  const provenGenerations = [former?.generation, ...(wasHealthy ? [generation] : [])];
+  const provenGenerations = [rollbackVersion?.generation, ...(wasHealthy ? [generation] : [])];
   const isUseful = (candidate: Replica) =>
     candidate.state === "healthy" || provenGenerations.includes(candidate.generation);
   const usefulOld = old.filter(isUseful);
@@ -77,7 +79,7 @@ export function nextStep(
   const restore = Math.max(0, Math.min(previousCount, availableMin) - servingCount);
   const remainingCount = wanted.length - surplus.length - uselessOld.length - spareOld.length;
   const start = Math.max(0, Math.min(missingCount, spec.replicas + 1 - remainingCount - restore));
-  return { start, restore, stop: [...surplus, ...uselessOld, ...spareOld], mayRun: null };
+  return { start, restore, stop: [...surplus, ...uselessOld, ...spareOld], possiblyRunning: null };
 }
 
 type RunState = Pick<Replica, "state" | "exitCode">;

@@ -30,11 +30,11 @@ const question = z.object({
   needs: z.object({ cpu: z.number(), memoryMb: z.number() }),
   left: sealedCapacity,
 });
-export type Question = z.output<typeof question>;
+export type CapacityQuestion = z.output<typeof question>;
 export const questions = z.array(question);
 
 /** The key of a verdict. */
-export const verdictKey = ({ member, needs }: Pick<Question, "member" | "needs">): string =>
+export const verdictKey = ({ member, needs }: Pick<CapacityQuestion, "member" | "needs">): string =>
   `${member}/${needs.cpu}/${needs.memoryMb}`;
 
 /**
@@ -46,7 +46,7 @@ export function checkSealedRoom(
   { member, sealed }: Pick<Member, "member"> & { readonly sealed: Sealed },
   assignedReplicas: readonly Replica[],
   needs: Capacity,
-): boolean | Question {
+): boolean | CapacityQuestion {
   const sum = (resource: keyof Capacity) =>
     assignedReplicas.reduce((total, { resources }) => total + resources[resource], 0);
   const left = {
@@ -65,9 +65,9 @@ export function checkSealedRoom(
  * @param secret the same as for `sealCapacity`
  */
 export async function evaluateCapacityQuestions(
-  questions: readonly Question[],
+  questions: readonly CapacityQuestion[],
   secret: string,
-): Promise<readonly (Question & { readonly hasRoom: boolean })[]> {
+): Promise<readonly (CapacityQuestion & { readonly hasRoom: boolean })[]> {
   const verdicts = [];
   for (const capacityQuestion of questions) {
     const { needs, left } = capacityQuestion;

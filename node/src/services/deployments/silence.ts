@@ -7,7 +7,7 @@ import type { Member, Replica } from "./tables.ts";
  */
 export const lostMs = 10_000;
 /** Time that a member's engine may need to stop a container. */
-const endingMs = 20_000;
+const containerStopMs = 20_000;
 
 type Members = { readonly members: Rows<Member> };
 
@@ -20,7 +20,7 @@ export function memberSilenceMs({ members }: Members, member: string): number {
  * to stop after a disconnection.
  */
 export function certainlyStoppedAfterMs({ stopAfterDisconnectMs }: Replica): number {
-  return (stopAfterDisconnectMs ?? Number.POSITIVE_INFINITY) + endingMs;
+  return (stopAfterDisconnectMs ?? Number.POSITIVE_INFINITY) + containerStopMs;
 }
 
 /**

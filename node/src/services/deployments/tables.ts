@@ -156,6 +156,7 @@ const member = z.object({
 });
 export type Member = z.output<typeof member>;
 
+/** An undo record for one contract event. `before` is the deployment as it was before the event. */
 const undoable = z.object({
   name: deploymentName,
   before: deployment.nullable(),

@@ -87,7 +87,7 @@ export function findVolumeUser(
     .find(({ wanted, volumes }) => wanted && volumes?.includes(id));
 }
 
-/** All volumes as clients see them, also those of removed deployments. */
+/** All volumes as clients see them, including those of removed deployments. */
 export function listVolumeViews(
   context: Volumes & { readonly replicas: Rows<Replica>; readonly members: Rows<Member> },
 ) {

@@ -79,7 +79,7 @@ function selectDeclaration(lines: string, topicCount: number): Declaration {
 export function createLogDecoder(
   events: Readonly<Record<string, string>>,
 ): (log: EncodedLog) => Pick<ChainEvent, "name" | "args" | "mismatch"> {
-  // Cached, because parsing such a text takes longer than decoding a log.
+  // Cached, because parsing a declaration takes longer than decoding a log.
   const declarationCache = new Map<string, Declaration>();
   return (log) => {
     const { 0: topic = "", length } = log.topics;
@@ -173,7 +173,7 @@ function decodeArguments(
   }
 }
 
-/** A topic holds only the hash of a text, a byte string, a list or a tuple. */
+/** For a string, a byte string, an array or a tuple, the topic contains only the hash of the value. */
 function topicValue(input: Parameter, topic: string): unknown {
   if (/^(string|bytes|tuple)$|\]$/.test(input.type)) return topic;
   return asJson(input, AbiParameters.decode([asBytes(input)], topic as Hex.Hex)[0]);

@@ -31,20 +31,20 @@ export function requireNoOverlap(types: readonly Parameter[], data: string): voi
   /**
    * Visits the components of a tuple. For a dynamic component, the tuple contains its offset from the tuple's start.
    */
-  function visitTuple(parts: readonly Parameter[], start: number): void {
+  function visitTuple(parameters: readonly Parameter[], start: number): void {
     let offset = start;
-    for (const part of parts) {
-      const size = staticSize(part) ?? wordBytes;
+    for (const parameter of parameters) {
+      const size = staticSize(parameter) ?? wordBytes;
       consume(size);
-      if (staticSize(part) === null) visit(part, start + readWord(offset));
+      if (staticSize(parameter) === null) visit(parameter, start + readWord(offset));
       offset += size;
     }
   }
 
-  function visit(part: Parameter, offset: number): void {
-    const arrayType = parseArrayType(part);
-    if (arrayType === null && "components" in part) {
-      visitTuple(part.components, offset);
+  function visit(parameter: Parameter, offset: number): void {
+    const arrayType = parseArrayType(parameter);
+    if (arrayType === null && "components" in parameter) {
+      visitTuple(parameter.components, offset);
       return;
     }
     const length = arrayType?.length ?? readWord(offset);
@@ -65,22 +65,26 @@ export function requireNoOverlap(types: readonly Parameter[], data: string): voi
 }
 
 function parseArrayType(
-  part: Parameter,
+  parameter: Parameter,
 ): { readonly item: Parameter; readonly length: number | null } | null {
-  const [, type, length = ""] = /^(.*)\[(\d*)\]$/.exec(part.type) ?? [];
+  const [, type, length = ""] = /^(.*)\[(\d*)\]$/.exec(parameter.type) ?? [];
   if (type === undefined) return null;
-  return { item: { ...part, type } as Parameter, length: length === "" ? null : Number(length) };
+  return {
+    item: { ...parameter, type } as Parameter,
+    length: length === "" ? null : Number(length),
+  };
 }
 
 /** The size in bytes; null if it is variable. */
-function staticSize(part: Parameter): number | null {
-  const arrayType = parseArrayType(part);
+function staticSize(parameter: Parameter): number | null {
+  const arrayType = parseArrayType(parameter);
   if (arrayType !== null) {
     const size = staticSize(arrayType.item);
     return arrayType.length === null || size === null ? null : arrayType.length * size;
   }
-  if (!("components" in part)) return /^(bytes|string)$/.test(part.type) ? null : wordBytes;
-  const sizes = part.components.map(staticSize);
+  if (!("components" in parameter))
+    return /^(bytes|string)$/.test(parameter.type) ? null : wordBytes;
+  const sizes = parameter.components.map(staticSize);
   return sizes.reduce<number | null>(
     (sum, size) => (sum === null || size === null ? null : sum + size),
     0,

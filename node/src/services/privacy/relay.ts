@@ -72,7 +72,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
       // Every other member relays to the same gateway, which has only as many slots as one relay. So the per-client
       // limit is divided among the relays.
       const release =
-        limiter.take(call.address, context.members().length - 1) ??
+        limiter.tryAcquire(call.address, context.members().length - 1) ??
         call.unavailable("privacy.busy", { detail: "too many requests are in flight here" });
       try {
         return await forward(call, sealed, context);

@@ -100,7 +100,7 @@ export const authHandlers = {
       if (name === "") throw new EtcdError("userEmpty");
       if (readUser(transaction.lookup, name) !== null) throw new EtcdError("userExists");
       const hasNoPassword = options?.no_password === true;
-      const since = transaction.place.index;
+      const since = transaction.position.index;
       writeRecord(transaction, userPrefix, name, {
         password: hasNoPassword ? "" : password,
         roles: [],

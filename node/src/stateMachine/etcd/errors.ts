@@ -58,7 +58,7 @@ export const errors = {
   ],
   /** Not in etcd. */
   corruptAlarm: [
-    "etcdserver: the alarm CORRUPT cannot be raised: expected NOSPACE; members compare their state by themselves",
+    "etcdserver: the alarm CORRUPT cannot be raised: expected NOSPACE; members compare their state automatically",
     codes.invalidArgument,
   ],
   notLeader: ["etcdserver: not leader", codes.failedPrecondition],
@@ -125,12 +125,12 @@ export const errors = {
     codes.resourceExhausted,
   ],
   unknownService: ["unknown service", codes.notFound],
-  compressed: ["grpc: compressed messages are not taken here", codes.unimplemented],
+  compressed: ["grpc: compressed messages are not supported", codes.unimplemented],
   noSpace: ["etcdserver: mvcc: database space exceeded", codes.resourceExhausted],
   tooManyRequests: ["etcdserver: too many requests", codes.resourceExhausted],
   /** Not in etcd. */
   noAnswerRoom: [
-    "etcdserver: too many requests: large answers to others took all the time; ask again, or for fewer keys, by a limit",
+    "etcdserver: too many requests: timed out waiting behind other large responses; retry, or request fewer keys with a limit",
     codes.resourceExhausted,
   ],
   noLeader: ["etcdserver: no leader", codes.unavailable],

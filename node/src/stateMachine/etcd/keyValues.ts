@@ -17,9 +17,9 @@ export class StoredKeyValue implements KeyValue {
   readonly lease: bigint;
   readonly stored: StoredVersion;
   /** Set by `readValues`. */
-  loaded: Bytes | null = null;
+  loadedValue: Bytes | null = null;
   /** Whether an encoder has read `value`. */
-  isTaken = false;
+  isEncoded = false;
 
   constructor(stored: StoredVersion) {
     this.key = stored.key;
@@ -32,8 +32,8 @@ export class StoredKeyValue implements KeyValue {
 
   /** @throws ValueUnavailableError */
   get value(): Bytes {
-    this.isTaken = true;
-    return this.loaded ?? this.stored.value;
+    this.isEncoded = true;
+    return this.loadedValue ?? this.stored.value;
   }
 }
 
@@ -77,7 +77,7 @@ export function measureKeyValues(kvs: readonly KeyValue[], bytesMax: number): nu
 }
 
 export function isUnread(kv: KeyValue | null): kv is StoredKeyValue {
-  return kv instanceof StoredKeyValue && kv.loaded === null;
+  return kv instanceof StoredKeyValue && kv.loadedValue === null;
 }
 
 /** Reads all values into memory. For responses of a few MiB at most. @throws ValueUnavailableError */
@@ -89,7 +89,7 @@ export function* readValues(kvs: readonly (KeyValue | null)[]): Steps<void> {
     unread.map(({ stored }) => stored),
     ({ value }) => {
       const kv = unread[next];
-      if (kv !== undefined) kv.loaded = value;
+      if (kv !== undefined) kv.loadedValue = value;
       next += 1;
       return true;
     },

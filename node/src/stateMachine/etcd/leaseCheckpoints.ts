@@ -54,8 +54,8 @@ export function readCheckpoint(lookup: Lookup): LeaseCheckpoint | null {
  * @returns the checkpoint as of now
  */
 export function updateCheckpoint(transaction: Transaction): LeaseCheckpoint {
-  const { lookup, leaseTimes, place, formerTerm } = transaction;
-  const { term } = place;
+  const { lookup, leaseTimes, position, formerTerm } = transaction;
+  const { term } = position;
   const stored = readCheckpoint(lookup);
   const leaseTimeMs = leaseTimes.leaseTimeMs(stored?.leaseTimeMs ?? 0);
   const hasAllRenewals = stored !== null && (stored.term === term || stored.term === formerTerm);

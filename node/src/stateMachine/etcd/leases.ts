@@ -196,6 +196,6 @@ export function* revoke(transaction: Transaction, lease: Bytes): Steps<boolean> 
   yield* transaction.deleteInSteps("system", { from, to });
   transaction.delete("system", singleKey(leaseRecordKey(lease)));
   forgetRenewal(transaction, lease);
-  transaction.leaseTimes.noteRevoked(lease);
+  transaction.leaseTimes.markRevoked(lease);
   return false;
 }

@@ -37,12 +37,16 @@ export type Message<Value> = {
 
 type Typed<Value> = Field & { readonly value?: Value };
 type Fields = Readonly<Record<string, Typed<unknown>>>;
-export type ValueOf<Of> = Of extends { readonly value?: infer Value }
+export type ValueOf<Definition> = Definition extends { readonly value?: infer Value }
   ? Exclude<Value, undefined>
   : never;
-type Values<Of extends Fields> = { readonly [Name in keyof Of]: ValueOf<Of[Name]> };
+type Values<Definition extends Fields> = {
+  readonly [Name in keyof Definition]: ValueOf<Definition[Name]>;
+};
 
-export function message<Of extends Fields>(fields: Of): Message<Values<Of>> {
+export function message<Definition extends Fields>(
+  fields: Definition,
+): Message<Values<Definition>> {
   const sorted = Object.entries(fields).sort(([, a], [, b]) => a.number - b.number);
   const empty = Object.fromEntries(sorted.map(([name, { initial }]) => [name, initial]));
   const named = sorted.map(([name, definition]) => ({ ...definition, name }));
@@ -91,19 +95,19 @@ export const uint32 = (number: number) => field<number>(number, "uint32");
 export const int = (number: number) => field<number>(number, "int");
 export const int64 = (number: number) => field<bigint>(number, "int64");
 export const uint64 = (number: number) => field<bigint>(number, "uint64");
-export const oneOf = <const Of extends Names>(number: number, names: Of) =>
-  field<Of[number]>(number, names);
+export const oneOf = <const Definition extends Names>(number: number, names: Definition) =>
+  field<Definition[number]>(number, names);
 export const nested = <Value>(number: number, schema: () => Message<Value>) =>
   field<Value | null>(number, schema, { optional: true });
 export const repeatedNested = <Value>(number: number, schema: () => Message<Value>) =>
   field<readonly Value[]>(number, schema, { repeated: true });
-export const list = <Of extends Scalar>(number: number, scalar: Of) =>
-  field<readonly ScalarValues[Of][]>(number, scalar, { repeated: true });
-export const choices = <const Of extends Names>(number: number, names: Of) =>
-  field<readonly Of[number][]>(number, names, { repeated: true });
+export const list = <Definition extends Scalar>(number: number, scalar: Definition) =>
+  field<readonly ScalarValues[Definition][]>(number, scalar, { repeated: true });
+export const choices = <const Definition extends Names>(number: number, names: Definition) =>
+  field<readonly Definition[number][]>(number, names, { repeated: true });
 /** A field of a `oneof`. At most one field of a `oneof` is sent. */
-export const choice = <Of extends Scalar>(number: number, scalar: Of) =>
-  field<ScalarValues[Of] | null>(number, scalar, { optional: true });
+export const choice = <Definition extends Scalar>(number: number, scalar: Definition) =>
+  field<ScalarValues[Definition] | null>(number, scalar, { optional: true });
 
 /** Clamps a 64-bit value to an `int`. For limits, revisions and times, all values above 2^53 have the same effect. */
 export function clampToInt(bits: bigint): number {

@@ -47,13 +47,13 @@ export function* range(reading: ReadView, request: RangeRequest): Steps<RangeRes
     let rest: Interval | null = interval;
     while (rest !== null) {
       if (!isKept(reading.data, revision)) throw new EtcdError("compacted");
-      const wanted = selection.wanted();
-      if (wanted === 0) {
+      const keysNeeded = selection.keysNeeded();
+      if (keysNeeded === 0) {
         const counted = countSomeKeys(reading.data, rest, revision);
         count += counted.count;
         rest = counted.rest;
       } else {
-        const page = readKeyPage(reading.data, rest, revision, wanted);
+        const page = readKeyPage(reading.data, rest, revision, keysNeeded);
         count += page.versions.length;
         selection.add(page.versions);
         rest = page.rest;
@@ -62,11 +62,11 @@ export function* range(reading: ReadView, request: RangeRequest): Steps<RangeRes
     }
   }
   try {
-    const kvs = yield* readSelected(yield* selection.shown(), keys_only);
+    const kvs = yield* readSelected(yield* selection.selectedVersions(), keys_only);
     return create(rangeResponse, {
       header: create(header, { revision: reading.revision }),
       kvs,
-      more: limit > 0 && selection.passed() > limit,
+      more: limit > 0 && selection.matchCount() > limit,
       count,
     });
   } catch (error) {
@@ -101,12 +101,12 @@ const keysAtOnce = 500;
  * For a `limit` up to this number, matching keys are inserted into a sorted list as they are found. Sorting all of them
  * would take many times longer.
  */
-const keptInOrderMax = 1_000;
+const insertionSortMax = 1_000;
 
 /** Whether all matching keys have to be sorted. */
 export function sortsAll(request: RangeRequest): boolean {
   const { limit, count_only } = request;
-  const hasSmallLimit = limit > 0 && limit <= keptInOrderMax;
+  const hasSmallLimit = limit > 0 && limit <= insertionSortMax;
   return !count_only && !hasSmallLimit && createComparator(request) !== null;
 }
 
@@ -117,9 +117,9 @@ function createSelection(request: RangeRequest, { fileBytes }: Keyspace) {
   const filter = isFiltered(request);
   const selectedMax = limit > 0 ? limit : Number.POSITIVE_INFINITY;
   const isByValue = request.sort_target === "VALUE" && fileBytes > 0;
-  const hasSmallLimit = selectedMax <= keptInOrderMax && !isByValue;
+  const hasSmallLimit = selectedMax <= insertionSortMax && !isByValue;
   const matches: Version[] = [];
-  let [passed, bytes] = [0, 0];
+  let [matchCount, bytes] = [0, 0];
 
   function checkResponseSize(version: Version): void {
     bytes += numbersBytes + version.key.length + (keys_only ? 0 : valueSize(version));
@@ -135,20 +135,20 @@ function createSelection(request: RangeRequest, { fileBytes }: Keyspace) {
   }
 
   return {
-    passed: () => passed,
+    matchCount: () => matchCount,
     /** How many more keys could change the response. One key beyond the limit is needed to set `more`. */
-    wanted(): number {
-      if (count_only || (order === null && passed > selectedMax)) return 0;
-      return order === null && !filter ? selectedMax + 1 - passed : Number.POSITIVE_INFINITY;
+    keysNeeded(): number {
+      if (count_only || (order === null && matchCount > selectedMax)) return 0;
+      return order === null && !filter ? selectedMax + 1 - matchCount : Number.POSITIVE_INFINITY;
     },
     add(versions: readonly Version[]): void {
       for (const version of versions) {
         if (filter && !passesFilter(version, request)) continue;
-        passed += 1;
+        matchCount += 1;
         select(version);
       }
     },
-    *shown(): Steps<readonly Version[]> {
+    *selectedVersions(): Steps<readonly Version[]> {
       let sorted: readonly Version[] = matches;
       if (isByValue) sorted = yield* sortByValue(matches, sortSign(request));
       else if (order !== null && !hasSmallLimit) sorted = yield* sortSteps(matches, order);

@@ -51,7 +51,7 @@ export type TxnExecutor = {
   /** Reads keys for the guards. */
   readonly readPage: (interval: Interval) => KeyPage;
   /** Called before any operation reads these intervals. @throws EtcdError */
-  readonly checkScanLimit: (intervals: readonly Interval[], timesEach?: number) => void;
+  readonly checkScanLimit: (intervals: readonly Interval[], weightPerKey?: number) => void;
   /** @throws EtcdError */
   readonly checkPut: (request: PutRequest) => Steps<void>;
   /** @throws EtcdError */
@@ -310,10 +310,10 @@ export function createWriteExecutor(transaction: Transaction): TxnExecutor {
   return {
     rights: transaction.rights,
     readPage: (interval) => readKeyPage(data, interval, Number.POSITIVE_INFINITY),
-    checkScanLimit(intervals, timesEach = 1) {
+    checkScanLimit(intervals, weightPerKey = 1) {
       // An interval that ends before it begins has a negative count.
       for (const each of intervals.flatMap(visibleIntervals)) {
-        keysLeft -= Math.max(0, transaction.count("data", each)) * timesEach;
+        keysLeft -= Math.max(0, transaction.count("data", each)) * weightPerKey;
       }
       if (keysLeft < 0) throw new EtcdError("tooManyKeys");
     },
@@ -362,9 +362,9 @@ export function executeSinglePut(transaction: Transaction, request: PutRequest):
 }
 
 /** Within a transaction, a negative revision counts as compacted once the store has been compacted. */
-function requireReadableRevision(reading: ReadView, revision: number): void {
-  if (revision < 0 && reading.compacted > 0) throw new EtcdError("compacted");
-  resolveRevision(reading, revision);
+function requireReadableRevision(view: ReadView, revision: number): void {
+  if (revision < 0 && view.compacted > 0) throw new EtcdError("compacted");
+  resolveRevision(view, revision);
 }
 
 export function readsPreviousValue({ prev_kv, ignore_value }: PutRequest): boolean {
@@ -454,29 +454,29 @@ function createResponseLimit(): (kv: KeyValue, error?: EtcdErrorName) => void {
 
 function* rangeWithinLimit(
   checkResponseSize: (kv: KeyValue) => void,
-  reading: ReadView,
+  view: ReadView,
   request: RangeRequest,
 ): Steps<RangeResponse> {
-  const response = yield* range(reading, request);
+  const response = yield* range(view, request);
   for (const keyValue of response.kvs) checkResponseSize(keyValue);
   yield* readValues(response.kvs);
   return response;
 }
 
 /** Executes transactions that only read. */
-export function createReadExecutor(reading: ReadView, rights: Rights): TxnExecutor {
+export function createReadExecutor(view: ReadView, rights: Rights): TxnExecutor {
   const refuse = (): never => {
     throw new Error("a transaction that only reads has tried to write");
   };
   const checkResponseSize = createResponseLimit();
   return {
     rights,
-    readPage: (interval) => readKeyPage(reading.data, interval, reading.revision),
+    readPage: (interval) => readKeyPage(view.data, interval, view.revision),
     // No limit is needed: this runs in steps, and other requests are served meanwhile.
     checkScanLimit: () => undefined,
     checkPut: refuse,
-    checkRevision: (revision) => requireReadableRevision(reading, revision),
-    range: (request) => rangeWithinLimit(checkResponseSize, reading, request),
+    checkRevision: (revision) => requireReadableRevision(view, revision),
+    range: (request) => rangeWithinLimit(checkResponseSize, view, request),
     put: refuse,
     deleteRange: refuse,
   };

@@ -93,9 +93,9 @@ function* writeSteps(output: Writer, schema: Message<unknown>, value: unknown): 
       if (inner === null || isSmall) writeField(output, field, element);
       else {
         writeTag(output, field);
-        const lengthAt = beginPart(output);
+        const lengthOffset = beginNestedMessage(output);
         yield* writeSteps(output, inner, element);
-        endPart(output, lengthAt);
+        endNestedMessage(output, lengthOffset);
       }
       if (Math.floor(output.length / bytesAtOnce) > Math.floor(startLength / bytesAtOnce)) yield;
     }
@@ -127,9 +127,9 @@ function writeField(output: Writer, field: Field, value: unknown): void {
   const { type, kind } = field;
   writeTag(output, field);
   if (typeof type === "function") {
-    const lengthAt = beginPart(output);
+    const lengthOffset = beginNestedMessage(output);
     writeMessage(output, type(), value);
-    endPart(output, lengthAt);
+    endNestedMessage(output, lengthOffset);
     return;
   }
   switch (kind) {
@@ -161,7 +161,7 @@ function writeField(output: Writer, field: Field, value: unknown): void {
  * Begins a nested message.
  * @returns the position reserved for its length
  */
-function beginPart(output: Writer): number {
+function beginNestedMessage(output: Writer): number {
   writeByte(output, 0);
   return output.length - 1;
 }
@@ -170,18 +170,18 @@ function beginPart(output: Writer): number {
  * Writes the length in front of a nested message. If the length needs more than one byte, the message is moved to make
  * room.
  */
-function endPart(output: Writer, lengthAt: number): void {
-  const length = output.length - lengthAt - 1;
+function endNestedMessage(output: Writer, lengthOffset: number): void {
+  const length = output.length - lengthOffset - 1;
   if (length < 128) {
-    output.bytes[lengthAt] = length;
+    output.bytes[lengthOffset] = length;
     return;
   }
   const extraBytes = Math.floor((31 - Math.clz32(length)) / 7);
   reserve(output, extraBytes);
   output.length += extraBytes;
   const end = output.length;
-  output.bytes.copyWithin(lengthAt + 1 + extraBytes, lengthAt + 1, end - extraBytes);
-  output.length = lengthAt;
+  output.bytes.copyWithin(lengthOffset + 1 + extraBytes, lengthOffset + 1, end - extraBytes);
+  output.length = lengthOffset;
   writeVarint(output, length);
   output.length = end;
 }
@@ -267,8 +267,8 @@ function readField(input: Span, field: Field, wireType: number): unknown {
     return readMessage(inner, type());
   }
   if (kind === "bytes" || kind === "string") {
-    const { bytes, at, end } = readSpan(input);
-    const characters = decodeLatin1(bytes, at, end);
+    const { bytes, at: offset, end } = readSpan(input);
+    const characters = decodeLatin1(bytes, offset, end);
     if (kind === "bytes") return toBytes(characters);
     const text = fromUtf8(characters);
     if (text === null) throw new MalformedError(`field ${number} is not valid UTF-8`);
@@ -296,9 +296,9 @@ function readScalar(input: Span, { type, kind, number }: Field): unknown {
 function readSpan(input: Span): Span {
   const length = readVarint(input);
   if (input.at + length > input.end) throw new MalformedError("a field ends after its message");
-  const at = input.at;
+  const offset = input.at;
   input.at += length;
-  return { bytes: input.bytes, at, end: input.at, depth: input.depth + 1 };
+  return { bytes: input.bytes, at: offset, end: input.at, depth: input.depth + 1 };
 }
 
 /** Numbers beyond 2^53 are rounded. */
@@ -335,5 +335,5 @@ function skip(input: Span, wireType: number): void {
   else if (wireType === wireTypes.fixed64 || wireType === wireTypes.fixed32) {
     input.at += wireType === wireTypes.fixed64 ? 8 : 4;
     if (input.at > input.end) throw new MalformedError("a field ends after its message");
-  } else throw new MalformedError(`there is no wire type ${wireType}`);
+  } else throw new MalformedError(`unknown wire type ${wireType}`);
 }

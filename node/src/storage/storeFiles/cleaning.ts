@@ -15,12 +15,12 @@ import { getOpenFile, type OpenValueFile, sizeOnDisk } from "./valueReader.ts";
 /** Minimum garbage for a round. Freeing less is not worth the snapshot that it requires. */
 const wasteBytesMin = 16_777_216;
 const batchBytes = 1_048_576;
-const keptShareMax = 2 / 3;
+const liveShareMax = 2 / 3;
 const movedShareMax = 1 / 5;
 
 export function isCleaningDue(files: readonly OpenValueFile[], { fileBytes }: Keyspace): boolean {
   const allBytes = files.reduce((sum, file) => sum + sizeOnDisk(file), 0);
-  return allBytes - fileBytes > wasteBytesMin && fileBytes < allBytes * keptShareMax;
+  return allBytes - fileBytes > wasteBytesMin && fileBytes < allBytes * liveShareMax;
 }
 
 export type CleaningOptions = {
@@ -28,24 +28,24 @@ export type CleaningOptions = {
   /** The files that the store uses. */
   readonly files: readonly OpenValueFile[];
   /** The free disk space that moved values may use. */
-  readonly roomBytes: number;
+  readonly availableBytes: number;
 };
 
 /** @returns the files that the keyspace no longer refers to */
 export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValueFile[]> {
-  const { values, files, roomBytes } = options;
+  const { values, files, availableBytes } = options;
   values.appender.endFile();
   const byFile = yield* groupByFile(data);
   const candidates = files
     .map((file) => ({ file, ...(byFile.get(file) ?? { versions: [], bytes: 0 }) }))
-    .filter(({ file, bytes }) => bytes < sizeOnDisk(file) * keptShareMax)
+    .filter(({ file, bytes }) => bytes < sizeOnDisk(file) * liveShareMax)
     .sort((a, b) => a.bytes / sizeOnDisk(a.file) - b.bytes / sizeOnDisk(b.file));
   byFile.clear();
   const emptied: OpenValueFile[] = [];
   let movedBytes = 0;
   for (const { file, versions, bytes } of candidates) {
     const exceedsRoundLimit = movedBytes > 0 && movedBytes + bytes > data.fileBytes * movedShareMax;
-    if (exceedsRoundLimit || (bytes > 0 && movedBytes + bytes > roomBytes)) break;
+    if (exceedsRoundLimit || (bytes > 0 && movedBytes + bytes > availableBytes)) break;
     if (!(yield* moveAll(versions, values))) continue;
     emptied.push(file);
     movedBytes += bytes;
@@ -57,7 +57,7 @@ export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValu
 function* moveAll(versions: StoredVersion[], values: ValueFiles): Steps<boolean> {
   let isEmptied = true;
   for (const batch of batchesInFileOrder(versions)) {
-    const unavailable = yield* waitFor(values.reader.readAll(batch, values.move));
+    const unavailable = yield* waitFor(values.reader.readWithRepair(batch, values.move));
     isEmptied &&= unavailable.length === 0;
     yield values.appender.drained() ?? undefined;
   }

@@ -28,7 +28,7 @@ const openFile = promisify(open);
 export class FileReader {
   readonly path: string;
   #descriptor: number | null = null;
-  #readsUnderWay = 0;
+  #readsInFlight = 0;
   /** Descriptors that are closed when no read uses them any more. */
   readonly #stale: number[] = [];
 
@@ -42,7 +42,7 @@ export class FileReader {
    */
   async read(offset: number, length: number, buffer?: Buffer): Promise<Buffer> {
     const bytes = buffer?.subarray(0, length) ?? Buffer.allocUnsafe(length);
-    this.#readsUnderWay += 1;
+    this.#readsInFlight += 1;
     try {
       const descriptor = this.#descriptor ?? this.#adopt(await openFile(this.path, "r", 0o600));
       return bytes.subarray(0, await readInto(descriptor, bytes, offset));
@@ -50,13 +50,13 @@ export class FileReader {
       if (!isSystemError(error)) throw error;
       return bytes.subarray(0, 0);
     } finally {
-      this.#readsUnderWay -= 1;
+      this.#readsInFlight -= 1;
       this.#closeStale();
     }
   }
 
   /** Like `read`, but blocks the event loop. */
-  readNow(offset: number, length: number, buffer?: Buffer): Buffer {
+  readBlocking(offset: number, length: number, buffer?: Buffer): Buffer {
     try {
       return this.readOrThrow(offset, length, buffer);
     } catch (error) {
@@ -66,7 +66,7 @@ export class FileReader {
   }
 
   /**
-   * Like `readNow`, but throws on errors.
+   * Like `readBlocking`, but throws on errors.
    * @returns fewer bytes only if the file is shorter or missing
    * @throws any other operating system error
    */
@@ -82,7 +82,7 @@ export class FileReader {
   }
 
   /** @returns the file's size; 0 if it is missing or cannot be read */
-  measure(): number {
+  readSize(): number {
     try {
       return statSync(this.path, { throwIfNoEntry: false })?.size ?? 0;
     } catch (error) {
@@ -106,7 +106,7 @@ export class FileReader {
   }
 
   #closeStale(): void {
-    if (this.#readsUnderWay > 0) return;
+    if (this.#readsInFlight > 0) return;
     for (const descriptor of this.#stale.splice(0)) closeSync(descriptor);
   }
 }

@@ -18,7 +18,7 @@ export type FetchFilesOptions = {
   readonly disk: Disk;
   readonly from: FetchPiece;
   /** For each value file, the length up to which no write can be torn. Fetching updates it. */
-  readonly wholeBytes: Map<string, number>;
+  readonly intactBytesByFile: Map<string, number>;
   readonly onFetched: (bytes: number) => void;
 };
 
@@ -60,12 +60,12 @@ type MissingPiece = PieceRequest & { readonly accepts: (bytes: Uint8Array) => bo
 
 function findMissingValues(
   { name, bytes }: Manifest["values"][number],
-  { directory, wholeBytes }: FetchFilesOptions,
+  { directory, intactBytesByFile }: FetchFilesOptions,
 ): MissingPiece[] {
   const missing: MissingPiece[] = [];
   const size = statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
-  const start = Math.min(size, Math.max(wholeBytes.get(name) ?? 0, size - pieceBytes));
-  wholeBytes.set(name, start);
+  const start = Math.min(size, Math.max(intactBytesByFile.get(name) ?? 0, size - pieceBytes));
+  intactBytesByFile.set(name, start);
   for (let offset = start; offset < bytes; offset += pieceBytes) {
     const length = Math.min(pieceBytes, bytes - offset);
     missing.push({
@@ -97,19 +97,19 @@ async function fetchPieces(
   missing: readonly MissingPiece[],
   options: FetchFilesOptions,
 ): Promise<boolean> {
-  const { directory, disk, from, wholeBytes, onFetched } = options;
+  const { directory, disk, from: fetchPiece, intactBytesByFile, onFetched } = options;
   const [first] = missing;
   if (first === undefined) return true;
   let writtenCount = 0;
   await writeInto(disk, join(directory, first.name), async (write) => {
-    let pending = from(first);
+    let pending = fetchPiece(first);
     for (const piece of missing) {
       const bytes = await pending;
       if (bytes === null || !piece.accepts(bytes)) return;
       const next = missing[writtenCount + 1];
-      if (next !== undefined) pending = from(next);
+      if (next !== undefined) pending = fetchPiece(next);
       await write(bytes, piece.offset);
-      wholeBytes.set(piece.name, piece.offset + bytes.length);
+      intactBytesByFile.set(piece.name, piece.offset + bytes.length);
       onFetched(bytes.length);
       writtenCount += 1;
     }

@@ -53,8 +53,8 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   }
 
   function* cleanOnce(data: Keyspace): Steps<void> {
-    const roomBytes = (yield* waitFor(options.readFreeBytes())) / 2;
-    const emptied = yield* clean(data, { values, files: listFiles(), roomBytes });
+    const availableBytes = (yield* waitFor(options.readFreeBytes())) / 2;
+    const emptied = yield* clean(data, { values, files: listFiles(), availableBytes });
     for (const { name } of emptied) retention.retire(name);
     if (emptied.length > 0) options.onCleaned();
     else yield sleep(retryMs);
@@ -67,13 +67,13 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
         const retained = batch.filter(
           (version) => version.file === file && isRetained(data, version),
         );
-        yield* waitFor(values.reader.readAll(retained, ignore));
+        yield* waitFor(values.reader.readWithRepair(retained, ignore));
         yield sleep(checkPauseMs);
       }
       byFile.delete(file);
     }
     isCheckDue = false;
-    log.debug({ unavailable: unavailable.size }, "all values on the disk are checked");
+    log.debug({ unavailable: unavailable.size }, "finished checking all values on the disk");
   }
 
   function* retryUnavailable(data: Keyspace): Steps<void> {
@@ -83,7 +83,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
       const stillUnavailable = batch.filter((version) => unavailable.has(version));
       // If the repair cannot write a value back, it adds the value to `unavailable` again.
       yield* waitFor(
-        values.reader.readAll(stillUnavailable, (version) => unavailable.delete(version)),
+        values.reader.readWithRepair(stillUnavailable, (version) => unavailable.delete(version)),
       );
     }
   }

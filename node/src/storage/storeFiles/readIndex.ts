@@ -49,7 +49,7 @@ export function* readIndex(
   function* readPiece(content: FileReader, piece: Piece): Steps<boolean> {
     const { kind, offset, length } = piece;
     const bytes = isBlocking
-      ? content.readNow(offset, length, buffer)
+      ? content.readBlocking(offset, length, buffer)
       : yield* waitFor(content.read(offset, length, buffer));
     content.close();
     if (!matchesPiece(piece, bytes)) return false;

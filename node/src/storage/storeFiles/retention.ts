@@ -10,7 +10,7 @@
 export type Retention = {
   /** The value files that the store may refer to. */
   inUse(): ReadonlySet<string>;
-  use(name: string): void;
+  markInUse(name: string): void;
   retire(name: string): void;
   /**
    * Keeps all files that are in use now or later.
@@ -23,7 +23,7 @@ export type Retention = {
    */
   keep(names: readonly string[]): () => void;
   /** Keeps the files of a snapshot until a later snapshot is durable. */
-  expect(state: Uint8Array, names: readonly string[]): void;
+  keepForSnapshot(state: Uint8Array, names: readonly string[]): void;
   markDurable(state: Uint8Array, names: readonly string[]): void;
   /** @returns the names that are not needed */
   selectUnneeded(names: readonly string[]): string[];
@@ -42,7 +42,7 @@ export function createRetention(
   const holds = new Set<string[]>();
   let durable = durableAtStart;
   /** Snapshots that are not durable yet, oldest first. */
-  const expected: SnapshotFiles[] = [];
+  const pendingSnapshots: SnapshotFiles[] = [];
 
   function addTo(lists: Set<string[]>, names: string[]): () => void {
     lists.add(names);
@@ -53,7 +53,7 @@ export function createRetention(
 
   return {
     inUse: () => inUse,
-    use(name) {
+    markInUse(name) {
       inUse.add(name);
     },
     retire(name) {
@@ -62,16 +62,24 @@ export function createRetention(
     },
     hold: () => addTo(holds, []),
     keep: (names) => addTo(kept, [...names]),
-    expect(state, names) {
-      expected.push({ state, names });
+    keepForSnapshot(state, names) {
+      pendingSnapshots.push({ state, names });
     },
     markDurable(state, names) {
       durable = names;
-      expected.splice(0, expected.findIndex((snapshot) => snapshot.state === state) + 1);
+      pendingSnapshots.splice(
+        0,
+        pendingSnapshots.findIndex((snapshot) => snapshot.state === state) + 1,
+      );
       onRelease();
     },
     selectUnneeded(names) {
-      const lists = [durable, ...kept, ...holds, ...expected.map((snapshot) => snapshot.names)];
+      const lists = [
+        durable,
+        ...kept,
+        ...holds,
+        ...pendingSnapshots.map((snapshot) => snapshot.names),
+      ];
       const needed = new Set([...inUse, ...lists.flat()]);
       return names.filter((name) => !needed.has(name));
     },

@@ -14,7 +14,7 @@ import { canExtend, type WriteIndexOptions, writeIndex } from "./writeIndex.ts";
 export type SnapshotWriter = {
   write(store: Store, moment: Moment, position: Position): Steps<Uint8Array | null>;
   estimateBytes(store: Store, moment: Moment): number;
-  last(): Manifest | null;
+  lastManifest(): Manifest | null;
   /** Call this when the store is replaced. A snapshot that is being written is dropped. */
   reset(last: Manifest | null): void;
   /** Makes the next snapshot write the whole index. */
@@ -66,7 +66,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       options.onWritten(null);
       if (manifest === null || resets !== resetsBefore) return null;
       const state = sealManifest(manifest, position, options.sealKey);
-      retention.expect(state, listFiles(manifest));
+      retention.keepForSnapshot(state, listFiles(manifest));
       last = manifest;
       rewritesDone = requested;
       return state;
@@ -85,7 +85,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       last === null || historyBegin(moment) <= last.at.data
         ? system.bytes / 2
         : countIndexBytes(last.index),
-    last: () => last,
+    lastManifest: () => last,
     reset(restored) {
       resets += 1;
       last = restored;

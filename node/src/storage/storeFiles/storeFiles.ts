@@ -41,7 +41,7 @@ export type StoreDirectory = {
 export type StoreDirectoryOptions = StoreFilesOptions & {
   readonly directory: string;
   readonly disk: Disk;
-  readonly persistence: WriteRetrier;
+  readonly retrier: WriteRetrier;
   readonly log: Log;
   readonly count: Count;
   /** The files that the snapshot on the disk names. */
@@ -59,7 +59,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   const removals = new Set<Promise<unknown>>();
   const components = createComponents(options, {
     onRelease: () => deleteUnneeded(),
-    removed: () => Promise.all(removals),
+    waitForRemovals: () => Promise.all(removals),
   });
   const { retention, values, maintenance, writer, transfer, unavailable } = components;
   let { durableFiles } = options;
@@ -94,10 +94,10 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     maintenance.cancel();
     values.appender.endFile();
     writer.reset(null);
-    retention.expect(snapshot.state, listFiles(manifest));
+    retention.keepForSnapshot(snapshot.state, listFiles(manifest));
     switchStore = () => {
       for (const name of previousFiles) retention.retire(name);
-      for (const { name } of manifest?.values ?? []) retention.use(name);
+      for (const { name } of manifest?.values ?? []) retention.markInUse(name);
       writer.reset(manifest);
       unavailable.clear();
       if (manifest !== null) maintenance.requestCheck();
@@ -115,7 +115,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     return (yield* readIndex(manifest, { directory, files })) ?? failOnIndex(directory);
   }
 
-  const measureIndexBytes = () => countIndexBytes(writer.last()?.index ?? []);
+  const measureIndexBytes = () => countIndexBytes(writer.lastManifest()?.index ?? []);
   const files: StoreFiles = {
     values: {
       accepts: (key, value) =>
@@ -136,12 +136,12 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       }
       transfer.forgetIfAbandoned();
       // Until snapshots are manifests, files emptied by cleaning can be deleted at once.
-      const mayClean = !writer.isRewriteDue() || writer.last() === null;
+      const mayClean = !writer.isRewriteDue() || writer.lastManifest() === null;
       if (phase === "running") maintenance.run(data, mayClean);
     },
     fetch: transfer.fetch,
     readPiece: transfer.readPiece,
-    readValues: values.reader.readOwn,
+    readValues: values.reader.readLocal,
     hasRoom: async () => hasRoom(await readDiskSpace(directory), measureIndexBytes()),
     usage: () => ({
       bytes: [...retention.inUse()]
@@ -169,16 +169,19 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
 
 function createComponents(
   options: StoreDirectoryOptions,
-  { onRelease, removed }: { readonly onRelease: () => void } & Pick<TransferOptions, "removed">,
+  {
+    onRelease,
+    waitForRemovals: removed,
+  }: { readonly onRelease: () => void } & Pick<TransferOptions, "removed">,
 ) {
-  const { directory, persistence, log, count } = options;
+  const { directory, retrier, log, count } = options;
   const retention = createRetention(options.durableFiles, onRelease);
   const unavailable = new Set<StoredVersion>();
   const onFound = (): void => maintenance.requestCheck();
-  const repair = createValueRepair({ ...options, unavailable, onFound });
+  const repair = createValueRepair({ ...options, unavailable, onDamageFound: onFound });
   const values = createValueFiles({ ...options, retention, repair });
   const shared = { ...options, values, retention };
-  const writer = createSnapshotWriter({ ...shared, onWritten: persistence.createReporter() });
+  const writer = createSnapshotWriter({ ...shared, onWritten: retrier.createReporter() });
   const maintenance = createMaintenance({
     ...shared,
     unavailable,
@@ -191,15 +194,15 @@ function createComponents(
 
   function onDamaged(name: string): void {
     if (name.endsWith(".values")) maintenance.requestCheck();
-    else if (listFiles(writer.last()).includes(name) && !writer.isRewriteDue()) {
+    else if (listFiles(writer.lastManifest()).includes(name) && !writer.isRewriteDue()) {
       count("journal_damaged_total");
       log.error({ file: join(directory, name) }, "the index is damaged: writing it again");
       writer.requestRewrite();
     }
   }
 
-  const onWritten = persistence.createReporter();
-  const transfer = createTransfer({ ...shared, removed, onWritten, onDamaged });
+  const onWritten = retrier.createReporter();
+  const transfer = createTransfer({ ...shared, waitForRemovals: removed, onWritten, onDamaged });
   return { retention, values, maintenance, writer, transfer, unavailable };
 }
 

@@ -31,7 +31,7 @@ export type TransferOptions = {
    * Resolves when all pending deletions are done. Until then the files being deleted could be mistaken for fetched
    * files.
    */
-  readonly removed: () => Promise<unknown>;
+  readonly waitForRemovals: () => Promise<unknown>;
   readonly onDamaged: (name: string) => void;
 };
 
@@ -49,9 +49,9 @@ export function createTransfer(options: TransferOptions): Transfer {
   let keptUntilMs = Number.POSITIVE_INFINITY;
   let lastServedMs = Number.NEGATIVE_INFINITY;
   let loggedIndex = 0;
-  let wholeBytes = new Map<string, number>();
+  let intactBytesByFile = new Map<string, number>();
 
-  const fetch: Transfer["fetch"] = async ({ state, at }, from) => {
+  const fetch: Transfer["fetch"] = async ({ state, at }, fetchPiece) => {
     const manifest = parseManifest(state);
     const isNew = loggedIndex !== at.index;
     loggedIndex = at.index;
@@ -69,14 +69,19 @@ export function createTransfer(options: TransferOptions): Transfer {
     try {
       // Flush first, because this member may have written some of these files itself.
       if (!(await values.appender.flush())) return false;
-      await options.removed();
+      await options.waitForRemovals();
       const intactBytes = (name: string) =>
-        Math.max(wholeBytes.get(name) ?? 0, values.find(name)?.bytes ?? 0);
-      wholeBytes = new Map(manifest.values.map(({ name }) => [name, intactBytes(name)]));
-      const isWhole = await fetchFiles(manifest, { ...options, from, wholeBytes, onFetched });
-      if (!isWhole) return false;
+        Math.max(intactBytesByFile.get(name) ?? 0, values.find(name)?.bytes ?? 0);
+      intactBytesByFile = new Map(manifest.values.map(({ name }) => [name, intactBytes(name)]));
+      const isComplete = await fetchFiles(manifest, {
+        ...options,
+        from: fetchPiece,
+        intactBytesByFile,
+        onFetched,
+      });
+      if (!isComplete) return false;
       options.onWritten(null);
-      log.info({ index: at.index }, "the files of the leader's snapshot have arrived");
+      log.info({ index: at.index }, "fetched the files of the leader's snapshot");
       return true;
     } catch (error) {
       if (!isSystemError(error)) throw error;

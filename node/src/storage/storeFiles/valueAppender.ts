@@ -29,7 +29,7 @@ type Appended = { readonly file: OpenValueFile; readonly offset: number; readonl
 export type ValueAppenderOptions = {
   readonly directory: string;
   readonly disk: Disk;
-  readonly persistence: Pick<WriteRetrier, "retry">;
+  readonly retrier: Pick<WriteRetrier, "retry">;
   readonly createFile: () => OpenValueFile;
 };
 
@@ -114,7 +114,7 @@ export function createValueAppender(options: ValueAppenderOptions): ValueAppende
   };
 }
 
-function createBlockWriter({ directory, disk, persistence }: ValueAppenderOptions) {
+function createBlockWriter({ directory, disk, retrier }: ValueAppenderOptions) {
   let opened: DiskFile | null = null;
 
   async function close(): Promise<void> {
@@ -136,7 +136,7 @@ function createBlockWriter({ directory, disk, persistence }: ValueAppenderOption
      * @returns false if the node stops first
      */
     write: (block: Block) =>
-      persistence
+      retrier
         .retry(() => attempt(block))
         .then(
           () => true,

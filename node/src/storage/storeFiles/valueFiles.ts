@@ -55,10 +55,10 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
       reader: versionReader,
       content,
       bytes,
-      foundBytes: 0,
+      bytesAtOpen: 0,
       isDeleted: false,
     };
-    if (bytes > 0) file.foundBytes = content.measure();
+    if (bytes > 0) file.bytesAtOpen = content.readSize();
     file.bytes = Math.max(file.bytes, bytes);
     files.set(name, file);
     return file;
@@ -66,7 +66,7 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
 
   function createFile(): OpenValueFile {
     const file = open(randomFileName("values"), 0);
-    retention.use(file.name);
+    retention.markInUse(file.name);
     return file;
   }
 
@@ -80,7 +80,7 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
       bytes.write(version.value, saltBytes, "latin1");
       const valueHash = knownHash ?? toBytes(hash("sha256", bytes, "binary"));
       const stored = new StoredVersion(version, { file, offset, valueBytes, valueHash });
-      stored.cachedAt = cache.add(bytes);
+      stored.cachePosition = cache.add(bytes);
       return stored;
     },
     move(version, bytes) {

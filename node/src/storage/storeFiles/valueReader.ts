@@ -15,7 +15,7 @@ export type OpenValueFile = ValueFile & {
   /** The file's length, including the bytes that are not written yet. */
   bytes: number;
   /** The file's size when it was opened. After a crash, this is more than any snapshot records. */
-  foundBytes: number;
+  bytesAtOpen: number;
   /**
    * Set when nothing needs the file any more. A slow reader may still hold a version that was compacted, or that
    * belongs to a replaced store.
@@ -31,12 +31,12 @@ export type CheckedReader = Omit<ValueReader, "hold"> & {
    * Reads only from this member's files.
    * @returns the versions that are damaged or missing there
    */
-  readOwn(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
+  readLocal(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
   /**
-   * Like `readOwn`, but repairs damaged values.
+   * Like `readLocal`, but repairs damaged values.
    * @returns the versions that no member has supplied
    */
-  readAll(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
+  readWithRepair(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
 };
 
 export type ValueReaderOptions = {
@@ -49,17 +49,17 @@ export type ValueReaderOptions = {
   ) => Promise<StoredVersion[]>;
 };
 
-/** A special value of `cachedAt`: the last attempt to load the value failed. */
+/** A special value of `cachePosition`: the last attempt to load the value failed. */
 const unavailable = -2;
 /** The thread pool also writes the journal, which must not wait behind many reads. */
-const readsAtOnceMax = 8;
+const concurrentReadsMax = 8;
 /** Values separated by no more than this gap are read in one call. */
 const gapBytesMax = 16_384;
 const runBytesMax = 262_144;
 
 export function createValueReader(options: ValueReaderOptions): CheckedReader {
   const { cache, findUnwritten, repair } = options;
-  const limit = createLimiter(readsAtOnceMax);
+  const limit = createLimiter(concurrentReadsMax);
   /**
    * Reusable buffers, at most one per concurrent read. New buffers would pile up until the garbage collector frees
    * them.
@@ -71,10 +71,10 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
     findUnwritten(getOpenFile(version), version.offset, sizeInFile(version));
 
   const addToCache: OnValue = (version, bytes) => {
-    version.cachedAt = cache.add(bytes);
+    version.cachePosition = cache.add(bytes);
   };
 
-  async function readOwn(
+  async function readLocal(
     versions: readonly StoredVersion[],
     onValue: OnValue,
   ): Promise<StoredVersion[]> {
@@ -99,11 +99,11 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
     }
     await Promise.all(findRuns(onDisk).map((run) => limit(() => readRun(run))));
     // Read moved values again: cleaning may have deleted their previous file while the read was queued.
-    return moved.length === 0 ? damaged : [...damaged, ...(await readOwn(moved, onValue))];
+    return moved.length === 0 ? damaged : [...damaged, ...(await readLocal(moved, onValue))];
   }
 
-  async function readAll(versions: readonly StoredVersion[], onValue: OnValue) {
-    const damaged = await readOwn(versions, onValue);
+  async function readWithRepair(versions: readonly StoredVersion[], onValue: OnValue) {
+    const damaged = await readLocal(versions, onValue);
     return damaged.length === 0 ? damaged : repair(damaged, onValue);
   }
 
@@ -111,27 +111,27 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
   async function load(versions: readonly StoredVersion[]): Promise<void> {
     const loadsInFlight = new Set(versions.flatMap((version) => loading.get(version) ?? []));
     const notLoading = versions.filter((version) => !loading.has(version));
-    const newLoad = readAll(notLoading, addToCache).then((failed) => {
+    const newLoad = readWithRepair(notLoading, addToCache).then((failed) => {
       for (const version of notLoading) loading.delete(version);
-      for (const version of failed) version.cachedAt = unavailable;
+      for (const version of failed) version.cachePosition = unavailable;
     });
     for (const version of notLoading) loading.set(version, newLoad);
     await (loadsInFlight.size === 0 ? newLoad : Promise.all([newLoad, ...loadsInFlight]));
   }
 
   /** @returns null if the value is damaged or missing */
-  function readNow(version: StoredVersion): Buffer | null {
-    if (version.cachedAt === unavailable) return null;
+  function readBlocking(version: StoredVersion): Buffer | null {
+    if (version.cachePosition === unavailable) return null;
     const unwritten = readUnwritten(version);
     if (unwritten !== null) return unwritten;
-    const bytes = getOpenFile(version).content.readNow(version.offset, sizeInFile(version));
+    const bytes = getOpenFile(version).content.readBlocking(version.offset, sizeInFile(version));
     return matchesValueHash(version, bytes) ? bytes : null;
   }
 
   return {
     read(version, start, end) {
-      if (cache.has(version.cachedAt)) return cache.read(version.cachedAt, start, end);
-      const bytes = readNow(version);
+      if (cache.has(version.cachePosition)) return cache.read(version.cachePosition, start, end);
+      const bytes = readBlocking(version);
       if (bytes === null) {
         // The caller cannot wait, but its next attempt may succeed.
         void load([version]);
@@ -140,10 +140,10 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
       addToCache(version, bytes);
       return bytes.toString("latin1", start, end);
     },
-    isCached: (version) => cache.has(version.cachedAt),
+    isCached: (version) => cache.has(version.cachePosition),
     load,
-    readOwn,
-    readAll,
+    readLocal,
+    readWithRepair,
   };
 }
 
@@ -151,7 +151,7 @@ export function matchesValueHash(version: StoredVersion, bytes: Uint8Array): boo
   return hash("sha256", bytes, "binary") === version.valueHash;
 }
 
-export function sizeOnDisk({ bytes, foundBytes }: OpenValueFile): number {
+export function sizeOnDisk({ bytes, bytesAtOpen: foundBytes }: OpenValueFile): number {
   return Math.max(bytes, foundBytes);
 }
 
@@ -188,11 +188,11 @@ function findRuns(versions: readonly StoredVersion[]): Run[] {
   return runs;
 }
 
-function createLimiter(atOnceMax: number) {
+function createLimiter(concurrencyMax: number) {
   const waiting: (() => void)[] = [];
   let inFlight = 0;
   return async <Result>(work: () => Promise<Result>): Promise<Result> => {
-    if (inFlight < atOnceMax) inFlight += 1;
+    if (inFlight < concurrencyMax) inFlight += 1;
     else await new Promise<void>((resolve) => waiting.push(resolve));
     try {
       return await work();

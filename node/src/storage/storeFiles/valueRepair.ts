@@ -19,7 +19,7 @@ export type ValueRepairOptions = {
   readonly count: Count;
   readonly fetchValues: FetchValues;
   /** Called when damage is found. There is often more damage nearby. */
-  readonly onFound: () => void;
+  readonly onDamageFound: () => void;
   /** Values that could not be fetched or written back stay in this set until they are repaired. */
   readonly unavailable: Set<StoredVersion>;
 };
@@ -77,7 +77,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
       if (!isSystemError(error)) throw error;
       for (const { version } of values) unavailable.add(version);
       if (shouldLog("unwritten"))
-        log.error({ file: path, error }, "a fetched value cannot be stored");
+        log.error({ file: path, error }, "could not store a fetched value");
     }
   }
 
@@ -89,7 +89,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
       (version) => isNeeded(version) && !unavailable.has(version),
     );
     count("values_damaged_total", undefined, newlyDamaged.length);
-    if (newlyDamaged.length > 0) options.onFound();
+    if (newlyDamaged.length > 0) options.onDamageFound();
     if (newlyDamaged.length > 0 && shouldLog("damaged")) {
       log.warn(
         buildLogFields(newlyDamaged),

@@ -67,12 +67,12 @@ test("the contract is read twice a second while a change is expected", async () 
 
 test("a hint triggers a read soon, and repeated hints are rate-limited", async () => {
   await countReadsDuring(10 * minuteMs);
-  watch.hurry();
+  watch.speedUp();
   expect(await countReadsDuring(500)).toBe(1);
   await countReadsDuring(10 * minuteMs);
   const before = reads;
   for (let at = 0; at < 600; at += 1) {
-    watch.hurry();
+    watch.speedUp();
     await vi.advanceTimersByTimeAsync(100);
   }
   expect(reads - before).toBeLessThan(60);

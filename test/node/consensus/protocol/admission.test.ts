@@ -79,7 +79,9 @@ test("11.2 the leader asks to admit a node that holds what was committed one sus
   cluster.take(a, propose(1));
   cluster.pass(1_100);
   cluster.show(viewWithPending(d));
-  const [first, second] = cluster.replica(a).log.shared.map((entry) => lastPosition([entry]));
+  const [first, second] = cluster
+    .replica(a)
+    .log.sharedEntries.map((entry) => lastPosition([entry]));
   if (first === undefined || second === undefined) throw new Error("expected two entries");
   const asLearner = { status: "recovering" } as const;
   cluster.take(a, receive(d, makeAck(1, first, asLearner)));

@@ -111,7 +111,7 @@ test("4.9 the leader fetches from its own commit index on, and keeps the entries
 
   const all = step(half.replica, receive(c, fetched(later.slice(0, 2), ...later.slice(2))));
   expect(all.replica.leadership?.stage).toBe("starting");
-  expect(all.replica.log.shared.slice(0, 3)).toEqual(later);
+  expect(all.replica.log.sharedEntries.slice(0, 3)).toEqual(later);
 });
 
 test("4.9 the leader retries a fetch from a later index if the holder has compacted the requested entries", () => {
@@ -125,7 +125,7 @@ test("4.9 the leader retries a fetch from a later index if the holder has compac
   ]);
   const all = step(failed.replica, receive(b, fetched(longer.slice(0, 3), ...longer.slice(3))));
   expect(all.replica.leadership?.stage).toBe("starting");
-  expect(all.replica.log.shared.slice(0, 4)).toEqual(longer);
+  expect(all.replica.log.sharedEntries.slice(0, 4)).toEqual(longer);
 
   const again = step(failed.replica, receive(b, { kind: "fetch-failed", term: term(3) })).replica;
   expect(again.leadership).toMatchObject({
@@ -140,7 +140,7 @@ test("4.9 nothing is fetched when the leader's own log is the greatest", () => {
     receive(c, makePromise(view3, withLog(longer.slice(0, 2)))),
   ]);
   expect(findMessages(effects, "fetch")).toEqual([]);
-  expect(replica.log.shared.slice(0, 3)).toEqual(longer.slice(0, 3));
+  expect(replica.log.sharedEntries.slice(0, 3)).toEqual(longer.slice(0, 3));
   expect(replica.leadership?.stage).toBe("starting");
 });
 
@@ -164,7 +164,7 @@ test.each([
   expect(failed.leadership?.stage).toBe("gathering");
   const enough = step(failed, receive(d, makePromise(view3, withLog(first)))).replica;
   expect(enough.leadership?.stage).toBe("starting");
-  expect(enough.log.shared.slice(0, 3)).toEqual(longer.slice(0, 3));
+  expect(enough.log.sharedEntries.slice(0, 3)).toEqual(longer.slice(0, 3));
 });
 
 test("4.10 a promise whose log was set aside no longer counts towards a quorum", () => {
@@ -225,14 +225,14 @@ test("4.13 a fetched log does not join the leader's own until the promises prove
     stale.replica,
     receive(b2, makePromise(view2, { ...withLog(rejoined), commitIndex: 2 })),
   ).replica;
-  expect(valid.log.shared.slice(0, 3)).toEqual(more);
+  expect(valid.log.sharedEntries.slice(0, 3)).toEqual(more);
 });
 
 test("4.13 fetched entries replace the leader's own from the first real conflict on", () => {
   const { replica, effects } = step(fetching(), receive(c, fetched(first, ...later.slice(1))));
   const [write] = findEffects(effects, "persist").flatMap(({ writes }) => writes);
   expect(write).toEqual({ kind: "entries", after: 1, entries: later.slice(1) });
-  expect(replica.log.shared.slice(0, 3)).toEqual(later);
+  expect(replica.log.sharedEntries.slice(0, 3)).toEqual(later);
 
   const same = [
     ...longer.slice(0, 3),

@@ -12,7 +12,7 @@ const view = makeView(three, 1, a);
 /** The input that lists all boots that attestation refuses. */
 const refusing = (...boots: readonly Boot[]): Input => ({
   kind: "attested",
-  refused: boots.map(({ bootKey }) => bootKey),
+  refusedBoots: boots.map(({ bootKey }) => bootKey),
 });
 
 /** The members whose removal this leader submits with a quorum's consent. */

@@ -110,7 +110,7 @@ test("2.7 the leader replaces its own log if that has an unknown beginning", () 
     receive(a, { kind: "fetched", term: term(2), after: lastPosition([]), entries: log }),
   ]).replica;
   expect(updated.leadership?.stage).toBe("starting");
-  expect(updated.log.shared.slice(0, 2)).toEqual(log);
+  expect(updated.log.sharedEntries.slice(0, 2)).toEqual(log);
 });
 
 /** B follows no leader yet. A sends it the entries of its log. */

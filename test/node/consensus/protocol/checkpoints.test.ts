@@ -18,7 +18,7 @@ import { type Cluster, createServingCluster } from "./cluster.ts";
 const roster = makeRoster([a, b, c]);
 const stateHash = hash("5e".repeat(32));
 const getEntryKinds = (cluster: Cluster) =>
-  cluster.replica(a).log.shared.map(({ body }) => body.kind);
+  cluster.replica(a).log.sharedEntries.map(({ body }) => body.kind);
 const countMarks = (cluster: Cluster) =>
   getEntryKinds(cluster).filter((kind) => kind === "mark").length;
 const hashed = (index: number) => ({ kind: "state-hashed", index, stateHash }) as const;
@@ -101,12 +101,12 @@ function marked(): Cluster {
 }
 
 const getLastCheckpoint = (cluster: Cluster): Checkpoint => {
-  const body = cluster.replica(a).log.shared.at(-1)?.body;
+  const body = cluster.replica(a).log.sharedEntries.at(-1)?.body;
   if (body?.kind !== "checkpoint") throw new Error(`expected a checkpoint, got ${body?.kind}`);
   return body.checkpoint;
 };
 const getLastMarkIndex = (cluster: Cluster): number =>
-  cluster.replica(a).log.shared.findLast(({ body }) => body.kind === "mark")?.index ?? 0;
+  cluster.replica(a).log.sharedEntries.findLast(({ body }) => body.kind === "mark")?.index ?? 0;
 
 test("12.2 once the leader knows its state as of the mark, it appends the checkpoint", () => {
   const cluster = marked();
@@ -153,7 +153,7 @@ test("12.2 a leader covers a mark of its predecessor", () => {
   cluster.take(b, hashed(3));
   cluster.show(makeView(roster, 2, b));
   cluster.pass(200);
-  const bodies = cluster.replica(b).log.shared.map(({ body }) => body);
+  const bodies = cluster.replica(b).log.sharedEntries.map(({ body }) => body);
   expect(bodies).toContainEqual(
     expect.objectContaining({ checkpoint: expect.objectContaining({ index: 3, stateHash }) }),
   );
@@ -170,7 +170,7 @@ test.each([2, 3, 5, 8])(
       expect(countMarks(cluster)).toBe(round);
       cluster.take(a, propose(9), hashed(index));
       cluster.pass(100);
-      const hashes = cluster.replica(a).log.shared.map((entry) => entry.hash);
+      const hashes = cluster.replica(a).log.sharedEntries.map((entry) => entry.hash);
       expect(getLastCheckpoint(cluster)).toMatchObject({
         index,
         logRoot: treeHead(hashes.slice(0, index)),

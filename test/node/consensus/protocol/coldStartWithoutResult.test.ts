@@ -46,7 +46,7 @@ test("3.2 members sign checkpoints again after a cold start that had no result",
       cluster.pass(100);
       for (const one of liveBoots) {
         const { log, commitIndex } = cluster.replica(one);
-        const mark = log.shared.findLast(
+        const mark = log.sharedEntries.findLast(
           ({ body, index }) => body.kind === "mark" && index <= commitIndex,
         );
         if (mark === undefined) continue;
@@ -63,7 +63,7 @@ test("3.2 members sign checkpoints again after a cold start that had no result",
   ]);
   cluster.take(leader() ?? a, propose(1));
   pass(15_000);
-  const log = cluster.replica(c).log.shared;
+  const log = cluster.replica(c).log.sharedEntries;
   expect(log.some(({ body }) => body.kind === "checkpoint")).toBe(true);
   const [genesis = noHash, newest = noHash] = view.beginnings;
   const name = nameOfLog(newest, genesis, sha256);

@@ -89,9 +89,9 @@ test("10.5 a cold start needs promises from all members, and adopts the greatest
     receive(c2, { kind: "fetched", term: term(5), after: lastPosition([]), entries: log }),
   ]).replica;
   expect(three.leadership?.stage).toBe("starting");
-  expect(three.log.shared.slice(0, 3)).toEqual(log);
+  expect(three.log.sharedEntries.slice(0, 3)).toEqual(log);
   const beginning = cold.beginnings.at(-1);
-  expect(three.log.shared[3]?.body).toMatchObject({ roster: named, cold: true, beginning });
+  expect(three.log.sharedEntries[3]?.body).toMatchObject({ roster: named, cold: true, beginning });
 });
 
 test("10.5 a cold start of a majority needs a quorum's promises", () => {

@@ -29,7 +29,7 @@ function afterOutage(changes: Partial<Setup> = {}) {
 }
 
 const getLogHashes = (cluster: Cluster, one: Boot) =>
-  cluster.replica(one).log.shared.map(({ hash }) => hash);
+  cluster.replica(one).log.sharedEntries.map(({ hash }) => hash);
 const getBlockingIds = (cluster: Cluster, one: Boot) =>
   findBlockingDisks(cluster.replica(one)).map(({ damageId }) => damageId);
 

@@ -40,7 +40,7 @@ test("3.9 a boot whose disk holds a later term accepts nothing from an earlier t
   cluster.start(b2, disk);
   cluster.take(a, propose(7));
   cluster.pass(2_000);
-  const held = cluster.replica(b2).log.shared.map(({ hash }) => hash);
+  const held = cluster.replica(b2).log.sharedEntries.map(({ hash }) => hash);
   expect(held).toContain(last.hash);
 });
 
@@ -87,6 +87,6 @@ test("3.9 a write acknowledged while a cold start gathers promises survives it",
     leader() !== undefined && all.every((one) => cluster.replica(one).status === "normal");
   runWithContract(cluster, cold, 60_000, () => all, isHealthy);
   expect(isHealthy()).toBe(true);
-  const held = cluster.replica(leader() ?? a2).log.shared.map(({ hash }) => hash);
+  const held = cluster.replica(leader() ?? a2).log.sharedEntries.map(({ hash }) => hash);
   for (const { hash } of acknowledged) expect(held).toContain(hash);
 });

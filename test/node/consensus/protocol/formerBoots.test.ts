@@ -22,7 +22,7 @@ const ledBy = (view: ContractView, number: number, leader: Boot): ContractView =
 const hasCommand = (cluster: Cluster, one: Boot, byte: number): boolean =>
   cluster
     .replica(one)
-    .log.shared.slice(
+    .log.sharedEntries.slice(
       0,
       cluster.replica(one).log.last.index - cluster.replica(one).log.before.index,
     )

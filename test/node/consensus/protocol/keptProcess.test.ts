@@ -71,7 +71,7 @@ test.for([a, b])(
     expect(runUntilServing(cluster, view, [a3, b2, c2])).toBeDefined();
     cluster.pass(1_000);
     for (const one of [a3, b2, c2]) {
-      expect(cluster.replica(one).log.shared.map((entry) => entry.hash)).toContain(written);
+      expect(cluster.replica(one).log.sharedEntries.map((entry) => entry.hash)).toContain(written);
     }
   },
 );
@@ -87,7 +87,7 @@ test("10.12 a process kept from before a cold start does not win an ordinary tak
   runWithContract(cluster, view, 60_000, () => live, isServing);
 
   expect(isServing()).toBe(true);
-  expect(cluster.replica(b).log.shared.map((entry) => entry.hash)).toContain(written);
+  expect(cluster.replica(b).log.sharedEntries.map((entry) => entry.hash)).toContain(written);
 });
 
 const beginningAt = (number: number) => hash(String(number).padStart(64, "0"));

@@ -70,7 +70,7 @@ test.each([
     // Without a snapshot their log is replaced. With one they halt, and stay down.
     expect([...halted]).toEqual([]);
     const { log } = cluster.replica(a2);
-    const held = [log.before, ...log.shared].map(({ hash }) => hash);
+    const held = [log.before, ...log.sharedEntries].map(({ hash }) => hash);
     expect(held).toContain(last.hash);
   },
 );
@@ -97,7 +97,7 @@ test("10.5 a pending node cannot bring a made-up log into a cold start", () => {
   for (const [at, one] of all.entries()) cluster.start(one, disks[at]);
   const leader = runUntilServing(cluster, realView, all);
 
-  const held = cluster.replica(leader ?? a2).log.shared.map(({ hash }) => hash);
+  const held = cluster.replica(leader ?? a2).log.sharedEntries.map(({ hash }) => hash);
   expect(held).toContain(last.hash);
 });
 
@@ -123,7 +123,7 @@ test("4.12 a promise with the log of another cluster does not count", () => {
   cluster.show(makeView(roster, 2, b));
   cluster.pass(3_000);
   const { leadership, log } = cluster.replica(b);
-  const held = log.shared.map(({ hash }) => hash);
+  const held = log.sharedEntries.map(({ hash }) => hash);
   if (leadership?.stage === "active") expect(held).toContain(last.hash);
 });
 
@@ -173,7 +173,7 @@ test("10.5 a disk from when the cluster was smaller does not win a cold start", 
   for (let writes = 0; writes < 9; writes += 1) cluster.take(a2, propose(writes));
 
   const leader = restartOnCopy(cluster, realView);
-  const held = cluster.replica(leader ?? b2).log.shared.map(({ hash }) => hash);
+  const held = cluster.replica(leader ?? b2).log.sharedEntries.map(({ hash }) => hash);
   expect(held).toContain(last.hash);
 });
 
@@ -202,6 +202,6 @@ test("10.9 a made-up cold start cannot continue a log of the real genesis", () =
 
   const leader = restartOnCopy(cluster, realView);
   expect(leader).toBeDefined();
-  const held = cluster.replica(leader ?? b2).log.shared.map(({ hash }) => hash);
+  const held = cluster.replica(leader ?? b2).log.sharedEntries.map(({ hash }) => hash);
   expect(held).toContain(last.hash);
 });

@@ -157,7 +157,7 @@ test.each(createLeaderMessages(viewIn(4, c)))(
     const { replica, effects } = step(bound, receive(c, row.message));
     expect(findMessages(effects, "refusal", c)).toMatchObject([{ reason: "higher-term-promised" }]);
     expect(replica.log).toEqual(bound.log);
-    expect(replica.incoming).toBeNull();
+    expect(replica.incomingSnapshot).toBeNull();
   },
 );
 
@@ -168,7 +168,7 @@ test.each(createLeaderMessages(viewIn(5, a)))(
     const { replica, effects } = step(bound, receive(makeBoot(0, 2), row.message));
     expect(findMessages(effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
     expect(replica.log).toEqual(bound.log);
-    expect(replica.incoming).toBeNull();
+    expect(replica.incomingSnapshot).toBeNull();
   },
 );
 

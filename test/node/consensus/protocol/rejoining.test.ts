@@ -104,7 +104,7 @@ test("7.3 a leader that is not active gets no rejoin request", () => {
 test("7.3 the leader logs the key of the channel that the request came on", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(a, receive(b2, request));
-  expect(cluster.replica(a).log.shared.at(-1)?.body).toEqual(createRejoin(b2));
+  expect(cluster.replica(a).log.sharedEntries.at(-1)?.body).toEqual(createRejoin(b2));
 });
 
 test("7.3 a leader that restarted logs its own key once it is active", () => {
@@ -112,7 +112,7 @@ test("7.3 a leader that restarted logs its own key once it is active", () => {
   cluster.start(a2, cluster.crash(a));
   cluster.show(makeView(roster, 2, a));
   cluster.deliver();
-  const bodies = cluster.replica(a2).log.shared.map(({ body }) => body);
+  const bodies = cluster.replica(a2).log.sharedEntries.map(({ body }) => body);
   expect(bodies.slice(1)).toEqual([termStart(roster), { kind: "rejoin", ...a2 }]);
   expect(cluster.replica(a2).status).toBe("normal");
 });

@@ -48,7 +48,7 @@ function createFollower(count: number, committed = 0): Replica {
 test("5.1 a matching append gets an ack with the new match index", () => {
   const append = { previous: lastPosition(upTo(1)), entries: entries.slice(1), round: 7 };
   const { replica, effects } = step(createFollower(1), receive(a, makeAppend(view, append)));
-  expect(replica.log.shared).toEqual(entries);
+  expect(replica.log.sharedEntries).toEqual(entries);
   const { index, hash: matchHash } = lastPosition(entries);
   expect(findMessages(effects, "ack", a)).toEqual([
     { kind: "ack", term: 1, status: "normal", matchIndex: index, matchHash, round: 7 },
@@ -141,7 +141,7 @@ test("5.3 entries of an earlier term are committed only along with one of the le
   const own = step(held.replica, receive(b, makeAck(2, leader.log.last)));
   expect(own.replica.commitIndex).toBe(4);
   const [committed] = findEffects(own.effects, "commit");
-  expect(committed?.entries).toEqual(leader.log.shared.slice(0, 4));
+  expect(committed?.entries).toEqual(leader.log.sharedEntries.slice(0, 4));
 });
 
 test("5.3 an index that no quorum holds is not committed", () => {
@@ -257,7 +257,7 @@ test("5.7 batches are pipelined up to a limit, and the rest is sent after the ne
     ),
   );
   expect(sent).toEqual([[2], [3]]);
-  const second = cluster.replica(a).log.shared[1];
+  const second = cluster.replica(a).log.sharedEntries[1];
   const acked = cluster.take(a, receive(b, makeAck(1, lastPosition(second ? [second] : []))));
   const [batch] = findMessages(acked, "append", b).filter(({ entries: some }) => some.length > 0);
   expect(batch?.entries.map(({ index }) => index)).toEqual([4, 5]);

@@ -56,6 +56,8 @@ test("3.3 removals that the chain reverts bring no old boot back", () => {
   expect(cluster.replica(a).leadership?.stage).not.toBe("active");
   const at = commitIndex;
   const held = (one: Boot) =>
-    cluster.replica(one).commitIndex >= at ? cluster.replica(one).log.shared[at - 1]?.hash : null;
+    cluster.replica(one).commitIndex >= at
+      ? cluster.replica(one).log.sharedEntries[at - 1]?.hash
+      : null;
   expect([null, held(c)]).toContain(held(a));
 });

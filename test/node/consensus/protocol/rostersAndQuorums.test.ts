@@ -120,6 +120,6 @@ test("2.3 a boot that restarted is another boot of the same member", () => {
   cluster.deliver();
   const [request] = findMessages(cluster.effects(again), "rejoin-request", a);
   expect(request).toEqual({ kind: "rejoin-request", term: 1 });
-  const logged = cluster.replica(a).log.shared.map(({ body }) => body);
+  const logged = cluster.replica(a).log.sharedEntries.map(({ body }) => body);
   expect(logged).toContainEqual({ kind: "rejoin", ...again });
 });

@@ -95,7 +95,7 @@ function signedUnderLoad(rate: number): readonly number[] {
     cluster.pass(100);
     for (const one of [a, b, c]) {
       const { log, commitIndex } = cluster.replica(one);
-      const mark = log.shared.findLast(({ body }) => body.kind === "mark");
+      const mark = log.sharedEntries.findLast(({ body }) => body.kind === "mark");
       if (mark === undefined || mark.index > commitIndex) continue;
       cluster.take(one, { kind: "state-hashed", index: mark.index, stateHash });
     }

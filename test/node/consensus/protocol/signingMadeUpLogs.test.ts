@@ -21,7 +21,7 @@ function collectSignedCheckpoints(
     cluster.pass(100);
     for (const each of liveBoots) {
       const { log, commitIndex } = cluster.replica(each);
-      const mark = log.shared.findLast(
+      const mark = log.sharedEntries.findLast(
         ({ body, index }) => body.kind === "mark" && index <= commitIndex,
       );
       if (mark === undefined) continue;

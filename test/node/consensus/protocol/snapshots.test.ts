@@ -40,9 +40,9 @@ test("6.1 a snapshot replaces the entries up to its index, except for a tail", (
   const { log } = cluster.replica(a);
   const effects = cluster.take(a, captured(4));
   const { snapshot, log: compacted } = cluster.replica(a);
-  expect(snapshot).toMatchObject({ at: lastPosition(log.shared.slice(0, 4)), state });
+  expect(snapshot).toMatchObject({ at: lastPosition(log.sharedEntries.slice(0, 4)), state });
   expect(compacted.before.index).toBe(2);
-  expect(compacted.shared).toEqual(log.shared.slice(2));
+  expect(compacted.sharedEntries).toEqual(log.sharedEntries.slice(2));
   expect(findEffects(effects, "persist")).toEqual([
     { kind: "persist", writes: [{ kind: "snapshot", snapshot, keepAfter: 2 }] },
   ]);
@@ -240,7 +240,10 @@ test.each([
     cluster.deliver();
     const leader = cluster.replica(a);
     const bytes = new Uint8Array(entryMiB * 2 ** 20);
-    const log = { ...leader.log, shared: leader.log.shared.map((entry) => ({ ...entry, bytes })) };
+    const log = {
+      ...leader.log,
+      shared: leader.log.sharedEntries.map((entry) => ({ ...entry, bytes })),
+    };
     expect(step({ ...leader, log }, captured(4)).replica.log.before.index).toBe(keptAfter);
   },
 );
@@ -349,7 +352,10 @@ test("8.1 a snapshot chunk does not show that its leader is active, only an appe
 
 /** The follower `c` has been offered a snapshot that names files. */
 function offerFiles() {
-  const cluster = createServingCluster([a, b, c], { retainedEntries: 0, namesFiles: () => true });
+  const cluster = createServingCluster([a, b, c], {
+    retainedEntries: 0,
+    referencesFiles: () => true,
+  });
   cluster.cut(c);
   cluster.take(a, propose(1, 2));
   cluster.deliver();
@@ -361,7 +367,7 @@ function offerFiles() {
   const [fetching] = findEffects(effects, "fetch-files");
   if (fetching === undefined) throw new Error("expected the files to be fetched");
   const report = (isWhole: boolean, of = fetching.state) =>
-    cluster.take(c, { kind: "files-fetched", state: of, isWhole });
+    cluster.take(c, { kind: "files-fetched", state: of, isComplete: isWhole });
   return { cluster, chunk, effects, report };
 }
 

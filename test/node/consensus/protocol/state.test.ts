@@ -111,7 +111,7 @@ test("3.2 the bytes that are hashed are the bytes that are sent and stored", () 
   const effects = cluster.take(a, propose(9));
   const [sent] = findMessages(effects, "append", b);
   const [write] = findEffects(effects, "persist")[0]?.writes ?? [];
-  const own = cluster.replica(a).log.shared.at(-1);
+  const own = cluster.replica(a).log.sharedEntries.at(-1);
   expect(sent?.entries).toEqual([own]);
   expect(write).toEqual({ kind: "entries", after: 1, entries: [own] });
   expect(own?.hash).toBe(sha256(sent?.previous.hash ?? noHash, own?.bytes ?? new Uint8Array()));
@@ -123,14 +123,14 @@ test("3.6 a snapshot carries the valid boots, and the tree over the entries that
   cluster.start(again, cluster.crash(b));
   cluster.deliver();
   const { commitIndex, log } = cluster.replica(a);
-  expect(log.shared.at(-1)?.body).toEqual({ kind: "rejoin", ...again });
-  const hashes = log.shared.map((entry) => entry.hash);
+  expect(log.sharedEntries.at(-1)?.body).toEqual({ kind: "rejoin", ...again });
+  const hashes = log.sharedEntries.map((entry) => entry.hash);
   cluster.take(a, { kind: "state-captured", index: commitIndex, state: Uint8Array.of(7) });
 
   const { snapshot } = cluster.replica(a);
   expect(snapshot?.tree).toEqual(extend(emptyFrontier, hashes, sha256Tree));
   const fresh = boot(makeSetup(c), { ...emptyDisk, snapshot: snapshot ?? null }, 0);
-  expect(fresh.log.shared).toEqual([]);
+  expect(fresh.log.sharedEntries).toEqual([]);
   expect(validBoot(fresh.membership, roster, b.member)).toBe(again.bootKey);
   expect(fresh.membership.named).toEqual(new Set([a, b, c, again].map(({ bootKey }) => bootKey)));
   expect(fresh.membership.rosters.map(({ roster: { hash: of } }) => of)).toEqual([roster.hash]);
@@ -147,6 +147,6 @@ test("3.6 a snapshot's membership is that at the snapshot's last index", () => {
   cluster.take(a, { kind: "state-captured", index: 2, state: Uint8Array.of(7) });
   const { snapshot, log } = cluster.replica(a);
   expect(snapshot?.membership.valid.get(b.member)).toBe(b.bootKey);
-  const fresh = boot(makeSetup(c), { ...emptyDisk, snapshot, entries: log.shared }, 0);
+  const fresh = boot(makeSetup(c), { ...emptyDisk, snapshot, entries: log.sharedEntries }, 0);
   expect(validBoot(fresh.membership, roster, b.member)).toBe(again.bootKey);
 });

@@ -32,7 +32,8 @@ const three = makeRoster([a, b, c]);
 const withLog = (entries: readonly Entry[]): { last: Position } => ({
   last: lastPosition(entries),
 });
-const getBodies = ({ log }: Replica) => log.shared.slice(0, log.last.index).map(({ body }) => body);
+const getBodies = ({ log }: Replica) =>
+  log.sharedEntries.slice(0, log.last.index).map(({ body }) => body);
 
 test("4.8 promises from a quorum are enough, including the leader's own", () => {
   const view = makeView(three, 1, a);

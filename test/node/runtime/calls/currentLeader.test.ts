@@ -23,7 +23,7 @@ const following: Following = {
   wasActiveBefore: false,
   heardMs: 0,
   heardAwakeMs: 0,
-  rejoinAskedMs: 0,
+  rejoinRequestedMs: 0,
   rollback: null,
 };
 

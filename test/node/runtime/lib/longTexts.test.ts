@@ -2,13 +2,13 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { longTexts } from "../../../../node/src/runtime/lib/longTexts.ts";
 import {
+  copyWritten,
   decodeLatin1,
   setNativeTextCodec,
   type TextCodec,
   writeCharacters,
   writeNumber,
   writer,
-  written,
 } from "../../../../node/src/store/codec.ts";
 
 test("the native text conversion matches the store's own", () => {
@@ -18,7 +18,7 @@ test("the native text conversion matches the store's own", () => {
     const to = writer();
     writeNumber(to, 7, 1);
     writeCharacters(to, text);
-    return [text, Buffer.from(written(to)).toString("hex")];
+    return [text, Buffer.from(copyWritten(to)).toString("hex")];
   };
   const bytes = fc.uint8Array({ minLength: 9, maxLength: 3_000 });
   fc.assert(

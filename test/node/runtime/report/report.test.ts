@@ -115,7 +115,7 @@ function makePeer(member: MemberId, commitIndex: number): Peer {
   } as const;
   const last = { ...at, index: commitIndex };
   const report = { ...gossip, last, beginning: noHash, commitIndex };
-  return { boot, connected: true, answers: true, heardAwakeMs: nowMs, report };
+  return { boot, connected: true, isResponsive: true, heardAwakeMs: nowMs, report };
 }
 
 function withLeader(replica: Replica, commitIndex: number): Replica {

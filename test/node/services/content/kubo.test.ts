@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { computeCid } from "../../../../node/src/services/content/cid.ts";
-import { contentIn } from "../../../../node/src/services/content/index.ts";
+import { createContentService } from "../../../../node/src/services/content/index.ts";
 import { createKuboFileStore } from "../../../../node/src/services/content/kubo.ts";
 import { partBytes } from "../../../../node/src/services/content/parts.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
@@ -17,7 +17,7 @@ beforeEach(async () => {
 afterEach(() => kubo.close());
 
 function appAtOneMember() {
-  const content = contentIn(kubo.url);
+  const content = createContentService(kubo.url);
   const { cluster, at } = inMemory([content]);
   const here = at(content, cluster.members[0] ?? "", () => expect.unreachable("no chain"));
   const app = createApp({ ...fixture({ at: () => here as never }), services: [content] });
@@ -31,11 +31,13 @@ test("a Kubo node stores files under the same CIDs as the cluster", async () => 
   // If the last part is full, the next one is requested beyond the file's end.
   const bytes = Buffer.alloc(2 * partBytes, "pinned ");
   const cid = await computeCid(bytes);
-  expect(await files.part(cid, 0)).toBe(null);
+  expect(await files.readPart(cid, 0)).toBe(null);
   await files.write(cid, [bytes.subarray(0, 7), bytes.subarray(7)]);
   expect(await files.has(cid)).toBe(true);
-  expect(Buffer.from((await files.part(cid, partBytes)) ?? []).equals(bytes.subarray(partBytes)));
-  expect(await files.part(cid, 2 * partBytes)).toHaveLength(0);
+  expect(
+    Buffer.from((await files.readPart(cid, partBytes)) ?? []).equals(bytes.subarray(partBytes)),
+  );
+  expect(await files.readPart(cid, 2 * partBytes)).toHaveLength(0);
   await files.delete(cid);
   expect(kubo.pinned.size).toBe(0);
   expect(await files.has(cid)).toBe(false);
@@ -47,7 +49,7 @@ test("a Kubo node stores files under the same CIDs as the cluster", async () => 
 test("a write fails if the Kubo node computes another CID", async () => {
   const cid = await computeCid(Buffer.from("one"));
   await expect(createKuboFileStore(kubo.url).write(cid, [Buffer.from("two")])).rejects.toThrow(
-    `the Kubo node of IPFS_API_URL has not kept ${cid}`,
+    `the Kubo node of IPFS_API_URL failed to store ${cid}`,
   );
 });
 
@@ -67,7 +69,7 @@ test("a part that is longer than requested counts as missing", async () => {
   const server = createServer((_, response) => response.end(Buffer.alloc(partBytes + 1)));
   const port = await listenLocally(server);
   const cid = await computeCid(Buffer.alloc(partBytes + 1));
-  expect(await createKuboFileStore(`http://127.0.0.1:${port}`).part(cid, 0)).toBe(null);
+  expect(await createKuboFileStore(`http://127.0.0.1:${port}`).readPart(cid, 0)).toBe(null);
 });
 
 test("members store files in Kubo, and verify everything that it returns", async () => {

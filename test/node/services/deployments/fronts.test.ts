@@ -3,7 +3,10 @@ import {
   listFronts,
   roundRobinRoutes,
 } from "../../../../node/src/services/deployments/front/fronts.ts";
-import { deployments, deploymentsOn } from "../../../../node/src/services/deployments/index.ts";
+import {
+  createDeploymentsService,
+  deployments,
+} from "../../../../node/src/services/deployments/index.ts";
 import { createFleet, image } from "./fleet.ts";
 
 const range = { first: 9_000, last: 9_009 };
@@ -16,7 +19,7 @@ const specWithFront = (port: number) => ({
 
 async function startWeb() {
   const fleet = createFleet(
-    deploymentsOn({ socket: null, isSealed: false, memoryMb: null }, range),
+    createDeploymentsService({ socket: null, isSealed: false, memoryMb: null }, range),
   );
   await fleet.say();
   await fleet.call("POST /deploy", { name: "web", ...specWithFront(80) });

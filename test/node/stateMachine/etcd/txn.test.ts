@@ -11,7 +11,7 @@ import {
   txnRequest,
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { createWriteExecutor, txn } from "../../../../node/src/stateMachine/etcd/txn.ts";
-import { beginTransaction, timeless } from "../../../../node/src/stateMachine/transaction.ts";
+import { beginTransaction, noLeaseTimers } from "../../../../node/src/stateMachine/transaction.ts";
 import { sha256Bytes } from "../../../../node/src/storage/digest.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
@@ -25,10 +25,10 @@ function putOnLease(rights: Rights): number {
   const transaction = beginTransaction(emptyStore(), position, {
     writes: [],
     makeSalt: () => toBytes("s".repeat(16)),
-    leaseTimes: timeless,
+    leaseTimes: noLeaseTimers,
     formerTerm: null,
     caller: null,
-    outside: {},
+    externalAuth: {},
     quota: {},
     sha256: sha256Bytes,
     guarded: [],

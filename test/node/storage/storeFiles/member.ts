@@ -144,7 +144,7 @@ export async function openMember(options: MemberOptions = {}) {
     async compact(revision = machine.committed().data): Promise<void> {
       const compaction = create(schema.compactionRequest, { revision });
       await command("etcd/compact", encodeText(schema.compactionRequest, compaction));
-      while (!machine.tidy());
+      while (!machine.freeCompacted());
     },
     async read(key: string): Promise<string | null> {
       await run(loadValues([find(key)]));

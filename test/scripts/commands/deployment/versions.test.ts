@@ -1,6 +1,6 @@
 /** `deployment versions` and `rollback` say what differs between versions. */
 import { expect, test } from "vitest";
-import { deploymentsOn } from "../../../../node/src/services/deployments/index.ts";
+import { createDeploymentsService } from "../../../../node/src/services/deployments/index.ts";
 import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
 import { rollBack } from "../../../../scripts/operations/deployments/rollBack.ts";
 import { showVersions } from "../../../../scripts/operations/deployments/tables.ts";
@@ -8,7 +8,7 @@ import { createFleet, image } from "../../../node/services/deployments/fleet.ts"
 
 async function afterUpdate(): Promise<Pick<Cluster, "call">> {
   const machine = { socket: null, isSealed: false, memoryMb: null };
-  const fleet = createFleet(deploymentsOn(machine, { first: 9_000, last: 9_009 }));
+  const fleet = createFleet(createDeploymentsService(machine, { first: 9_000, last: 9_009 }));
   await fleet.say();
   const served = { ports: [{ port: 80 }], front: [{ port: 80, at: 9_000 }] };
   for (const settings of [{ env: { A: "1" } }, { env: { A: "2" }, replicas: 2, ...served }]) {

@@ -35,7 +35,7 @@ test("recurring paid runs need a count, and must end while members still keep th
   expect(() => post("--not-before", "2001-01-01")).toThrow("a time in the future");
   const starts = (times: string) => {
     const { task } = post("--every", "night", "--times", times, "--time-zone", "UTC");
-    return task.kind === "series" ? computeStartTimes(task, task.wanted) : [];
+    return task.kind === "series" ? computeStartTimes(task, task.request) : [];
   };
   expect(starts("3").map((seconds) => seconds % 86_400)).toEqual([10_800, 10_800, 10_800]);
   expect(() => starts("31")).toThrow("for 30 days");

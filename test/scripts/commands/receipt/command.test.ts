@@ -141,7 +141,7 @@ test("a stopped local cluster is reported, with how to start it", async () => {
   await writeFile(createLayout(dataDir).record, JSON.stringify(stopped));
   const { code, complaint } = await run([receiptFile, "--data-dir", dataDir]);
   expect(complaint).toMatch(
-    /^error: nothing runs on .*stopped; `npx dstack-cluster start .* starts its cluster/,
+    /^error: no cluster is running in .*stopped; `npx dstack-cluster start .* starts its cluster/,
   );
   expect(code).toBe(1);
 });

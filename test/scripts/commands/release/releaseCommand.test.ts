@@ -22,10 +22,13 @@ beforeAll(async () => {
 const run = (args: readonly string[]) => runCommand(["release", ...args]);
 
 test.each<readonly [args: readonly string[], complaint: RegExp]>([
-  [[], /expected --version, or --check with a recorded one/],
+  [[], /expected --version, or --check with a recorded version/],
   [version, /expected either --build or --image/],
   [[...version, ...image, "--build", "x/y"], /expected either --build or --image/],
-  [[...version, ...image, "--oci", "x.tar"], /--oci writes what is built: it needs --build/],
+  [
+    [...version, ...image, "--oci", "x.tar"],
+    /--oci writes the built images, so it requires --build/,
+  ],
   [[...version, "--image", "x/y:1.0.0"], /Expected name@sha256:… with 64 hex digits, without tag/],
   [[...version, "--image", "x/y@sha256:12"], /Expected name@sha256:… with 64 hex digits/],
   [[...version, "--image", `x/y:1@${digest}`], /Expected name@sha256:… .* without tag/],

@@ -12,6 +12,6 @@ test("a member with a self-signed certificate is not retried, and the error sugg
   const url = `https://127.0.0.1:${await listenLocally(server)}`;
   const { call } = await openCluster({ url, dataDir: "unused" });
   await expect(call("GET /api/v1/deployments")).rejects.toThrow(
-    `no member can be asked: ${url} (self-signed certificate; expected the --url that \`dstack-cluster connect\` prints)`,
+    `no member can be called: ${url} (self-signed certificate; expected the --url that \`dstack-cluster connect\` prints)`,
   );
 });

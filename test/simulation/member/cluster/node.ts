@@ -114,7 +114,7 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     signCheckpoint: (checkpoint) => sign(boot.member, checkpoint),
     recoverCheckpointSigner: recoverSigner,
     refreshView: () => watch.refresh(),
-    pollViewFaster: () => watch.hurry(),
+    pollViewFaster: () => watch.speedUp(),
     sha256: sha256Bytes,
     makeSalt: () => toBytes(randomBytes(16).toString("latin1")),
     rootPassword: null,

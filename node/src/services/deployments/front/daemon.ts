@@ -34,31 +34,31 @@ export async function serveFronts(
   socket: string | null,
 ): Promise<never> {
   const streams = context.streams();
-  if (streams === null) throw new Error("this node has no streams");
+  if (streams === null) throw new Error("this node cannot forward connections");
   let fronts: ReadonlyMap<number, Front> = new Map();
   const addresses = socket === null ? null : createAddressCache(context, socket);
   for (let port = range.first; port <= range.last; port += 1) {
     streams.offer(streamName(port), (id) => {
       const backend = fronts.get(port)?.backends.find(({ replica }) => replica.id === id);
-      return backend?.replica.member === context.member ? (addresses?.of(backend) ?? null) : null;
+      return backend?.replica.member === context.member ? (addresses?.get(backend) ?? null) : null;
     });
   }
   const connectionCounts = new Map<number, number>();
   const createListener = (host: string, front: Front): StreamListener => ({
     host,
-    port: front.at,
-    name: streamName(front.at),
+    port: front.listenPort,
+    name: streamName(front.listenPort),
     idleMsMax,
     routes: () => {
-      const connectionCount = connectionCounts.get(front.at) ?? 0;
-      connectionCounts.set(front.at, connectionCount + 1);
+      const connectionCount = connectionCounts.get(front.listenPort) ?? 0;
+      connectionCounts.set(front.listenPort, connectionCount + 1);
       return roundRobinRoutes(front, connectionCount);
     },
   });
   // Replicas connect through the engine's bridge, on which a node that is bound to loopback does not listen.
   const needsBridge = socket !== null && ["127.0.0.1", "localhost", "::1"].includes(streams.host);
   let bridge: string | null = null;
-  const runBridgeLookup = oneAtATime(context, "replicas do not reach the fronts", retryMs);
+  const runBridgeLookup = oneAtATime(context, "replicas cannot reach the front ports", retryMs);
   const listeners = streams.createEntrances();
   try {
     for (;;) {
@@ -96,12 +96,12 @@ function createAddressCache(context: MemberContext, socket: string) {
   async function lookUpAddress({ replica, port }: Backend): Promise<Address | null> {
     const { workloadHost } = await findWorkloadHost(socket, context);
     const container = await findContainer(workloadHost, `${replica.deployment}/${replica.id}`);
-    if (container === null) throw new Error("its container is gone");
+    if (container === null) throw new Error("the replica's container no longer exists");
     return findPortAddress(workloadHost, container, port);
   }
 
   return {
-    of(backend: Backend): Promise<Address | null> {
+    get(backend: Backend): Promise<Address | null> {
       const key = cacheKey(backend);
       const address = addressCache.get(key) ?? lookUpAddress(backend);
       addressCache.set(key, address);

@@ -21,7 +21,7 @@ export type PortRange = { readonly first: number; readonly last: number };
 
 export type Front = {
   /** The port on which every member listens. */
-  readonly at: number;
+  readonly listenPort: number;
   /** Whether replicas of some deployment connect to it. */
   readonly isUsed: boolean;
   readonly backends: readonly Backend[];
@@ -48,8 +48,8 @@ export function listFronts(context: Tables, range: PortRange): ReadonlyMap<numbe
   const usedNames = new Set(specs.flatMap(({ spec }) => spec.uses ?? []));
   const fronts = new Map<number, Front>();
   for (const { name, spec } of deployments.sort((a, b) => a.createdMs - b.createdMs)) {
-    for (const { at, port } of spec.front ?? []) {
-      if (fronts.has(at) || !isWithin(range, at)) continue;
+    for (const { at: listenPort, port } of spec.front ?? []) {
+      if (fronts.has(listenPort) || !isWithin(range, listenPort)) continue;
       const serving = listReplicas(context, name).filter(
         (each) => each.wanted && isServing(context, each),
       );
@@ -57,10 +57,11 @@ export function listFronts(context: Tables, range: PortRange): ReadonlyMap<numbe
       const backends = serving.map((replica) => ({
         replica,
         port:
-          findReplicaVersion(context, replica)?.spec.front?.find((candidate) => candidate.at === at)
-            ?.port ?? port,
+          findReplicaVersion(context, replica)?.spec.front?.find(
+            (candidate) => candidate.at === listenPort,
+          )?.port ?? port,
       }));
-      fronts.set(at, { at, isUsed: usedNames.has(name), backends });
+      fronts.set(listenPort, { listenPort, isUsed: usedNames.has(name), backends });
     }
   }
   return fronts;
@@ -113,15 +114,16 @@ export function requireFreeFronts(
     context.refuse(409, "front.off", { detail });
   }
   const allowed = `the members' FRONT_PORTS, ${range.first} to ${range.last}`;
-  for (const { at } of front) {
-    if (!isWithin(range, at)) {
+  for (const { at: listenPort } of front) {
+    if (!isWithin(range, listenPort)) {
       context.refuse(409, "front.outside", {
-        detail: `front: expected one of ${allowed}, got ${at}`,
+        detail: `front: expected one of ${allowed}, got ${listenPort}`,
       });
     }
     for (const [otherName, { spec }] of context.deployments.entries()) {
-      if (otherName === name || !spec.front?.some((candidate) => candidate.at === at)) continue;
-      const detail = `port ${at} is in front of ${otherName}: expected another one of ${allowed}`;
+      if (otherName === name || !spec.front?.some((candidate) => candidate.at === listenPort))
+        continue;
+      const detail = `port ${listenPort} is in front of ${otherName}: expected another one of ${allowed}`;
       context.refuse(409, "front.taken", { detail });
     }
   }

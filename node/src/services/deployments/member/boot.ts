@@ -23,7 +23,7 @@ export type Boot = {
    *
    * @param readReplica returns the replica's current row; undefined if the row was deleted
    */
-  begins(readReplica: () => Replica | undefined, signal: AbortSignal): Promise<boolean>;
+  mayStart(readReplica: () => Replica | undefined, signal: AbortSignal): Promise<boolean>;
   /** Whether another boot may still be running a replica that has no container on this machine. */
   mayRunElsewhere(replica: Replica): boolean;
 };
@@ -39,7 +39,7 @@ export function createBoot(nowMs: () => number = now): Boot {
       const latestHeardSince = self?.heardSince ?? null;
       if (latestHeardSince !== heardSince) [heardSince, sinceMs] = [latestHeardSince, nowMs()];
     },
-    async begins(readReplica, signal) {
+    async mayStart(readReplica, signal) {
       for (;;) {
         const replica = readReplica();
         if (replica === undefined) return false;

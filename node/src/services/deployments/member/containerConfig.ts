@@ -34,7 +34,7 @@ export type ContainerOptions = {
   /** null for no network. */
   readonly network: string | null;
   /** The addresses of this machine on which its ports are published. */
-  readonly publishedAt: readonly string[];
+  readonly publishAddresses: readonly string[];
 };
 
 /** Identifies a replica's template in its container's label and in evidence. @returns SHA-256, 64 hex digits */
@@ -44,12 +44,12 @@ export function templateHash(spec: Template): string {
 
 /** The body of `POST /containers/create`. */
 export function buildContainerConfig(replica: ContainerOptions): object {
-  const { template, image, env, labels, socketFolder, network, publishedAt } = replica;
+  const { template, image, env, labels, socketFolder, network, publishAddresses } = replica;
   const { command, entrypoint = [], ports, resources, capabilities } = template;
   const memory = resources.memoryMb * 2 ** 20;
   const published = ports.map(({ port, published }) => [
     `${port}/tcp`,
-    publishedAt.map((HostIp, index) => ({
+    publishAddresses.map((HostIp, index) => ({
       HostIp,
       // Additional addresses get a random free port, so that they never conflict with the first address's port.
       HostPort: published === null || index > 0 ? "" : String(published),

@@ -30,9 +30,9 @@ export type Container = {
   readonly hasRun: boolean;
   readonly exitCode: number;
   /** The reason why the container exited, if the engine reports one; otherwise "". */
-  readonly why: string;
+  readonly exitReason: string;
   readonly ports: Readonly<Record<string, readonly Binding[] | null>>;
-  /** The inode of the folder in which it sees its workload socket; null if it has no such label. */
+  /** The inode of the folder that holds its workload socket; null if the container has no such label. */
   readonly folder: string | null;
 };
 type Binding = { readonly HostIp: string; readonly HostPort: string };
@@ -43,7 +43,7 @@ const replicaKeyLabel = "dstack-cluster.replica";
  * Label on containers that must stop when their member is disconnected: how long they may keep running, in
  * milliseconds.
  */
-export const aloneLabel = "dstack-cluster.alone-ms-max";
+export const disconnectLimitLabel = "dstack-cluster.alone-ms-max";
 /** Label with the `templateHash` of its template. */
 const templateLabel = "dstack-cluster.template";
 const folderLabel = "dstack-cluster.folder";
@@ -51,7 +51,7 @@ const folderLabel = "dstack-cluster.folder";
  * Overrides the labels that Compose puts on the images that it builds. Containers would otherwise inherit the labels,
  * and be mistaken for Compose services.
  */
-export const outsideCompose = {
+export const emptyComposeLabels = {
   "com.docker.compose.project": "",
   "com.docker.compose.service": "",
 };
@@ -60,7 +60,7 @@ const nodeDigits = 6;
 const retryMs = 1_000;
 const ignoreMissing = ignoreStatus(404, 409);
 
-const labelledWith = (...labels: readonly string[]) => ({
+const labelFilter = (...labels: readonly string[]) => ({
   all: "1",
   filters: JSON.stringify({ label: labels }),
 });
@@ -73,7 +73,7 @@ export type ContainerSummary = {
   readonly template: string;
   readonly isRunning: boolean;
   /** How long the container may keep running while its member is disconnected; null for no limit. */
-  readonly aloneMsMax: number | null;
+  readonly stopAfterDisconnectMs: number | null;
 };
 
 /**
@@ -91,7 +91,7 @@ export async function listContainers(
     readonly State: string;
     readonly Labels: Readonly<Record<string, string>>;
   };
-  const query = labelledWith(label, extraLabel);
+  const query = labelFilter(label, extraLabel);
   const listedContainers = await engine.json<readonly ListedContainer[]>(
     "GET",
     "/containers/json",
@@ -99,17 +99,23 @@ export async function listContainers(
   );
   return new Map(
     listedContainers.map(({ Id, ImageID, State, Labels }) => {
-      const disconnectLimit = Labels[aloneLabel];
-      const aloneMsMax = disconnectLimit === undefined ? null : Number(disconnectLimit);
+      const disconnectLimit = Labels[disconnectLimitLabel];
+      const stopAfterDisconnectMs = disconnectLimit === undefined ? null : Number(disconnectLimit);
       const template = Labels[templateLabel] ?? "";
       const isRunning = State === "running";
-      const container = { id: Id, image: ImageID, template, isRunning, aloneMsMax };
+      const container = {
+        id: Id,
+        image: ImageID,
+        template,
+        isRunning,
+        aloneMsMax: stopAfterDisconnectMs,
+      };
       return [Labels[replicaKeyLabel] ?? "", container];
     }),
   );
 }
 
-/** null if there is none. */
+/** Returns the replica's container; null if there is none. */
 export async function findContainer(
   workloadHost: WorkloadHost,
   replicaKey: string,
@@ -139,11 +145,11 @@ export async function inspectContainer(
     .catch(ignoreMissing);
   if (inspected === null) return null;
   const { Status, Running, ExitCode, OOMKilled, Error: error } = inspected.State;
-  const why = OOMKilled ? "it took more memory than it asked for" : error;
+  const exitReason = OOMKilled ? "it exceeded its memory limit" : error;
   const { Ports: ports } = inspected.NetworkSettings;
   const hasRun = Status !== "created";
   const folder = inspected.Config.Labels[folderLabel] ?? null;
-  return { id, isRunning: Running, hasRun, exitCode: ExitCode, why, ports, folder };
+  return { id, isRunning: Running, hasRun, exitCode: ExitCode, exitReason, ports, folder };
 }
 
 /**
@@ -157,14 +163,14 @@ const readInode = async (path: string) => String((await stat(path)).ino);
 
 export type CreateContainerOptions = {
   /** The replica's key: `NAME/ID`. */
-  readonly place: string;
-  readonly aloneMsMax: number | null;
+  readonly replicaKey: string;
+  readonly stopAfterDisconnectMs: number | null;
   readonly template: Template;
   readonly image: string;
   readonly volumes: readonly string[];
   readonly mounts: readonly Mount[];
   readonly env: Readonly<Record<string, string>>;
-  /** The folder of its workload socket, by its path at this node. */
+  /** The folder that holds its workload socket, as a path that this node sees. */
   readonly folder: string;
 };
 
@@ -174,26 +180,28 @@ export async function createContainer(
   options: CreateContainerOptions,
 ): Promise<string> {
   const { machine, networks, label } = workloadHost;
-  const { place: replicaKey, aloneMsMax, template, folder } = options;
-  const [owner = "", node = ""] = label.split("=");
+  const { replicaKey, stopAfterDisconnectMs, template, folder } = options;
+  const [labelName = "", nodeId = ""] = label.split("=");
   const body = buildContainerConfig({
     ...options,
     labels: {
-      ...outsideCompose,
-      [owner]: node,
+      ...emptyComposeLabels,
+      [labelName]: nodeId,
       [replicaKeyLabel]: replicaKey,
       [templateLabel]: templateHash(template),
       [folderLabel]: await readInode(folder),
-      ...(aloneMsMax === null ? {} : { [aloneLabel]: String(aloneMsMax) }),
+      ...(stopAfterDisconnectMs === null
+        ? {}
+        : { [disconnectLimitLabel]: String(stopAfterDisconnectMs) }),
     },
     socketFolder: machine.toEnginePath(folder),
     network:
       template.ports.length === 0 && !template.egress && !template.uses?.length
         ? null
-        : await networks.forWorkload(template),
-    publishedAt: machine.publishedAt,
+        : await networks.ensureNetwork(template),
+    publishAddresses: machine.publishAddresses,
   });
-  return createNamed(workloadHost, replicaKey.replace("/", "-"), body).catch(
+  return createNamedContainer(workloadHost, replicaKey.replace("/", "-"), body).catch(
     template.sealedEnv === null ? rethrow : rethrowRedacted,
   );
 }
@@ -202,7 +210,7 @@ export async function createContainer(
  * Creates a container with a readable name. The name is only for display, so if it is taken, the engine generates one.
  * @returns the container's id
  */
-export async function createNamed(
+export async function createNamedContainer(
   { engine, label }: Pick<WorkloadHost, "engine" | "label">,
   prefix: string,
   body: object,
@@ -224,10 +232,10 @@ function rethrow(error: unknown): never {
  */
 function rethrowRedacted(error: unknown): never {
   if (!(error instanceof EngineError) || error.status === 0) throw error;
-  const why = `its engine refused to make a container, with status ${error.status}`;
+  const reason = `the engine refused to create the container, with status ${error.status}`;
   throw new EngineError(
     error.status,
-    `${why}: its message is omitted, because it may quote secrets`,
+    `${reason}: its message is omitted, because it may quote secrets`,
   );
 }
 
@@ -238,7 +246,7 @@ export async function startContainer({ engine }: WorkloadHost, id: string): Prom
 /** Resolves once the container has exited, or the engine is unreachable. */
 export async function waitForExit({ engine }: WorkloadHost, id: string): Promise<void> {
   await engine
-    .bytes("POST", `/containers/${id}/wait`, { silenceMsMax: 0 })
+    .bytes("POST", `/containers/${id}/wait`, { idleTimeoutMs: 0 })
     .catch(() => pause(retryMs));
 }
 
@@ -285,7 +293,7 @@ export function listContainerUrls(
   { ports }: Container,
 ): Replica["urls"] {
   return Object.entries(ports).flatMap(([name, bindings]) => {
-    const binding = bindings?.find(({ HostIp }) => HostIp === machine.publishedAt[0]);
+    const binding = bindings?.find(({ HostIp }) => HostIp === machine.publishAddresses[0]);
     if (binding === undefined) return [];
     return [
       { port: Number.parseInt(name, 10), url: publishedUrl(endpoint, Number(binding.HostPort)) },
@@ -298,8 +306,10 @@ export function listContainerUrls(
  * @throws Error if the port is not published
  */
 export function findPortAddress({ machine }: WorkloadHost, { ports }: Container, port: number) {
-  const { at, host } = machine.reached;
-  const binding = ports[`${port}/tcp`]?.find(({ HostIp }) => HostIp === machine.publishedAt[at]);
-  if (binding === undefined) throw new Error(`port ${port} is not one of its ports`);
+  const { index: addressIndex, host } = machine.addressForNode;
+  const binding = ports[`${port}/tcp`]?.find(
+    ({ HostIp }) => HostIp === machine.publishAddresses[addressIndex],
+  );
+  if (binding === undefined) throw new Error(`port ${port} is not one of the container's ports`);
   return { host, port: Number(binding.HostPort) };
 }

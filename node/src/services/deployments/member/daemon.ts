@@ -41,7 +41,7 @@ const heartbeatIntervalMs = 3_000;
 /** Interval for retries and for expensive checks. */
 const retryMs = 10_000;
 
-export type OwnMachine = {
+export type MachineOptions = {
   /** The socket of the container engine, such as /var/run/docker.sock; null if this member runs nothing. */
   readonly socket: string | null;
   /** Whether the member publishes its capacity only in sealed (encrypted) form. */
@@ -52,95 +52,107 @@ export type OwnMachine = {
 type EngineState = { readonly workloadHost: WorkloadHost } & Pick<Heartbeat, "capacity" | "sealed">;
 
 export async function runWorkloads(
-  at: MemberContext,
-  machine: OwnMachine,
+  context: MemberContext,
+  machine: MachineOptions,
   report: HeartbeatReport,
 ): Promise<never> {
   const supervisors = new Map<string, ReplicaSupervisor>();
   const boot = createBoot();
-  const heartbeats = createHeartbeatSender(at, report, boot);
-  const silence = createLastHeard();
-  const engine = createEngineMonitor(at, machine);
-  const images = createImageResolver(at);
-  const deleter = createVolumeDeleter(at);
-  const runOrphanCleanup = oneAtATime(at, "removing orphaned containers failed", retryMs);
+  const heartbeats = createHeartbeatSender(context, report, boot);
+  const lastHeard = createLastHeard();
+  const pollEngine = createEngineMonitor(context, machine);
+  const images = createImageResolver(context);
+  const deleter = createVolumeDeleter(context);
+  const runOrphanCleanup = oneAtATime(context, "removing orphaned containers failed", retryMs);
   const guard = createGuardClient({
     socket: machine.socket ?? "",
-    folder: at.folder,
-    heardAtMs: heartbeats.heardAtMs,
+    folder: context.folder,
+    lastHeartbeatMs: heartbeats.heardAtMs,
   });
   const runGuardUpdate = oneAtATime(
-    at,
+    context,
     "the guard is not running, so nothing would stop unique replicas if this node hangs",
     pollIntervalMs.idle,
   );
   for (;;) {
-    const view = readView(at);
-    const { own, others, deployments, self, isBusy } = view;
+    const view = readView(context);
+    const { ownReplicas, otherMembers, deployments, self, isBusy } = view;
     const disconnectedMs = nowMs() - heartbeats.heardAtMs();
-    const isCurrent = heartbeats.isHeardIn(self);
+    const isCurrent = heartbeats.isViewCurrent(self);
     boot.observe(self);
     // Do not count other members as silent while this member is itself cut off.
-    if (isBusy && disconnectedMs < lostMs) silence.observe(others);
-    else silence.reset();
-    const { engineState, reason } = engine();
+    if (isBusy && disconnectedMs < lostMs) lastHeard.observe(otherMembers);
+    else lastHeard.reset();
+    const { engineState, reason } = pollEngine();
     if (engineState !== null) {
       const { workloadHost } = engineState;
       const supervision = {
         workloadHost,
-        at,
-        addresses: at.addresses,
-        folder: at.folder,
+        at: context,
+        addresses: context.addresses,
+        folder: context.folder,
         guard,
         boot,
-        readReplica: (replicaKey: string) => at.read(({ replicas }) => replicas.get(replicaKey)),
+        readReplica: (replicaKey: string) =>
+          context.read(({ replicas }) => replicas.get(replicaKey)),
         readVolumes: ({ deployment, volumes = [] }: Replica) =>
-          at.read((c) => volumes.flatMap((id) => c.volumes.get(`${deployment}/${id}`) ?? [])),
-        loadEnv: (deployment: Deployment) => decryptEnv(at, deployment),
+          context.read((tables) =>
+            volumes.flatMap((id) => tables.volumes.get(`${deployment}/${id}`) ?? []),
+          ),
+        loadEnv: (deployment: Deployment) => decryptEnv(context, deployment),
         // Read the current version, because an invalid registry login can be replaced while the replica keeps retrying.
         loadRegistryAuth: (deployment: Deployment) =>
           buildRegistryAuth(
-            at,
-            at.read((c) => findReplicaVersion(c, { ...deployment, deployment: deployment.name })) ??
-              deployment,
+            context,
+            context.read((tables) =>
+              findReplicaVersion(tables, { ...deployment, deployment: deployment.name }),
+            ) ?? deployment,
           ),
       };
-      if ([...own.values()].some(({ stopAfterDisconnectMs }) => stopAfterDisconnectMs !== null)) {
+      if (
+        [...ownReplicas.values()].some(
+          ({ stopAfterDisconnectMs }) => stopAfterDisconnectMs !== null,
+        )
+      ) {
         runGuardUpdate(() => guard.update(workloadHost));
       }
-      const members = at.members();
-      const hasLeft = members.length > 0 && !members.includes(at.member);
-      syncSupervisors(supervisors, { own, isCurrent, disconnectedMs, hasLeft }, (replica) => {
-        const version = at.read((c) => findReplicaVersion(c, replica));
-        return superviseReplica(
-          supervision,
-          replica,
-          version ?? deployments.get(replica.deployment) ?? null,
-        );
-      });
+      const members = context.members();
+      const hasLeft = members.length > 0 && !members.includes(context.member);
+      syncSupervisors(
+        supervisors,
+        { ownReplicas, isCurrent, disconnectedMs, hasLeft },
+        (replica) => {
+          const version = context.read((tables) => findReplicaVersion(tables, replica));
+          return superviseReplica(
+            supervision,
+            replica,
+            version ?? deployments.get(replica.deployment) ?? null,
+          );
+        },
+      );
       if (isCurrent)
         runOrphanCleanup(() =>
           removeOrphans(workloadHost, (replicaKey) => supervisors.has(replicaKey)),
         );
       images.update(workloadHost, deployments);
-      deleter.update(workloadHost, view.unwanted);
+      deleter.update(workloadHost, view.unwantedVolumes);
     }
     heartbeats.send(
       {
         capacity: engineState?.capacity ?? null,
         sealed: engineState?.sealed ?? null,
         reason,
-        images: images.found(view),
-        deletedVolumes: deleter.done(view.unwanted),
-        silent: silence.listReportable(others),
+        images: images.unreported(view),
+        deletedVolumes: deleter.unreported(view.unwantedVolumes),
+        silent: lastHeard.listReportable(otherMembers),
         ...(machine.socket === null
-          ? pendingWithoutEngine(own, reason)
-          : pendingReports(supervisors, own, boot)),
+          ? pendingWithoutEngine(ownReplicas, reason)
+          : pendingReports(supervisors, ownReplicas, boot)),
       },
       view,
     );
     await pause(isBusy ? pollIntervalMs.busy : pollIntervalMs.idle, undefined, {
-      signal: at.signal,
+      signal: context.signal,
     });
   }
 }
@@ -148,7 +160,7 @@ export async function runWorkloads(
 /** Sends heartbeats, and tracks which one the cluster has received. */
 function createHeartbeatSender(context: MemberContext, report: HeartbeatReport, boot: Boot) {
   const runSend = oneAtATime(context, "reporting this member's containers to the cluster failed");
-  let [sentNth, sentMs] = [0, Number.NEGATIVE_INFINITY];
+  let [sentCount, sentMs] = [0, Number.NEGATIVE_INFINITY];
   /**
    * The last heartbeat that the cluster accepted, and when it was sent. The member may have been disconnected since
    * then.
@@ -157,7 +169,7 @@ function createHeartbeatSender(context: MemberContext, report: HeartbeatReport, 
   return {
     heardAtMs: () => lastAccepted.atMs,
     /** Whether this member's view of the cluster is at least as new as its own last report. */
-    isHeardIn(self: Member | undefined): boolean {
+    isViewCurrent(self: Member | undefined): boolean {
       const [beatBoot, nth] = self?.beat.split("/") ?? [];
       return lastAccepted.nth > 0 && beatBoot === boot.id && Number(nth) >= lastAccepted.nth;
     },
@@ -186,8 +198,8 @@ function createHeartbeatSender(context: MemberContext, report: HeartbeatReport, 
         self?.reason !== reason;
       if (!hasChanges && !(isBusy && nowMs() - sentMs >= heartbeatIntervalMs)) return;
       runSend(async () => {
-        const sent = { nth: sentNth + 1, atMs: nowMs() };
-        [sentNth, sentMs] = [sent.nth, sent.atMs];
+        const sent = { nth: sentCount + 1, atMs: nowMs() };
+        [sentCount, sentMs] = [sent.nth, sent.atMs];
         await context.report(report, {
           ...heartbeat,
           endpoint: context.endpoint,
@@ -200,7 +212,10 @@ function createHeartbeatSender(context: MemberContext, report: HeartbeatReport, 
 }
 
 /** Connects to the container engine, and periodically checks that it is still reachable. */
-function createEngineMonitor(context: MemberContext, { socket, isSealed, memoryMb }: OwnMachine) {
+function createEngineMonitor(
+  context: MemberContext,
+  { socket, isSealed, memoryMb }: MachineOptions,
+) {
   const runEngineCheck = oneAtATime(
     context,
     "this member's container engine is unreachable",
@@ -268,7 +283,10 @@ export function createImageResolver(context: MemberContext) {
       });
     },
     /** The results that the cluster does not have yet. */
-    found: ({ deployments, waiting }: Pick<View, "deployments" | "waiting">): Heartbeat["images"] =>
+    unreported: ({
+      deployments,
+      waiting,
+    }: Pick<View, "deployments" | "waiting">): Heartbeat["images"] =>
       Object.fromEntries(
         Object.entries(images).filter(([name, { generation, image, reason }]) => {
           const deployment = deployments.get(name);
@@ -281,7 +299,7 @@ export function createImageResolver(context: MemberContext) {
 
 /** Deletes the volumes that their owners have removed. */
 function createVolumeDeleter(context: MemberContext) {
-  const runDeletion = oneAtATime(context, "removed volumes are not deleted", pollIntervalMs.idle);
+  const runDeletion = oneAtATime(context, "deleting removed volumes failed", pollIntervalMs.idle);
   let deleted: readonly string[] = [];
   type Unwanted = ReadonlyMap<string, Volume>;
   return {
@@ -296,7 +314,7 @@ function createVolumeDeleter(context: MemberContext) {
       });
     },
     /** The deletions that the cluster does not know of yet. */
-    done: (unwanted: Unwanted) => deleted.filter((key) => unwanted.has(key)),
+    unreported: (unwanted: Unwanted) => deleted.filter((key) => unwanted.has(key)),
   };
 }
 
@@ -308,16 +326,16 @@ function readView(context: MemberContext) {
     return {
       deployments: new Map(deployments.entries()) as ReadonlyMap<string, Deployment>,
       waiting: new Map(waiting.entries()) as ReadonlyMap<string, string>,
-      own: new Map(
+      ownReplicas: new Map(
         [...replicas.entries()].filter(([, replica]) => replica.member === context.member),
       ),
-      unwanted: new Map(
+      unwantedVolumes: new Map(
         [...volumes.entries()].filter(
           ([, { member, wanted }]) => member === context.member && !wanted,
         ),
       ),
       self: allMembers.find(({ member }) => member === context.member),
-      others: allMembers.filter(({ member }) => member !== context.member),
+      otherMembers: allMembers.filter(({ member }) => member !== context.member),
       isBusy: deployments.size > 0 || replicas.size > 0,
     };
   });
@@ -325,7 +343,7 @@ function readView(context: MemberContext) {
 
 type DesiredState = {
   /** Keyed by `NAME/ID`. */
-  readonly own: ReadonlyMap<string, Replica>;
+  readonly ownReplicas: ReadonlyMap<string, Replica>;
   readonly isCurrent: boolean;
   readonly disconnectedMs: number;
   /** The contract has removed this member, and others run its replicas. */
@@ -335,17 +353,18 @@ type DesiredState = {
 /** Starts and stops supervisors to match the desired state. */
 function syncSupervisors(
   supervisors: Map<string, ReplicaSupervisor>,
-  { own, isCurrent, disconnectedMs, hasLeft }: DesiredState,
+  { ownReplicas, isCurrent, disconnectedMs, hasLeft }: DesiredState,
   supervise: (replica: Replica) => ReplicaSupervisor,
 ): void {
   for (const [replicaKey, supervisor] of supervisors) {
-    const replica = own.get(replicaKey);
-    if (isCurrent && replica === undefined && supervisor.isGone()) supervisors.delete(replicaKey);
+    const replica = ownReplicas.get(replicaKey);
+    if (isCurrent && replica === undefined && supervisor.isRemoved())
+      supervisors.delete(replicaKey);
     // A lost replica has already been replaced, so it must stop immediately.
     const isUrgent = replica === undefined || replica.state === "lost";
     if (isCurrent && replica?.wanted !== true) supervisor.stop(isUrgent);
   }
-  for (const [replicaKey, replica] of own) {
+  for (const [replicaKey, replica] of ownReplicas) {
     const mayRunMs = replica.stopAfterDisconnectMs ?? Number.POSITIVE_INFINITY;
     if (hasLeft || disconnectedMs >= mayRunMs) supervisors.get(replicaKey)?.stop(true);
     else if (isCurrent && !supervisors.has(replicaKey))

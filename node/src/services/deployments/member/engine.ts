@@ -25,7 +25,7 @@ type RequestOptions = {
   readonly body?: object | Buffer;
   readonly headers?: Readonly<Record<string, string>>;
   /** Idle timeout: the call fails if no data arrives for this long. */
-  readonly silenceMsMax?: number;
+  readonly idleTimeoutMs?: number;
   readonly signal?: AbortSignal;
 };
 
@@ -41,8 +41,8 @@ export type Engine = {
 
 const responseBytesMax = 16 * 2 ** 20;
 
-/** @param socket its path, such as /var/run/docker.sock @param silenceMsMax the default for all calls */
-export function createEngineClient(socket: string, silenceMsMax = 30_000): Engine {
+/** @param socket its path, such as /var/run/docker.sock @param defaultIdleTimeoutMs the idle timeout for all calls */
+export function createEngineClient(socket: string, defaultIdleTimeoutMs = 30_000): Engine {
   async function bytes(
     method: string,
     path: string,
@@ -51,17 +51,17 @@ export function createEngineClient(socket: string, silenceMsMax = 30_000): Engin
       body,
       headers,
       signal,
-      silenceMsMax: silenceMs = silenceMsMax,
+      idleTimeoutMs = defaultIdleTimeoutMs,
     }: RequestOptions = {},
     bytesMax = responseBytesMax,
   ): Promise<Buffer> {
-    const { status, answer: responseBody } = await new Promise<{ status: number; answer: Buffer }>(
+    const { status, responseBody } = await new Promise<{ status: number; responseBody: Buffer }>(
       (resolve, reject) => {
         const outgoing = request(
           {
             socketPath: socket,
             method,
-            timeout: silenceMs,
+            timeout: idleTimeoutMs,
             ...(signal && { signal }),
             path: `${path}?${new URLSearchParams(query)}`,
             headers: {
@@ -79,13 +79,13 @@ export function createEngineClient(socket: string, silenceMsMax = 30_000): Engin
             });
             response.on("end", () => {
               const responseBody = Buffer.concat(chunks).subarray(0, bytesMax);
-              resolve({ status: response.statusCode ?? 0, answer: responseBody });
+              resolve({ status: response.statusCode ?? 0, responseBody });
             });
             response.on("error", reject);
           },
         );
         outgoing.on("timeout", () =>
-          outgoing.destroy(new Error(`it was silent for ${silenceMs} ms`)),
+          outgoing.destroy(new Error(`no response for ${idleTimeoutMs} ms`)),
         );
         outgoing.on("error", reject);
         outgoing.end(body === undefined || Buffer.isBuffer(body) ? body : JSON.stringify(body));
@@ -104,13 +104,13 @@ export function createEngineClient(socket: string, silenceMsMax = 30_000): Engin
         const tooLarge = `more than ${responseBytesMax} bytes`;
         throw new EngineError(
           0,
-          `the engine at ${socket} answered ${method} ${path} with ${tooLarge}`,
+          `the engine at ${socket} responded to ${method} ${path} with ${tooLarge}`,
         );
       }
       try {
         return responseBody.length === 0 ? null : JSON.parse(responseBody.toString("utf8"));
       } catch (error) {
-        const message = `the engine at ${socket} answered ${method} ${path} with no JSON`;
+        const message = `the engine at ${socket} responded to ${method} ${path} with invalid JSON`;
         throw new EngineError(0, message, { cause: error });
       }
     },
@@ -129,7 +129,7 @@ function parseErrorMessage(responseBody: Buffer): string {
 /**
  * Extracts the output of a container or command. Without a terminal, the engine sends it in frames.
  *
- * @param framed each frame has a head of 8 bytes: the stream, three zeros, the length
+ * @param framed each frame has an 8-byte header: the stream, three zeros, the length
  */
 export function decodeOutput(framed: Buffer): string {
   return Buffer.concat(splitFrames(framed)).toString("utf8");

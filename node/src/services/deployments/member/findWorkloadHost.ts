@@ -14,7 +14,7 @@ const infoSchema = z.object({ NCPU: z.number().positive(), MemTotal: z.number().
 
 type MemberIdentity = {
   readonly endpoint: string;
-  /** On this member's disk. */
+  /** A folder on this member's disk. */
   readonly folder: string;
 };
 
@@ -36,9 +36,12 @@ export async function findWorkloadHost(
   const machine = await inspectMachine(engine, endpoint);
   // Identify the node by its folder. Nodes may share an engine, and local clusters may even share wallets and a
   // contract, but no two nodes share a folder.
-  const node = createHash("sha256").update(machine.toEnginePath(folder)).digest("hex").slice(0, 16);
-  const label = `dstack-cluster.node=${node}`;
-  const networks = createNetworks(engine, node, label);
+  const nodeId = createHash("sha256")
+    .update(machine.toEnginePath(folder))
+    .digest("hex")
+    .slice(0, 16);
+  const label = `dstack-cluster.node=${nodeId}`;
+  const networks = createNetworks(engine, nodeId, label);
   const totalMb = MemTotal / 2 ** 20;
   const memoryMb = Math.floor(
     Math.min(configuredMemoryMb ?? totalMb * workloadMemoryShare, totalMb),

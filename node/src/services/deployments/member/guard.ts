@@ -4,7 +4,7 @@
  * while its workloads run.
  *
  * Safety assumes: the engine restarts the guard's container if its process is killed. The engine also stops a container
- * within `endingMs` (see `silence.ts`), minus the time that this process waits. If somebody stops or kills the guard
+ * within `containerStopMs` (see `silence.ts`), minus the time that this process waits. If somebody stops or kills the guard
  * through the engine's API, it stays down until its node starts a new guard.
  */
 import { rm } from "node:fs/promises";
@@ -12,14 +12,19 @@ import { createServer } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { getErrorMessage } from "../../../errors.ts";
-import { aloneLabel, listContainers, removeContainer, type WorkloadHost } from "./containers.ts";
+import {
+  disconnectLimitLabel,
+  listContainers,
+  removeContainer,
+  type WorkloadHost,
+} from "./containers.ts";
 import { createEngineClient, type Engine } from "./engine.ts";
 import { createNetworks, ignoreStatus } from "./networks.ts";
 
 /** The path of this file, with the extension that it has in this installation. */
-export const program = fileURLToPath(import.meta.url);
+export const guardProgramPath = fileURLToPath(import.meta.url);
 /** The argument that starts the guard. Without it, importing this file runs nothing. */
-export const role = "guard";
+export const guardRole = "guard";
 /** Label of the guard's container. Its value is the label of this member's other containers. */
 export const guardLabel = "dstack-cluster.guard";
 const ignoreMissing = ignoreStatus(404, 409);
@@ -37,40 +42,40 @@ const pollIntervalMs = 500;
  */
 const startDelayMs = 2_000;
 /** A guard exits if nobody has contacted it for this long, and there are no containers to guard. */
-export const unusedMs = 10_000;
-const engineSilenceMsMax = 5_000;
+export const guardIdleMs = 10_000;
+const engineIdleTimeoutMs = 5_000;
 
 /**
  * @param socket the path of the engine's socket
  * @param label the label on this member's containers
- * @param heardAtText the time of the last accepted heartbeat, on the clock of `nowMs`
+ * @param lastHeartbeatText the time of the last accepted heartbeat, on the clock of `nowMs`
  */
-async function runGuard(socket: string, label: string, heardAtText: string): Promise<void> {
-  let heardAtMs = Math.min(Number(heardAtText), nowMs());
+async function runGuard(socket: string, label: string, lastHeartbeatText: string): Promise<void> {
+  let lastHeartbeatMs = Math.min(Number(lastHeartbeatText), nowMs());
   let contactedAtMs = nowMs();
   /** Why the guard may be missing some containers; null if it can list all of them. */
   let problem: string | null = null;
   const server = createServer((node) => {
     node.on("error", () => node.destroy());
     node.once("data", (data) => {
-      heardAtMs = Math.max(heardAtMs, Number(data) || 0);
+      lastHeartbeatMs = Math.max(lastHeartbeatMs, Number(data) || 0);
       contactedAtMs = nowMs();
-      node.end(problem ?? role);
+      node.end(problem ?? guardRole);
     });
   });
   // An earlier guard may have left its socket behind, or may be hanging.
   await rm(guardSocket, { force: true });
   server.listen(guardSocket);
-  const engine = createEngineClient(socket, engineSilenceMsMax);
+  const engine = createEngineClient(socket, engineIdleTimeoutMs);
   const workloadHost = { engine, networks: createNetworks(engine, "", label), label };
   for (let waitMs = startDelayMs; ; waitMs = pollIntervalMs) {
     await pause(waitMs);
     const countOrError = await removeDisconnectedContainers(
       workloadHost,
-      nowMs() - heardAtMs - graceMs,
+      nowMs() - lastHeartbeatMs - graceMs,
     ).catch(getErrorMessage);
     problem = typeof countOrError === "string" ? countOrError : null;
-    if (countOrError === 0 && nowMs() - contactedAtMs > unusedMs) {
+    if (countOrError === 0 && nowMs() - contactedAtMs > guardIdleMs) {
       await removeGuards(engine, label).catch(() => undefined);
     }
   }
@@ -92,11 +97,13 @@ async function removeDisconnectedContainers(
   workloadHost: Pick<WorkloadHost, "engine" | "networks" | "label">,
   disconnectedMs: number,
 ): Promise<number> {
-  const guarded = [...(await listContainers(workloadHost, aloneLabel)).values()];
-  const expired = guarded.filter(({ aloneMsMax }) => disconnectedMs >= (aloneMsMax ?? 0));
+  const guarded = [...(await listContainers(workloadHost, disconnectLimitLabel)).values()];
+  const expired = guarded.filter(
+    ({ stopAfterDisconnectMs: aloneMsMax }) => disconnectedMs >= (aloneMsMax ?? 0),
+  );
   await Promise.all(expired.map(({ id }) => removeContainer(workloadHost, id, 0)));
   return guarded.length;
 }
 
-const [, , roleArgument, socket = "", label = "", heardAtText = ""] = process.argv;
-if (roleArgument === role) await runGuard(socket, label, heardAtText);
+const [, , roleArgument, socket = "", label = "", lastHeartbeatText = ""] = process.argv;
+if (roleArgument === guardRole) await runGuard(socket, label, lastHeartbeatText);

@@ -13,7 +13,7 @@ export type CheckTarget = {
   readonly engine: Engine;
   readonly container: string;
   /** The address at which this node reaches a port of the container. @throws Error if it did not declare the port */
-  readonly addressOf: (port: number) => { readonly host: string; readonly port: number };
+  readonly findAddress: (port: number) => { readonly host: string; readonly port: number };
 };
 
 /**
@@ -26,7 +26,7 @@ export function createHealthCheck(health: Health, checkTarget: CheckTarget): Che
   const runCheck: Check =
     health.kind === "exec"
       ? createExecCheck(health, checkTarget)
-      : (signal) => checkPort(health, checkTarget.addressOf(health.port), signal);
+      : (signal) => checkPort(health, checkTarget.findAddress(health.port), signal);
   return async (signal) => {
     // The timeout covers the whole check. A response that trickles in would never hit an idle timeout.
     const checkSignal = AbortSignal.any([signal, AbortSignal.timeout(health.timeoutMs)]);
@@ -35,7 +35,7 @@ export function createHealthCheck(health: Health, checkTarget: CheckTarget): Che
     } catch (error) {
       signal.throwIfAborted();
       if (checkSignal.aborted)
-        throw new Error(`no answer in ${health.timeoutMs} ms`, { cause: error });
+        throw new Error(`no response in ${health.timeoutMs} ms`, { cause: error });
       throw error;
     }
   };
@@ -43,11 +43,11 @@ export function createHealthCheck(health: Health, checkTarget: CheckTarget): Che
 
 function checkPort(
   health: Exclude<Health, { kind: "exec" }>,
-  address: ReturnType<CheckTarget["addressOf"]>,
+  address: ReturnType<CheckTarget["findAddress"]>,
   signal: AbortSignal,
 ): Promise<void> {
   return new Promise<void>((resolve, reject) => {
-    const notListeningMessage = `no answer; expected the container to listen at 0.0.0.0:${health.port}`;
+    const notListeningMessage = `no response; expected the container to listen at 0.0.0.0:${health.port}`;
     const fail = (reason: string) => reject(new Error(`port ${health.port}: ${reason}`));
     const failWithError = ({ code = "", message }: NodeJS.ErrnoException) =>
       fail(["ECONNREFUSED", "ECONNRESET"].includes(code) ? notListeningMessage : message);
@@ -74,7 +74,7 @@ function checkPort(
     const outgoing = request({ ...address, path, headers, signal }, ({ statusCode = 0 }) => {
       const isHealthy = statusCode >= 200 && statusCode < 400;
       if (isHealthy) resolve();
-      else fail(`${health.path} answered ${statusCode}`);
+      else fail(`${health.path} returned ${statusCode}`);
       outgoing.destroy();
     });
     outgoing.on("error", failWithError).end();
@@ -95,7 +95,7 @@ function createExecCheck(
   let lastExecId: string | null = null;
   return async (signal) => {
     if (lastExecId !== null && (await inspectExec(lastExecId)).Running) {
-      throw new Error(`${command[0]} has not ended since an earlier check`);
+      throw new Error(`${command[0]} is still running from an earlier check`);
     }
     const body = { Cmd: command, AttachStdout: true, AttachStderr: true };
     const createOptions = { body, signal };
@@ -111,6 +111,6 @@ function createExecCheck(
     const { ExitCode } = await inspectExec(Id);
     if (ExitCode === 0) return;
     const outputText = decodeOutput(output).trim();
-    throw new Error(`${command[0]} ended with ${ExitCode}${outputText && `: ${outputText}`}`);
+    throw new Error(`${command[0]} exited with ${ExitCode}${outputText && `: ${outputText}`}`);
   };
 }

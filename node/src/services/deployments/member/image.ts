@@ -11,7 +11,7 @@ type Image = {
 /** Headers that authenticate at a registry. */
 type Login = Readonly<Record<string, string>>;
 
-const pullSilenceMsMax = 300_000;
+const pullIdleTimeoutMs = 300_000;
 
 /**
  * Resolves a tag to an immutable image reference. It queries the registry, and falls back to this machine's local
@@ -55,7 +55,7 @@ export async function ensureImage(
   if (image.startsWith("sha256:")) throw new Error(`this member's machine has no image ${image}`);
   const headers = await onPulling();
   const query = { fromImage: image };
-  const options = { query, headers, silenceMsMax: pullSilenceMsMax };
+  const options = { query, headers, silenceMsMax: pullIdleTimeoutMs };
   const progress = (await engine.bytes("POST", "/images/create", options)).toString("utf8");
   // The engine responds with 200 before it knows the outcome, so errors appear only in the progress stream.
   const errors = progress.split("\n").flatMap((line) => {
@@ -64,7 +64,7 @@ export async function ensureImage(
   });
   const pulled = await inspectImage(engine, image);
   if (pulled !== null) return listVolumes(pulled);
-  throw new Error(errors[0] ?? `${image} was pulled, and is not there`);
+  throw new Error(errors[0] ?? `${image} was pulled, but the engine does not have it`);
 }
 
 /**

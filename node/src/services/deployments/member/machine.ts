@@ -11,18 +11,18 @@ import { ignoreStatus } from "./networks.ts";
 export type Machine = {
   /**
    * The addresses on which ports are published. Clients use the first address. This node uses the address that
-   * `reached` selects.
+   * `addressForNode` selects.
    */
-  readonly publishedAt: readonly string[];
-  /** The address that this node uses: its index in `publishedAt`, and the host. */
-  readonly reached: { readonly at: number; readonly host: string };
+  readonly publishAddresses: readonly string[];
+  /** The address that this node uses: its index in `publishAddresses`, and the host. */
+  readonly addressForNode: { readonly index: number; readonly host: string };
   /**
    * Converts a path as this node sees it to the path on the engine's host.
    * @throws Error if the engine cannot access the path
    */
   toEnginePath(path: string): string;
   /** This node's own container; null if the node does not run in a container. */
-  readonly own: OwnContainer | null;
+  readonly ownContainer: OwnContainer | null;
 };
 /** The settings with which another container runs the same program with the same rights. */
 export type OwnContainer = {
@@ -64,28 +64,28 @@ export async function inspectMachine(engine: Engine, endpoint: string): Promise<
   const namespaceOwner = id === null ? null : await inspect(engine, id);
   if (id === null || namespaceOwner === null) {
     return {
-      publishedAt: [publishAddress],
-      reached: { at: 0, host: loopback },
-      own: null,
+      publishAddresses: [publishAddress],
+      addressForNode: { index: 0, host: loopback },
+      ownContainer: null,
       toEnginePath: resolve,
     };
   }
-  const own = await findNodeContainer(engine, id, namespaceOwner);
+  const nodeContainer = await findNodeContainer(engine, id, namespaceOwner);
   const gateway = Object.values(namespaceOwner.NetworkSettings.Networks).find(
     ({ Gateway }) => Gateway !== "",
   );
   const host = gateway?.Gateway ?? loopback;
   const canReachPublishAddress = !isLocal || host === loopback;
   return {
-    publishedAt: canReachPublishAddress ? [publishAddress] : [publishAddress, host],
-    reached: { at: canReachPublishAddress ? 0 : 1, host },
-    own: {
-      image: own.Image,
-      user: own.Config.User,
-      capabilities: own.HostConfig.CapAdd ?? [],
-      groups: own.HostConfig.GroupAdd ?? [],
+    publishAddresses: canReachPublishAddress ? [publishAddress] : [publishAddress, host],
+    addressForNode: { index: canReachPublishAddress ? 0 : 1, host },
+    ownContainer: {
+      image: nodeContainer.Image,
+      user: nodeContainer.Config.User,
+      capabilities: nodeContainer.HostConfig.CapAdd ?? [],
+      groups: nodeContainer.HostConfig.GroupAdd ?? [],
     },
-    toEnginePath: (path) => resolveThroughMounts(own.Mounts, resolve(path)),
+    toEnginePath: (path) => resolveThroughMounts(nodeContainer.Mounts, resolve(path)),
   };
 }
 
@@ -135,7 +135,7 @@ function resolveThroughMounts(mounts: ContainerDetails["Mounts"], path: string):
     .filter(({ Destination }) => isWithin(Destination, path))
     .sort((a, b) => b.Destination.length - a.Destination.length)[0];
   if (innermost !== undefined) return join(innermost.Source, relative(innermost.Destination, path));
-  throw new Error(`${path} is in this node's container alone: expected a volume there`);
+  throw new Error(`${path} exists only in this node's container: expected a volume there`);
 }
 
 function isWithin(folder: string, path: string): boolean {

@@ -18,7 +18,7 @@ type NamedRequest = Served<{ readonly name: string }>;
 const tailMax = 10_000;
 const noncePattern = /^([0-9a-f]{2}){0,32}$/;
 
-const question = z.union([
+const peerQuerySchema = z.union([
   z.strictObject({ logs: z.string(), tail: z.int().min(1).max(tailMax) }),
   z.strictObject({
     output: z.string(),
@@ -28,14 +28,14 @@ const question = z.union([
   z.strictObject({ usage: z.string() }),
   z.strictObject({ name: z.string(), nonce: z.string().regex(noncePattern) }),
 ]);
-type PeerQuery = z.output<typeof question>;
+type PeerQuery = z.output<typeof peerQuerySchema>;
 
 async function queryMember(
   context: MemberContext,
   member: string,
-  question: PeerQuery,
+  peerQuery: PeerQuery,
 ): Promise<string> {
-  const response = await context.ask(member, Buffer.from(JSON.stringify(question)));
+  const response = await context.ask(member, Buffer.from(JSON.stringify(peerQuery)));
   return Buffer.from(response).toString("utf8");
 }
 
@@ -84,8 +84,8 @@ function parseLogQuery({ params, request, refuse }: NamedRequest, context: Membe
 export async function serveLogs(call: NamedRequest, context: MemberContext): Promise<Response> {
   const { tail, replicas } = parseLogQuery(call, context);
   const texts = replicas.map(async ({ id, member, deployment }) => {
-    const question = { logs: `${deployment}/${id}`, tail };
-    const text = await queryMember(context, member, question).catch(
+    const peerQuery = { logs: `${deployment}/${id}`, tail };
+    const text = await queryMember(context, member, peerQuery).catch(
       (error) => `(no logs: ${getErrorMessage(error)})\n`,
     );
     return `==> ${id} at ${context.read((tables) => memberName(tables, member))} <==\n${escapeHeaders(text)}`;
@@ -109,8 +109,8 @@ export async function serveOutput(call: NamedRequest, context: MemberContext): P
   if (after !== null && (!timestampPattern.test(after) || !(Date.parse(after) >= 0))) {
     call.refuse(400, "request.invalid", { detail: "after: expected `until` of the last response" });
   }
-  const question = { output: `${replica.deployment}/${replica.id}`, tail, after };
-  const response = await queryMember(context, replica.member, question).catch((error: unknown) =>
+  const peerQuery = { output: `${replica.deployment}/${replica.id}`, tail, after };
+  const response = await queryMember(context, replica.member, peerQuery).catch((error: unknown) =>
     JSON.stringify({ text: "", until: after, problem: getErrorMessage(error) }),
   );
   return new Response(response, { headers: { "content-type": "application/json" } });
@@ -139,7 +139,7 @@ export async function serveUsage(call: NamedRequest, context: MemberContext): Pr
       const identity = { id, slot, member, endpoint, resources };
       if (typeof measured === "string") return { ...identity, used: null, problem: measured };
       const used = measured[`${deployment}/${id}`] ?? null;
-      return { ...identity, used, problem: used === null ? "it does not run" : null };
+      return { ...identity, used, problem: used === null ? "it is not running" : null };
     });
   });
   return Response.json((await Promise.all(responses)).flat());
@@ -177,13 +177,13 @@ export async function serveEvidence(
   return Response.json({ desired, members: await Promise.all(responses) });
 }
 
-/** Answers another member. */
+/** Handles a query from another member. */
 export async function handlePeerQuery(
   request: Uint8Array,
   context: MemberContext,
   socket: string | null,
 ): Promise<Uint8Array> {
-  const query = question.parse(JSON.parse(Buffer.from(request).toString("utf8")));
+  const query = peerQuerySchema.parse(JSON.parse(Buffer.from(request).toString("utf8")));
   const workloadHost =
     socket === null ? null : (await findWorkloadHost(socket, context)).workloadHost;
   if (!("nonce" in query)) {
@@ -202,7 +202,7 @@ async function queryEngine(host: WorkloadHost, query: Exclude<PeerQuery, { nonce
   if ("usage" in query) return JSON.stringify(await fetchUsage(host, query.usage));
   const container = await findContainer(host, "logs" in query ? query.logs : query.output);
   if ("output" in query) return JSON.stringify(await fetchOutput(host, container, query));
-  if (container === null) throw new Error("there is no container yet, or none any more");
+  if (container === null) throw new Error("the container does not exist yet, or was removed");
   return fetchLogs(host, container.id, query.tail);
 }
 

@@ -18,7 +18,7 @@ export type Networks = {
    * @returns the network's name, once the network exists
    * @throws EngineError if the network would not isolate workloads
    */
-  forWorkload(needs: Pick<Template, "egress" | "uses">): Promise<string>;
+  ensureNetwork(template: Pick<Template, "egress" | "uses">): Promise<string>;
   /** Removes the networks that no container uses any more. */
   removeUnused(): Promise<void>;
 };
@@ -37,15 +37,15 @@ const conflictStatus = 409;
 const dummyAddress = "192.0.0.8";
 
 /**
- * @param node the node's id, which becomes part of the networks' names
+ * @param nodeId the node's id, which becomes part of the networks' names
  * @param label the label by which this member finds its own networks
  */
-export function createNetworks(engine: Engine, node: string, label: string): Networks {
+export function createNetworks(engine: Engine, nodeId: string, label: string): Networks {
   return {
-    async forWorkload({ egress, uses = [] }) {
+    async ensureNetwork({ egress, uses = [] }) {
       const isolatedKind = uses.length > 0 ? "linked" : "closed";
       const kind = egress ? "open" : isolatedKind;
-      const Name = `dstack-cluster-${node}-${kind}`;
+      const Name = `dstack-cluster-${nodeId}-${kind}`;
       const Options = {
         [`${bridge}.enable_icc`]: "false",
         [`${bridge}.enable_ip_masquerade`]: String(kind !== "closed"),
@@ -69,7 +69,7 @@ export function createNetworks(engine: Engine, node: string, label: string): Net
       for (const [option, expected] of Object.entries(Options)) {
         if (network?.Options?.[option] === expected) continue;
         const problem = `the engine has no network ${Name} with ${option}=${expected}`;
-        throw new EngineError(0, `${problem}; expected that, to isolate workloads`);
+        throw new EngineError(0, `${problem}; that option is required to isolate workloads`);
       }
       return Name;
     },

@@ -43,7 +43,7 @@ export async function buildRegistryAuth(
   return { "x-registry-auth": Buffer.from(credentials).toString("base64url") };
 }
 
-/** null if it was sealed to another key, or for another owner. */
+/** Returns null if the value was sealed to another key, or for another owner. */
 async function tryDecrypt(
   context: MemberContext,
   sealed: string,

@@ -15,7 +15,7 @@ export function pendingReports(
   for (const [replicaKey, supervisor] of supervisors) {
     const row = assignedReplicas.get(replicaKey);
     if (row === undefined) continue;
-    if (supervisor.isGone() && (supervisor.wasHere() || !boot.mayRunElsewhere(row))) {
+    if (supervisor.isRemoved() && (supervisor.isClaimedHere() || !boot.mayRunElsewhere(row))) {
       gone.push(replicaKey);
       continue;
     }

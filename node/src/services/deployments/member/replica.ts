@@ -24,13 +24,13 @@ import { EngineError } from "./engine.ts";
 import { ensureImage } from "./image.ts";
 import type { GuardClient } from "./startGuard.ts";
 import { mountVolumes } from "./volumes.ts";
-import { type ReplicaReport, watch } from "./watch.ts";
+import { type ReplicaReport, watchContainer } from "./watch.ts";
 import { openWorkloadSocket, type SocketContext, type WorkloadSocket } from "./workloadSocket.ts";
 
 export type SupervisorDependencies = {
   readonly workloadHost: WorkloadHost;
   /** The member's context, for the replica's workload socket. */
-  readonly at: SocketContext;
+  readonly memberContext: SocketContext;
   readonly addresses: () => readonly string[];
   /** The folder for the replicas' workload sockets, on this member's disk. */
   readonly folder: string;
@@ -51,12 +51,12 @@ export type ReplicaSupervisor = {
   /** @param isUrgent stop without draining clients, because this member may be cut off */
   stop(isUrgent: boolean): void;
   /** Whether the replica has been completely removed from this member. */
-  isGone(): boolean;
+  isRemoved(): boolean;
   /**
    * Whether the replica is known not to run elsewhere: either its container was found running here, or this boot
    * claimed it.
    */
-  wasHere(): boolean;
+  isClaimedHere(): boolean;
 };
 
 /** Shared by the functions below. */
@@ -68,7 +68,7 @@ type ReplicaContext = SupervisorDependencies & {
   readonly signal: AbortSignal;
   setState(state: State, details?: Partial<ReplicaReport>): void;
   /** Returns the replica's container; null if this member has none. */
-  find(): Promise<Container | null>;
+  findOwnContainer(): Promise<Container | null>;
   /**
    * Claims the replica for this boot. Call it before creating a container.
    * @throws the reason of `signal` if another boot has started the replica
@@ -81,12 +81,12 @@ const drainMs = 2_000;
 /** The grace period before a container is killed. */
 const stopGraceSeconds = ({ stopGraceMs = 10_000 }: Replica): number =>
   Math.ceil(stopGraceMs / 1_000);
-/** Interval between attempts while the engine does not answer. */
+/** Interval between attempts while the engine does not respond. */
 const engineRetryMs = 2_000;
-const backoff = { firstMs: 1_000, mostMs: 60_000 } as const;
+const backoff = { firstMs: 1_000, maxMs: 60_000 } as const;
 /** The backoff before a restart, given the number of consecutive earlier failures. */
 export const restartDelayMs = (failures: number): number =>
-  Math.min(backoff.firstMs * 2 ** failures, backoff.mostMs);
+  Math.min(backoff.firstMs * 2 ** failures, backoff.maxMs);
 /** The backoff is reset if the container ran for this long before it exited. */
 const backoffResetMs = 60_000;
 const reasonLengthMax = 1_000;
@@ -101,7 +101,7 @@ export function superviseReplica(
   const stopping = new AbortController();
   const { signal } = stopping;
   let reported: ReplicaReport = { ...replica };
-  let [isGone, isUrgent, wasHere] = [false, false, false];
+  let [isRemoved, isUrgent, isClaimedHere] = [false, false, false];
   let stopReason: string | null = null;
   const replicaKey = `${replica.deployment}/${replica.id}`;
   const context: ReplicaContext = {
@@ -121,18 +121,22 @@ export function superviseReplica(
         state,
       };
     },
-    async find() {
+    async findOwnContainer() {
       const container = await findContainer(dependencies.workloadHost, replicaKey);
-      wasHere ||= container?.isRunning === true;
+      isClaimedHere ||= container?.isRunning === true;
       return container;
     },
     async claim() {
-      if (wasHere) return;
+      if (isClaimedHere) return;
       // The log only records which boot started a replica if something is reported about it.
       if (replica.atMostOnce && reported.state === "pending") context.setState("pulling");
-      wasHere = await dependencies.boot.begins(() => dependencies.readReplica(replicaKey), signal);
-      if (wasHere) return;
-      stopReason = "its container is not here, and may run on where this member ran before";
+      isClaimedHere = await dependencies.boot.mayStart(
+        () => dependencies.readReplica(replicaKey),
+        signal,
+      );
+      if (isClaimedHere) return;
+      stopReason =
+        "its container is not on this machine, and may still be running where this member ran before";
       stopping.abort();
       signal.throwIfAborted();
     },
@@ -145,14 +149,14 @@ export function superviseReplica(
     context.setState("stopping", { reason: stopReason });
     if (hasClients && !isUrgent) await pause(drainMs);
     await removeReplica(context, socket, () => (isUrgent ? 0 : stopGraceSeconds(replica)));
-    isGone = true;
+    isRemoved = true;
   }
 
   runLifecycle().catch((error) => context.setState("exited", { reason: getErrorMessage(error) }));
   return {
     report: () => reported,
-    isGone: () => isGone,
-    wasHere: () => wasHere,
+    isRemoved: () => isRemoved,
+    isClaimedHere: () => isClaimedHere,
     stop(urgent) {
       isUrgent ||= urgent;
       stopping.abort();
@@ -177,11 +181,13 @@ async function runWithSocket(
   deployment: Deployment,
   reported: () => ReplicaReport,
 ): Promise<WorkloadSocket | null> {
-  const { replica, signal, folder, at } = context;
+  const { replica, signal, folder, memberContext } = context;
   const { image, spec, name } = deployment;
   const fence = Number.parseInt(replica.id, 10);
   const workload = { deployment: name, replica: replica.id, image: image ?? spec.image, fence };
-  const socket = await openWithRetries(context, () => openWorkloadSocket(folder, at, workload));
+  const socket = await openWithRetries(context, () =>
+    openWorkloadSocket(folder, memberContext, workload),
+  );
   if (socket === null) return null;
   await runWithRestarts(context, deployment, reported).catch((error) => {
     if (!signal.aborted) throw error;
@@ -225,12 +231,12 @@ async function runWithRestarts(
       (error: unknown) => ({
         exitCode: null,
         reason: getErrorMessage(error),
-        isKnown: !(error instanceof EngineError && error.status === 0),
+        isEngineReachable: !(error instanceof EngineError && error.status === 0),
       }),
     );
     signal.throwIfAborted();
     const { reason, exitCode } = runResult;
-    if (!runResult.isKnown) {
+    if (!runResult.isEngineReachable) {
       // The engine is unreachable. The container may still be running, in which case the next attempt finds it again.
       setState("unhealthy", { reason });
       await pause(engineRetryMs, undefined, { signal });
@@ -253,7 +259,7 @@ async function runWithRestarts(
  */
 async function runOnce(context: ReplicaContext, deployment: Deployment, isFirstAttempt: boolean) {
   const { workloadHost, folder } = context;
-  let container = await context.find();
+  let container = await context.findOwnContainer();
   const isOldGeneration = isOutdated(context, deployment);
   // Adopt a container from an earlier process: a running container keeps running, and an exited container keeps its
   // result.
@@ -264,21 +270,21 @@ async function runOnce(context: ReplicaContext, deployment: Deployment, isFirstA
     await context.claim();
     container = await startNewContainer(context, deployment, container);
   }
-  if (container === null) throw new Error("somebody else removed its container");
+  if (container === null) throw new Error("its container was removed by another process");
   const { id } = container;
   const health = isOldGeneration ? null : deployment.spec.health;
-  const problem = container.isRunning ? await watch(context, health, container) : null;
+  const problem = container.isRunning ? await watchContainer(context, health, container) : null;
   if (problem !== null) await stopContainer(workloadHost, id, stopGraceSeconds(context.replica));
   const lastLogLines = (await fetchLogs(workloadHost, id, tailLines).catch(() => "")).trim();
   const exitedContainer = await inspectContainer(workloadHost, id);
-  const exitCause = problem ?? exitedContainer?.why ?? "";
+  const exitCause = problem ?? exitedContainer?.exitReason ?? "";
   const exitDescription =
     exitCause === "" ? `it ended with ${exitedContainer?.exitCode ?? "its container"}` : exitCause;
   const reason = lastLogLines === "" ? exitDescription : `${exitDescription}: ${lastLogLines}`;
   return {
     exitCode: problem === null ? (exitedContainer?.exitCode ?? null) : null,
     reason,
-    isKnown: true,
+    isEngineReachable: true,
   };
 }
 
@@ -298,7 +304,8 @@ async function startNewContainer(
     loadRegistryAuth,
     guard,
   } = context;
-  if (isOutdated(context, deployment)) throw new Error("its deployment has changed meanwhile");
+  if (isOutdated(context, deployment))
+    throw new Error("its deployment has changed since the replica was assigned");
   requireNotMemberPort(workloadHost.endpoint, replica.published, context.addresses());
   if (previousContainer !== null)
     await removeContainer(
@@ -306,8 +313,8 @@ async function startNewContainer(
       previousContainer.id,
       previousContainer.isRunning ? stopGraceSeconds(replica) : 0,
     );
-  const { spec: template, image: known } = deployment;
-  const image = known ?? template.image;
+  const { spec: template, image: resolvedImage } = deployment;
+  const image = resolvedImage ?? template.image;
   const volumes = await ensureImage(workloadHost.engine, image, () => {
     setState("pulling");
     return loadRegistryAuth(deployment);
@@ -317,14 +324,14 @@ async function startNewContainer(
   const mounts = await mountVolumes(workloadHost, template, context.readVolumes(replica));
   signal.throwIfAborted();
   const id = await createContainer(workloadHost, {
-    place: replicaKey,
+    replicaKey,
     template,
     image,
     volumes,
     mounts,
     env,
     folder,
-    aloneMsMax: replica.stopAfterDisconnectMs,
+    stopAfterDisconnectMs: replica.stopAfterDisconnectMs,
   });
   await guard.waitUntilSafeToStart(replica);
   signal.throwIfAborted();
@@ -341,13 +348,13 @@ const isOutdated = ({ replica }: ReplicaContext, { generation }: Deployment): bo
 
 /** Retries until nothing is left of the replica. */
 async function removeReplica(
-  { workloadHost, folder, setState, find }: ReplicaContext,
+  { workloadHost, folder, setState, findOwnContainer }: ReplicaContext,
   socket: WorkloadSocket | null,
   getGraceSeconds: () => number,
 ): Promise<void> {
   for (let failures = 0; ; failures += 1) {
     try {
-      const container = await find();
+      const container = await findOwnContainer();
       if (container !== null) await removeContainer(workloadHost, container.id, getGraceSeconds());
       await socket?.close();
       await rm(folder, { recursive: true, force: true });

@@ -9,9 +9,17 @@ import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { makeFolder } from "../../../folder.ts";
 import type { Replica } from "../tables.ts";
-import { createNamed, outsideCompose, type WorkloadHost } from "./containers.ts";
+import { createNamedContainer, emptyComposeLabels, type WorkloadHost } from "./containers.ts";
 import type { Engine } from "./engine.ts";
-import { guardLabel, guardSocket, nowMs, program, removeGuards, role, unusedMs } from "./guard.ts";
+import {
+  guardIdleMs,
+  guardLabel,
+  guardProgramPath,
+  guardRole,
+  guardSocket,
+  nowMs,
+  removeGuards,
+} from "./guard.ts";
 import type { OwnContainer } from "./machine.ts";
 import { ignoreStatus } from "./networks.ts";
 
@@ -37,28 +45,32 @@ const pollIntervalMs = 100;
 /**
  * The heap fits the engine's longest container list, both as text and parsed, plus the garbage from the previous list.
  */
-export const flags = ["--max-old-space-size=80", "--max-semi-space-size=1"];
+export const guardNodeFlags = ["--max-old-space-size=80", "--max-semi-space-size=1"];
 const libraryFolders = ["/lib", "/lib64", "/usr"];
 
 type GuardOptions = {
   /** The engine's socket. */
   readonly socket: string;
-  /** On this member's disk. */
+  /** A folder on this member's disk. */
   readonly folder: string;
   /** The time of the last heartbeat that the cluster accepted, on the clock of `nowMs`. */
-  readonly heardAtMs: () => number;
+  readonly lastHeartbeatMs: () => number;
 };
 
-export function createGuardClient({ socket, folder, heardAtMs }: GuardOptions): GuardClient {
-  let answeredAtMs = Number.NEGATIVE_INFINITY;
-  const isGuardAlive = () => nowMs() - answeredAtMs < unusedMs / 2;
+export function createGuardClient({
+  socket,
+  folder,
+  lastHeartbeatMs: heardAtMs,
+}: GuardOptions): GuardClient {
+  let respondedAtMs = Number.NEGATIVE_INFINITY;
+  const isGuardAlive = () => nowMs() - respondedAtMs < guardIdleMs / 2;
 
   async function pingGuard(): Promise<boolean> {
     const sentAtMs = nowMs();
     const response = await sendToGuard(join(folder, guardSocket), String(heardAtMs()));
     if (response === null) return false;
-    if (response !== role) throw new Error(`its guard: ${response}`);
-    answeredAtMs = sentAtMs;
+    if (response !== guardRole) throw new Error(`its guard: ${response}`);
+    respondedAtMs = sentAtMs;
     return true;
   }
 
@@ -69,7 +81,7 @@ export function createGuardClient({ socket, folder, heardAtMs }: GuardOptions): 
       await startGuardContainer(workloadHost, {
         socket: resolve(socket),
         folder: resolve(folder),
-        heardAtMs,
+        lastHeartbeatMs: heardAtMs,
       });
       for (const startedMs = nowMs(); !(await pingGuard()); await pause(pollIntervalMs)) {
         if (nowMs() - startedMs > startMsMax)
@@ -79,15 +91,15 @@ export function createGuardClient({ socket, folder, heardAtMs }: GuardOptions): 
     async waitUntilSafeToStart({ stopAfterDisconnectMs }) {
       if (stopAfterDisconnectMs === null) return;
       for (const waitStartMs = nowMs(); !isGuardAlive(); await pause(pollIntervalMs)) {
-        if (nowMs() - waitStartMs > startMsMax) throw new Error("its guard does not start");
+        if (nowMs() - waitStartMs > startMsMax) throw new Error("its guard did not start");
       }
       if (nowMs() - heardAtMs() < stopAfterDisconnectMs) return;
-      throw new Error("nothing is heard of the other members");
+      throw new Error("this member is disconnected from the cluster");
     },
   };
 }
 
-/** @returns the guard's role, or the reason why it cannot work; null if no guard has answered */
+/** @returns the guard's role, or the reason why it cannot work; null if no guard has responded */
 function sendToGuard(path: string, text: string): Promise<string | null> {
   return new Promise((resolve) => {
     const socket = connect(path, () => socket.write(text));
@@ -106,16 +118,16 @@ async function startGuardContainer(
   { engine, machine, label }: WorkloadHost,
   guardOptions: GuardOptions,
 ): Promise<void> {
-  const { socket, folder, heardAtMs } = guardOptions;
-  const { own, toEnginePath } = machine;
-  const { image, user, capabilities, groups } = own ?? (await describeThisProcess(engine));
+  const { socket, folder, lastHeartbeatMs: heardAtMs } = guardOptions;
+  const { ownContainer, toEnginePath } = machine;
+  const { image, user, capabilities, groups } = ownContainer ?? (await describeThisProcess(engine));
   const body = {
     Image: image,
     User: user,
     Entrypoint: [process.execPath],
     WorkingDir: folder,
-    Cmd: [...flags, program, role, socket, label, String(heardAtMs())],
-    Labels: { ...outsideCompose, [guardLabel]: label },
+    Cmd: [...guardNodeFlags, guardProgramPath, guardRole, socket, label, String(heardAtMs())],
+    Labels: { ...emptyComposeLabels, [guardLabel]: label },
     Healthcheck: { Test: ["NONE"] },
     HostConfig: {
       RestartPolicy: { Name: "on-failure" },
@@ -127,7 +139,7 @@ async function startGuardContainer(
       GroupAdd: groups,
       SecurityOpt: ["no-new-privileges:true"],
       Mounts: [
-        ...(own === null ? await listProgramMounts() : []),
+        ...(ownContainer === null ? await listProgramMounts() : []),
         ...[socket, folder].map((path) => ({
           Type: "bind",
           Source: toEnginePath(path),
@@ -138,7 +150,7 @@ async function startGuardContainer(
   };
   // Removes a guard that hangs, or could not be started.
   await removeGuards(engine, label);
-  const id = await createNamed({ engine, label }, "dstack-cluster-guard", body);
+  const id = await createNamedContainer({ engine, label }, "dstack-cluster-guard", body);
   await engine.bytes("POST", `/containers/${id}/start`);
 }
 
@@ -162,7 +174,9 @@ async function describeThisProcess(engine: Engine): Promise<OwnContainer> {
 
 /** Returns read-only mounts of the folders that the guard needs: its code, its packages, and the system's libraries. */
 async function listProgramMounts(): Promise<readonly object[]> {
-  const programPaths = await Promise.all([process.execPath, program].map((path) => realpath(path)));
+  const programPaths = await Promise.all(
+    [process.execPath, guardProgramPath].map((path) => realpath(path)),
+  );
   const folders = new Set([
     ...programPaths.map((path) => `/${path.split("/")[1]}`),
     ...libraryFolders,

@@ -44,11 +44,11 @@ async function requireVolume(host: Host, volume: Volume): Promise<void> {
   const Name = engineVolumeName(host, volume);
   if ((await engine.json("GET", `/volumes/${Name}`).catch(ignoreStatus(404))) === null) {
     if (wasUsed) {
-      const remedy = `\`deployment remove-volume ${deployment} ${id} --force\` goes on without its data`;
+      const remedy = `\`deployment remove-volume ${deployment} ${id} --force\` continues without its data`;
       throw new Error(`its volume ${Name} is missing on this machine: restore it, or ${remedy}`);
     }
-    const [owner = "", node = ""] = label.split("=");
-    const Labels = { [owner]: node, [volumeLabel]: `${deployment}/${id}` };
+    const [labelName = "", nodeId = ""] = label.split("=");
+    const Labels = { [labelName]: nodeId, [volumeLabel]: `${deployment}/${id}` };
     await engine.json("POST", "/volumes/create", { body: { Name, Labels } });
   }
   // A node that ran without its engine for a while may have left a container that the cluster has forgotten.

@@ -29,7 +29,7 @@ const idleWaitMs = 3_600_000;
  * @param health the health check; if null, any running container counts as healthy
  * @returns why the container is unhealthy; null if it exited by itself
  */
-export async function watch(
+export async function watchContainer(
   { workloadHost, signal, setState }: WatchContext,
   health: Health | null,
   container: Container,
@@ -42,7 +42,7 @@ export async function watch(
     createHealthCheck(health, {
       engine: workloadHost.engine,
       container: id,
-      addressOf: findAddress,
+      findAddress,
     });
   const startedMs = performance.now();
   setState("starting", { urls });

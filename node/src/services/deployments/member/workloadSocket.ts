@@ -149,7 +149,7 @@ const refusals: Readonly<Record<number, string>> = {
   404: "expected /, /secrets/NAME or /quote?nonce=HEX",
   405: "expected GET",
   431: `expected a request of at most ${headBytesMax} bytes`,
-  503: "the member cannot answer that now: ask again",
+  503: "the member cannot serve that request now: try again",
 };
 
 function writeResponse(connection: Socket, result: object | number): void {

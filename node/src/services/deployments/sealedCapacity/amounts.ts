@@ -23,17 +23,17 @@ export function amountToPoint(amount: number): Point {
 /** @returns null if the number is not between -`amountMax` and `amountMax` */
 export async function pointToAmount(point: Point): Promise<number | null> {
   stepTables ??= buildStepTables();
-  const { giants, known } = await stepTables;
+  const { giantSteps, distanceByX } = await stepTables;
   const affinePoint = point.toAffine();
   // Always compute all steps. Otherwise the timing would reveal the amount to the host.
-  const { sums, differences } = addAndSubtractAll(affinePoint, giants);
+  const { sums, differences } = addAndSubtractAll(affinePoint, giantSteps);
   const candidates = [
     { x: affinePoint.x, from: 0 },
     ...differences.map((candidate, index) => ({ x: candidate.x, from: (index + 1) * giantStep })),
     ...sums.map((candidate, index) => ({ x: candidate.x, from: -(index + 1) * giantStep })),
   ];
   for (const candidate of candidates) {
-    const distance = known.get(candidate.x);
+    const distance = distanceByX.get(candidate.x);
     if (distance === undefined) continue;
     // A point and its negative have the same x.
     const isAbove = amountToPoint(candidate.from + distance).equals(point);
@@ -44,12 +44,12 @@ export async function pointToAmount(point: Point): Promise<number | null> {
 
 type StepTables = {
   /** 1, 2, 3, … giant steps from 0. */
-  readonly giants: readonly Affine[];
+  readonly giantSteps: readonly Affine[];
   /**
    * Maps a point's x coordinate to its distance from 0. It covers all points up to half a giant step, and the giant
    * steps themselves.
    */
-  readonly known: ReadonlyMap<bigint, number>;
+  readonly distanceByX: ReadonlyMap<bigint, number>;
 };
 
 const babyCount = 2 ** 14;
@@ -58,14 +58,17 @@ const giantStep = 2 * babyCount + 1;
 let stepTables: Promise<StepTables> | undefined;
 
 async function buildStepTables(): Promise<StepTables> {
-  const babies = await computeMultiples(Point.BASE, babyCount);
-  const giants = await computeMultiples(amountToPoint(giantStep), Math.ceil(amountMax / giantStep));
-  const known = new Map(babies.map(({ x }, index) => [x, index + 1]));
-  for (const [index, { x }] of giants.entries()) known.set(x, (index + 1) * giantStep);
+  const babySteps = await computeMultiples(Point.BASE, babyCount);
+  const giantSteps = await computeMultiples(
+    amountToPoint(giantStep),
+    Math.ceil(amountMax / giantStep),
+  );
+  const distanceByX = new Map(babySteps.map(({ x }, index) => [x, index + 1]));
+  for (const [index, { x }] of giantSteps.entries()) distanceByX.set(x, (index + 1) * giantStep);
   // The point at infinity, which represents 0, has no x coordinate. The library returns 0 for it, which is not the x of
   // any other point.
-  known.set(0n, 0);
-  return { giants, known };
+  distanceByX.set(0n, 0);
+  return { giantSteps, distanceByX };
 }
 
 /** Computes 1, 2, 3, … times the point. It yields to the event loop after every few thousand points. */

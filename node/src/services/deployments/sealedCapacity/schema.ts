@@ -3,5 +3,5 @@ import { z } from "../../../framework/service.ts";
 import { sealedAmount } from "../sealedCapacity.ts";
 
 export const sealedCapacity = z.object({ cpu: sealedAmount, memoryMb: sealedAmount });
-/** `hasRoom` is null until it is known. */
+/** `left` is the sealed capacity that remains free. `hasRoom` is null until the check has run. */
 export const verdict = z.object({ left: sealedCapacity, hasRoom: z.boolean().nullable() });

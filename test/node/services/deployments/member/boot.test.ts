@@ -10,14 +10,14 @@ const heardSince = (index: number) => ({ heardSince: index }) as Member;
 
 test("only the boot that the log names creates an at-most-once replica's container", async () => {
   const boot = createBoot();
-  const begins = (overrides: Partial<Replica>) => boot.begins(() => row(overrides), signal);
+  const begins = (overrides: Partial<Replica>) => boot.mayStart(() => row(overrides), signal);
   expect(await begins({ boot: boot.id })).toBe(true);
   expect(await begins({ boot: "a clone" })).toBe(false);
   expect(await begins({ boot: "a clone", atMostOnce: false })).toBe(true);
-  expect(await boot.begins(() => undefined, signal)).toBe(false);
+  expect(await boot.mayStart(() => undefined, signal)).toBe(false);
 
   const rows = [row({ boot: null }), row({ boot: "a clone" })];
-  expect(await boot.begins(() => rows.shift(), signal)).toBe(false);
+  expect(await boot.mayStart(() => rows.shift(), signal)).toBe(false);
 });
 
 test("a replica is reported gone immediately if it ran here, and after the stop timeout if another boot started it", () => {

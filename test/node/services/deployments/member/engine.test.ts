@@ -59,7 +59,7 @@ test.each([
   "an engine that %s is unreachable",
   async (_, handler, message, silenceMsMax) => {
     const engine = createEngineClient(await startFakeEngine(handler));
-    const call = engine.json("GET", "/info", { silenceMsMax });
+    const call = engine.json("GET", "/info", { idleTimeoutMs: silenceMsMax });
     await expect(call).rejects.toMatchObject({
       status: 0,
       message: expect.stringMatching(message),
@@ -128,7 +128,7 @@ test("a network is refused if the engine dropped one of its options", async () =
     if (method === "POST") networks.push({ Name: "dstack-cluster-a-closed", Options: {} });
     response.end(JSON.stringify(method === "POST" ? { Id: "1" } : networks));
   });
-  const { forWorkload } = createNetworks(createEngineClient(socket), "a", "node=a");
+  const { ensureNetwork: forWorkload } = createNetworks(createEngineClient(socket), "a", "node=a");
   // The second time the network is there already.
   for (const _ of [1, 2]) {
     await expect(forWorkload({ egress: false })).rejects.toThrow("enable_icc=false; expected that");
@@ -143,7 +143,7 @@ test("a replica with uses but no egress sends packets from an address that gets 
     if (request.method === "POST") networks.push(JSON.parse(body));
     response.end(JSON.stringify(networks));
   });
-  const { forWorkload } = createNetworks(createEngineClient(socket), "a", "node=a");
+  const { ensureNetwork: forWorkload } = createNetworks(createEngineClient(socket), "a", "node=a");
   expect(await forWorkload({ egress: false, uses: ["api"] })).toBe("dstack-cluster-a-linked");
   expect(await forWorkload({ egress: true, uses: ["api"] })).toBe("dstack-cluster-a-open");
   const source = { "com.docker.network.host_ipv4": "192.0.0.8" };

@@ -7,14 +7,14 @@ import { createServer } from "node:http";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { aloneLabel } from "../../../../../node/src/services/deployments/member/containers.ts";
+import { disconnectLimitLabel } from "../../../../../node/src/services/deployments/member/containers.ts";
 import {
+  guardProgramPath,
+  guardRole,
   guardSocket,
   nowMs,
-  program,
-  role,
 } from "../../../../../node/src/services/deployments/member/guard.ts";
-import { flags } from "../../../../../node/src/services/deployments/member/startGuard.ts";
+import { guardNodeFlags } from "../../../../../node/src/services/deployments/member/startGuard.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
 import { patienceMs } from "../../../../support/patience.ts";
 
@@ -50,7 +50,14 @@ async function startGuard(containers: readonly Container[]) {
   });
   const socket = join(folder, "engine.sock");
   await new Promise<void>((resolve) => server.listen(socket, resolve));
-  const args = [...flags, program, role, socket, label, String(nowMs() - hour)];
+  const args = [
+    ...guardNodeFlags,
+    guardProgramPath,
+    guardRole,
+    socket,
+    label,
+    String(nowMs() - hour),
+  ];
   const guard = spawn(process.execPath, args, { cwd: folder, stdio: "inherit" });
   onTestFinished(() => {
     guard.kill("SIGKILL");
@@ -72,14 +79,16 @@ function createContainer(Id: string, extraLabels: object, commandMiB: number): C
 test("the guard removes a disconnected member's guarded containers, even if others have very long commands", async () => {
   const { removed } = await startGuard([
     createContainer("1-0", {}, 20),
-    createContainer("2-0", { [aloneLabel]: "5000" }, 15),
+    createContainer("2-0", { [disconnectLimitLabel]: "5000" }, 15),
   ]);
   await expect.poll(() => removed, patience).toContain("/containers/2-0");
   expect(removed).not.toContain("/containers/1-0");
 });
 
 test("the guard reports a container list that is too long to read", async () => {
-  const { folder } = await startGuard([createContainer("2-0", { [aloneLabel]: "5000" }, 17)]);
+  const { folder } = await startGuard([
+    createContainer("2-0", { [disconnectLimitLabel]: "5000" }, 17),
+  ]);
   const queryGuard = () =>
     new Promise((resolve) => {
       const asked = connect(join(folder, guardSocket), () => asked.write("0"));

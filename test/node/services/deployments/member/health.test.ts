@@ -56,7 +56,7 @@ test.each([
   [{ ...http("/"), timeoutMs: 200 }, "no answer in 200 ms"],
   [
     { kind: "tcp" as const, ...timing, port: 1 },
-    "port 1: no answer; expected the container to listen at 0.0.0.0:1",
+    "port 1: no response; expected the container to listen at 0.0.0.0:1",
   ],
 ])("a failed check reports the reason: %j", async (health, message) => {
   await expect(runCheck(health, createTarget())).rejects.toThrow(message);
@@ -68,7 +68,7 @@ test("a TCP check fails if the engine's proxy hangs up, and passes if the server
     const address = { host: "127.0.0.1", port: await listenLocally(front) };
     await runCheck(
       { kind: "tcp", port, ...timing },
-      { ...createTarget(), addressOf: () => address },
+      { ...createTarget(), findAddress: () => address },
     );
   };
   await greeted((caller) => caller.end("220 ready"));
@@ -106,7 +106,7 @@ test("a command that hangs is not started again before it has ended", async () =
   const health = { kind: "exec" as const, command: ["pg_isready"], ...timing, timeoutMs: 200 };
   const check = createHealthCheck(health, { ...createTarget(), engine });
   await expect(check(signal)).rejects.toThrow("no answer in 200 ms");
-  await expect(check(signal)).rejects.toThrow("pg_isready has not ended since an earlier check");
+  await expect(check(signal)).rejects.toThrow("pg_isready is still running from an earlier check");
   expect(started).toBe(1);
   isRunning = false;
   await check(signal);

@@ -7,6 +7,6 @@ test("the network of replicas that use others has no IPv6, whose packets would g
   const json = async (method: string, _path: string, { body = {} }: { readonly body?: object }) =>
     method === "GET" ? created : created.push(body);
   const networks = createNetworks({ json } as unknown as Engine, "one", "cluster=one");
-  const Name = await networks.forWorkload({ egress: false, uses: ["api"] });
+  const Name = await networks.ensureNetwork({ egress: false, uses: ["api"] });
   expect(created).toMatchObject([{ Name, EnableIPv6: false }]);
 });

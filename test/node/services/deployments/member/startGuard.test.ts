@@ -4,9 +4,9 @@ import { expect, onTestFinished, test } from "vitest";
 import type { WorkloadHost } from "../../../../../node/src/services/deployments/member/containers.ts";
 import { EngineError } from "../../../../../node/src/services/deployments/member/engine.ts";
 import {
+  guardRole,
   guardSocket,
   nowMs,
-  role,
 } from "../../../../../node/src/services/deployments/member/guard.ts";
 import { createGuardClient } from "../../../../../node/src/services/deployments/member/startGuard.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
@@ -19,7 +19,7 @@ test("the guard's image is created once per machine", async () => {
   };
   for (const _member of ["first", "second"]) {
     const folder = temporaryFolder();
-    const guard = createServer((node) => node.once("data", () => node.end(role)));
+    const guard = createServer((node) => node.once("data", () => node.end(guardRole)));
     onTestFinished(() => void guard.close());
     const engine = {
       json: async (_method: string, path: string) => respond(path),
@@ -30,7 +30,7 @@ test("the guard's image is created once per machine", async () => {
     };
     const machine = { own: null, toEnginePath: (path: string) => path };
     const workloadHost = { engine, machine, label: "a=b" } as unknown as WorkloadHost;
-    await createGuardClient({ socket: "/engine.sock", folder, heardAtMs: nowMs }).update(
+    await createGuardClient({ socket: "/engine.sock", folder, lastHeartbeatMs: nowMs }).update(
       workloadHost,
     );
     expect(guard.listening).toBe(true);
