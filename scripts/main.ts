@@ -6,7 +6,7 @@ import { compileCacheDir } from "./lib/compileCache.ts";
 endWithLauncher();
 // Node.js 20 has no such cache.
 module.enableCompileCache?.(compileCacheDir);
-const [{ run }, { flushed }] = await Promise.all([
+const [{ run }, { flushed: flushOutput }] = await Promise.all([
   import("./program.ts"),
   import("./lib/terminal.ts"),
 ]);

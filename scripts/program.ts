@@ -14,13 +14,13 @@ async function carryOut([name, ...args]: readonly string[]): Promise<Result> {
   const [about, ...more] = args;
   if (name === "help" && about !== undefined) return carryOut([about, "--help", ...more]);
   if (name === undefined || ["-h", "--help", "help"].includes(name)) {
-    const exitCode = name === undefined ? exitCodes.misused : exitCodes.done;
+    const exitCode = name === undefined ? exitCodes.usageError : exitCodes.success;
     return { exitCode, document: { help: overview() }, text: overview() };
   }
   if (["-V", "--version", "version"].includes(name)) {
     const manifest = readFileSync(new URL("../package.json", import.meta.url), "utf8");
     const { version } = JSON.parse(manifest) as { readonly version: string };
-    return { exitCode: exitCodes.done, document: { version }, text: version };
+    return { exitCode: exitCodes.success, document: { version }, text: version };
   }
   const row = commands.get(name);
   if (row === undefined) throw new UsageError(unknownCommand(name));
@@ -51,7 +51,9 @@ function overview(): string {
     ...Object.entries(commandGroups).flatMap(([title, group]) => [
       "",
       `${title}:`,
-      ...Object.entries(group).map(([name, { about }]) => `  ${name.padEnd(width)}  ${about}`),
+      ...Object.entries(group).map(
+        ([name, { summary: about }]) => `  ${name.padEnd(width)}  ${about}`,
+      ),
     ]),
     "",
     "`dstack-cluster COMMAND --help` has its options, and examples. With --json each prints exactly one",

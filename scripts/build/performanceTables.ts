@@ -195,7 +195,8 @@ const otherCalls: Readonly<Record<string, string>> = {
   "propose one action": "governance: propose one action",
   "vote on a proposal": "governance: vote, in the most expensive case",
   "claim a reward for a stake": "governance: claim a reward",
-  "unstake, with what has cooled down": "governance: unstake, and withdraw what has cooled down",
+  "unstake, with what has cooled down":
+    "governance: unstake, and withdraw tokens after the cool-down",
 };
 
 function otherGasTable(): Table {

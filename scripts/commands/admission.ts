@@ -65,7 +65,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   await writeFile(keyFile, key, { mode: 0o600 });
   await writeFile(certificateFile, certificate);
   const document = { user, certificate: certificateFile, key: keyFile };
-  return { exitCode: exitCodes.done, document, text: `${user}\n${certificateFile}\n${keyFile}` };
+  return { exitCode: exitCodes.success, document, text: `${user}\n${certificateFile}\n${keyFile}` };
 }
 
 /** Suggests a value for `--agent`. Outside a CVM, only the local cluster has a guest agent. */

@@ -21,7 +21,7 @@ export async function main(args: readonly string[], commands: Commands): Promise
     return [name, listWords((await options()).command())] as const;
   });
   const script = renderScript(await Promise.all(rows), shell === "zsh");
-  return { exitCode: exitCodes.done, document: { shell, script }, text: script };
+  return { exitCode: exitCodes.success, document: { shell, script }, text: script };
 }
 
 /** The command's subcommands, choices for arguments, and options. */

@@ -57,7 +57,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   requireMessageFromNode(message, url, contract);
   const signature = await signer.sign(message);
   const { token } = tokenSchema.parse(await postPinned(url, { message, signature }, { pin }));
-  return { exitCode: exitCodes.done, document: { token, user: signer.address }, text: token };
+  return { exitCode: exitCodes.success, document: { token, user: signer.address }, text: token };
 }
 
 /**

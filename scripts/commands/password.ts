@@ -27,5 +27,5 @@ export async function main(args: readonly string[]): Promise<Result> {
     );
   }
   const hash = await hashPassword(password);
-  return { exitCode: exitCodes.done, document: { hash }, text: hash };
+  return { exitCode: exitCodes.success, document: { hash }, text: hash };
 }

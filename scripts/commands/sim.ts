@@ -25,7 +25,7 @@ import { runSeeds } from "../../test/simulation/workers/runSeeds.ts";
 import { describeTotals } from "../../test/simulation/workers/totals.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
-import { readGivenText } from "../lib/givenFile.ts";
+import { readArgumentFile } from "../lib/givenFile.ts";
 import { printLine } from "../lib/terminal.ts";
 
 type Options = {
@@ -85,7 +85,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 function exitCodeFor(isBroken: boolean): number {
-  return isBroken ? exitCodes.notDone : exitCodes.done;
+  return isBroken ? exitCodes.failure : exitCodes.success;
 }
 
 async function tabulateRules(): Promise<Result> {
@@ -190,7 +190,7 @@ async function exhaust(startSchedule: string | true, { seconds }: Options): Prom
 }
 
 function playSchedule(text: string): Result {
-  const schedule: Schedule = readSchedule(existsSync(text) ? readGivenText(text) : text);
+  const schedule: Schedule = readSchedule(existsSync(text) ? readArgumentFile(text) : text);
   const lines = replaySchedule(schedule);
   const isBroken = lines.at(-1)?.startsWith("=>") === true;
   return { exitCode: exitCodeFor(isBroken), document: { isBroken, lines }, text: lines.join("\n") };

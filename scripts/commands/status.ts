@@ -32,7 +32,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, printError);
   const observation = await cluster.observe();
   const allServe = observation.nodes.every(({ trouble }) => trouble === null);
-  const exitCode = allServe ? exitCodes.done : exitCodes.notDone;
+  const exitCode = allServe ? exitCodes.success : exitCodes.failure;
   // A cluster that is starting has no contracts yet.
   const contracts = await cluster.contracts().catch(() => ({}));
   const problemLines = formatLongProblems(observation);

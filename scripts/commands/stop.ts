@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { dataDirOption } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { stopRecorded } from "../local/stopRecorded.ts";
-import { endWorkloads } from "../local/workloads.ts";
+import { removeWorkloads } from "../local/workloads.ts";
 import { findComposeProjects } from "../target/find.ts";
 import { createLayout } from "../target/layout.ts";
 
@@ -24,7 +24,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { dataDir } = layout;
   const projects = await findComposeProjects(parsed);
   const ended = (await stopRecorded(layout)).map(({ name, pid }) => ({ name, pid }));
-  const containers = await endWorkloads(layout);
+  const containers = await removeWorkloads(layout);
   const wasRunning = ended.length > 0;
   const stoppedNames = [...ended.map(({ name, pid }) => `${name} (pid ${pid})`), ...containers];
   const outcome =
@@ -36,7 +36,7 @@ export async function main(args: readonly string[]): Promise<Result> {
       `Compose project ${project} is still running. To stop it: docker compose -p ${project} down`,
   );
   return {
-    exitCode: exitCodes.done,
+    exitCode: exitCodes.success,
     document: { dataDir, wasRunning, ended, containers },
     text: [outcome, ...composeNotes].join("\n"),
   };

@@ -11,7 +11,7 @@ import { workloadsBytecode } from "../contracts/workloads.bytecode.ts";
 import { withSigner } from "../lib/arguments.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { describeError } from "../lib/failure.ts";
-import { viemAt } from "../lib/viem.ts";
+import { createViemActions } from "../lib/viem.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
 import type { Step } from "../operations/deploy/planTypes.ts";
@@ -84,7 +84,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const isRpcGiven = parsed.getOptionValueSource("rpc") === "cli";
   const { contract, rpc, isLocal } = await resolveContract(options, isRpcGiven);
   const user = parsed.processedArgs[0] as string;
-  const price = 2n * (await viemAt(rpc).getGasPrice());
+  const price = 2n * (await createViemActions(rpc).getGasPrice());
   const owner = await readOwner(rpc, contract);
   // If governance owns the local cluster, the owner is not an unlocked account.
   const usesUnlockedOwner = isLocal && !hasSignerOption(options) && (await isUnlocked(rpc, owner));
@@ -184,7 +184,7 @@ const createContractStep: Step = {
 
 async function readOwner(rpc: Endpoint, contract: Address): Promise<Address> {
   const read = { address: contract, abi: membershipAbi, functionName: "owner" } as const;
-  return (await viemAt(rpc).readContract(read)).toLowerCase() as Address;
+  return (await createViemActions(rpc).readContract(read)).toLowerCase() as Address;
 }
 
 function parseWorkload(text: string): string {

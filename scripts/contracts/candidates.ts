@@ -56,7 +56,7 @@ export async function openCandidateEnclave(candidate: {
   readonly walletSecret?: string | null;
 }): Promise<Enclave> {
   const signal = AbortSignal.timeout(candidate.timeoutMs);
-  let waitedFor = "its answer";
+  let waitedFor = "its response";
   const onWaiting = (reason: string) => {
     waitedFor = reason;
   };

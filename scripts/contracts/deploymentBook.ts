@@ -18,8 +18,8 @@ export function developmentBookCreation(membership: string): Creation {
 
 /** Finds the deployment book that was created when this development chain was set up. */
 export async function findDevelopmentBook(rpc: Endpoint, membership: string): Promise<Creation> {
-  const createdBy = (build: Build) => deploymentBookCreation(membership, developer, build);
-  return createdBy(await findDeployedBuild(rpc, createdBy));
+  const getCreation = (build: Build) => deploymentBookCreation(membership, developer, build);
+  return getCreation(await findDeployedBuild(rpc, getCreation));
 }
 
 /** There is one book for each pair of cluster and initial owner, regardless of who sends the transaction. */

@@ -38,7 +38,7 @@ export function governanceCreations(
     args: ["dstack cluster", "CLUSTER", guardian, Value.fromEther(String(votes.supply))],
   });
   const tokenCreation = encodeCreation(token, salt);
-  const terms = {
+  const governorSettings = {
     votingDelay,
     votingPeriod,
     proposalThreshold: Value.fromEther(String(votes.proposalThreshold)),
@@ -51,7 +51,7 @@ export function governanceCreations(
   }));
   const governance = AbiConstructor.encode(AbiConstructor.fromAbi(clusterGovernanceAbi), {
     bytecode: bytecode.clusterGovernance,
-    args: [tokenCreation.address, BigInt(delay), terms, limits],
+    args: [tokenCreation.address, BigInt(delay), governorSettings, limits],
   });
   return [
     { kind: "token", ...tokenCreation },
@@ -67,9 +67,9 @@ export async function findGovernance(
   membership: string,
   founder: string,
 ): Promise<readonly [GovernanceContract, GovernanceContract]> {
-  const createdBy = (build: Build) =>
+  const getCreations = (build: Build) =>
     governanceCreations(membership, founder, build.votes.pace, build);
-  return createdBy(await findDeployedBuild(rpc, (build) => createdBy(build)[1]));
+  return getCreations(await findDeployedBuild(rpc, (build) => getCreations(build)[1]));
 }
 
 /** Finds the governance contracts that were created when this development chain was set up. */

@@ -44,7 +44,10 @@ export async function findMissingJobContracts(
 }
 
 export async function findJobContracts(rpc: Endpoint, membership: string) {
-  const build = await findDeployedBuild(rpc, (each) => jobContractCreations(membership, each)[1]);
+  const build = await findDeployedBuild(
+    rpc,
+    (candidate) => jobContractCreations(membership, candidate)[1],
+  );
   return jobContractCreations(membership, build);
 }
 

@@ -39,6 +39,6 @@ export async function deployDevelopmentKms(
     };
     await outbox.send(`allow the OS image ${image}`, call);
   }
-  await outbox.settled(miningTimeoutMs);
+  await outbox.waitUntilMined(miningTimeoutMs);
   return address.toLowerCase() as `0x${string}`;
 }

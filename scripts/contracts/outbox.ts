@@ -33,7 +33,7 @@ export type Outbox = {
    * Waits until all sent transactions are mined.
    * @throws Error naming the first call that failed or was not mined within `timeoutMs`
    */
-  settled(timeoutMs: number): Promise<void>;
+  waitUntilMined(timeoutMs: number): Promise<void>;
 };
 
 type SentTransaction = { readonly purpose: string; readonly hash: string };
@@ -71,7 +71,7 @@ export async function openOutbox(rpc: Endpoint, account?: string): Promise<Outbo
       sent.push({ purpose, hash: parseResult(hashSchema, response, "eth_sendTransaction") });
       return usedNonce;
     },
-    async settled(timeoutMs) {
+    async waitUntilMined(timeoutMs) {
       const deadlineMs = performance.now() + timeoutMs;
       for (const sentTransaction of sent) await requireSuccess(rpc, sentTransaction, deadlineMs);
     },
@@ -112,7 +112,7 @@ async function requireSuccess(
     if (receipt !== null && BigInt(receipt.status) === 1n) return;
     if (receipt !== null) throw new Error(`cannot ${purpose}: transaction ${hash} was reverted`);
     if (performance.now() > deadlineMs) {
-      throw new Error(`cannot ${purpose}: transaction ${hash} is not mined in time`);
+      throw new Error(`cannot ${purpose}: transaction ${hash} was not mined in time`);
     }
     await delay(pollMs);
   }

@@ -23,7 +23,7 @@ const ownerFunctions = [...membershipAbi, ...legacyMembershipAbi, ...workloadsAb
 export function formatProposeCommand(calls: readonly OwnerCall[], options: string): string {
   const callOptions = calls.map(({ to, data }) => {
     const callArguments = formatCallArguments(data);
-    assert(callArguments !== null, `${to} has a function that begins with ${data.slice(0, 10)}`);
+    assert(callArguments !== null, `${to} has a function with the selector ${data.slice(0, 10)}`);
     return ` --call ${to} ${callArguments}`;
   });
   return `npx dstack-cluster governance propose${callOptions.join("")}${options}`;

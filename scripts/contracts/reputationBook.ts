@@ -6,7 +6,7 @@ import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { type Build, findDeployedBuild } from "./builds/build.ts";
 import { type Creation, encodeCreation } from "./factory.ts";
 
-export type ReputationBookTerms = {
+export type ReputationBookArguments = {
   readonly chainId: number;
   /** The account that may name another writer. */
   readonly owner: string;
@@ -20,10 +20,10 @@ export type ReputationBookTerms = {
  */
 export async function findReputationBook(
   rpc: Endpoint,
-  terms: ReputationBookTerms,
+  args: ReputationBookArguments,
 ): Promise<Creation> {
-  const createdBy = (build: Build) => reputationBookCreation(terms, build);
-  return createdBy(await findDeployedBuild(rpc, createdBy));
+  const getCreation = (build: Build) => reputationBookCreation(args, build);
+  return getCreation(await findDeployedBuild(rpc, getCreation));
 }
 
 /**
@@ -31,7 +31,7 @@ export async function findReputationBook(
  * address.
  */
 export function reputationBookCreation(
-  { chainId, owner, writer }: ReputationBookTerms,
+  { chainId, owner, writer }: ReputationBookArguments,
   build: Build,
 ): Creation {
   const bytecode = AbiConstructor.encode(AbiConstructor.fromAbi(reputationBookAbi), {

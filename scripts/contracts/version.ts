@@ -1,7 +1,7 @@
 /** Reads the version of a job, governance or other contract. For the membership contract, use `contractVersion`. */
 import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { nullIfLacking, viemAt } from "../lib/viem.ts";
+import { createViemActions, nullIfLacking } from "../lib/viem.ts";
 
 /** The `VERSION` of the contracts in this checkout. */
 export const newestVersion = 2;
@@ -14,7 +14,7 @@ export const newestVersion = 2;
 export async function readVersion(rpc: Endpoint, address: string, name: string): Promise<number> {
   // All contracts declare `VERSION` in the same way, so the job book's ABI works for each of them.
   const contract = { address: address as `0x${string}`, abi: jobBookAbi };
-  const read = viemAt(rpc).readContract({ ...contract, functionName: "VERSION" });
+  const read = createViemActions(rpc).readContract({ ...contract, functionName: "VERSION" });
   const version = Number((await read.catch(nullIfLacking)) ?? 1);
   if (version <= newestVersion) return version;
   throw new Error(

@@ -36,7 +36,7 @@ export async function observeNode(
 ): Promise<ObservedNode> {
   if (node.process !== "runs") return { ...node, status: null, trouble: node.process };
   const { url } = node;
-  const [status, { trouble }] = await Promise.all([
+  const [status, { problem: trouble }] = await Promise.all([
     fetchStatus(url).then((firstResult) => firstResult ?? fetchStatus(url, secondTimeoutMs)),
     checkHealth(url).then((firstResult) =>
       firstResult.responded ? firstResult : checkHealth(url, secondTimeoutMs),

@@ -68,7 +68,7 @@ export function wei(text: string): bigint {
  */
 export function withSigner(
   command: Command,
-  unlockedHelp = "let a development chain sign for this account",
+  unlockedHelp = "use this unlocked account of a development chain",
 ): Command {
   return command
     .option("--account <name>", "sign with this Foundry keystore")
@@ -100,6 +100,6 @@ export function variable(text: string, previous: Variables): Variables {
   const [, name = "", value = process.env[name]] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
   if (name !== "" && value !== undefined) return { ...previous, [name]: value };
   throw new InvalidArgumentError(
-    "Expected NAME=VALUE, or the name of a variable that is set here.",
+    "Expected NAME=VALUE, or the name of a variable that is set in the environment.",
   );
 }

@@ -17,9 +17,9 @@ export type ExitStatus = { readonly code: number | null; readonly signal: NodeJS
 export type Child = {
   readonly identity: ProcessIdentity;
   /** Resolves once the process has exited; never rejects. */
-  readonly ended: Promise<ExitStatus>;
+  readonly exited: Promise<ExitStatus>;
   /** How the process ended; `null` while it runs. */
-  ending(): ExitStatus | null;
+  exitStatus(): ExitStatus | null;
   signal(signal: NodeJS.Signals): void;
 };
 
@@ -42,7 +42,7 @@ export async function run(command: Command): Promise<Child> {
 
 function waitForSpawn(child: ChildProcess, command: Command): Promise<Child> {
   let exitStatus: ExitStatus | null = null;
-  const ended = new Promise<ExitStatus>((resolve) => {
+  const exited = new Promise<ExitStatus>((resolve) => {
     child.once("exit", (code, signal) => {
       exitStatus = { code, signal };
       resolve(exitStatus);
@@ -56,8 +56,8 @@ function waitForSpawn(child: ChildProcess, command: Command): Promise<Child> {
       const pid = child.pid ?? 0;
       resolve({
         identity: identifyProcess(pid) ?? { pid, bornAt: "ended at once" },
-        ended,
-        ending: () => exitStatus,
+        exited,
+        exitStatus: () => exitStatus,
         signal: (signal) => {
           // The child handle knows whether the process has exited, and the pid cannot be reused until then.
           if (exitStatus === null) child.kill(signal);
@@ -68,5 +68,5 @@ function waitForSpawn(child: ChildProcess, command: Command): Promise<Child> {
 }
 
 export function describeExit({ code, signal }: ExitStatus): string {
-  return signal === null ? `ended with exit code ${code}` : `was ended by ${signal}`;
+  return signal === null ? `exited with code ${code}` : `was killed by ${signal}`;
 }

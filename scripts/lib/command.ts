@@ -7,11 +7,11 @@ import { describeError } from "./failure.ts";
 import { printError, printJson, printLine, reserveStdout } from "./terminal.ts";
 
 export const exitCodes = {
-  done: 0,
+  success: 0,
   /** The command was refused or failed, or a check did not pass. */
-  notDone: 1,
+  failure: 1,
   /** Nothing was done, because an option is invalid or names something that cannot be used. */
-  misused: 2,
+  usageError: 2,
 } as const;
 
 /** An argument is invalid, or names something that cannot be used. */
@@ -32,12 +32,12 @@ export type Result = {
   /** The output without `--json`; absent if everything was already printed. */
   readonly text?: string;
   /** Work that continues after the output, such as a cluster in the foreground. */
-  readonly rest?: Promise<unknown>;
+  readonly ongoingWork?: Promise<unknown>;
 };
 
 /** An entry in the command table. The command's modules are loaded only when they are needed. */
 export type CommandEntry = {
-  readonly about: string;
+  readonly summary: string;
   /** Set if the command runs nodes or jobs, which may need a newer Node.js than the caller's. */
   readonly runsNodes?: true;
   /**
@@ -49,7 +49,7 @@ export type CommandEntry = {
   readonly options: () => Promise<{ readonly command: () => Command }>;
   /** A module that runs the command; `args` are the arguments after the command's name. */
   readonly program: () => Promise<{
-    readonly main: (args: readonly string[], all: Commands) => Promise<Result>;
+    readonly main: (args: readonly string[], commands: Commands) => Promise<Result>;
   }>;
 };
 
@@ -73,9 +73,9 @@ export function newCommand({
   description,
   examples,
   notes,
-  exitMeanings: ends,
+  exitMeanings,
 }: CommandHelp): Command {
-  const [done, notDone] = ends ?? ["done", "refused or failed"];
+  const [done, notDone] = exitMeanings ?? ["done", "refused or failed"];
   const helpFooter = [
     ...(notes === undefined ? [] : [notes.trim(), ""]),
     "Examples:",
@@ -134,16 +134,16 @@ export async function runAndReport(
 ): Promise<number> {
   const isJson = args.includes(jsonFlag);
   reserveStdout(isJson);
-  const { exitCode, document, text, rest } = await catchToResult(work);
+  const { exitCode, document, text, ongoingWork } = await catchToResult(work);
   if (isJson) printJson(document);
   else if (text !== undefined) printLine(text);
   if ("error" in document) printError(`error: ${document.error}`);
   try {
-    await rest;
+    await ongoingWork;
     return exitCode;
   } catch (error) {
     printError(`error: ${describeError(error)}`);
-    return exitCodes.notDone;
+    return exitCodes.failure;
   }
 }
 
@@ -154,9 +154,9 @@ export async function catchToResult(work: () => Promise<Result>): Promise<Result
   } catch (error) {
     const reason = describeError(error);
     if (error instanceof HelpWanted) {
-      return { exitCode: exitCodes.done, document: { help: reason }, text: reason };
+      return { exitCode: exitCodes.success, document: { help: reason }, text: reason };
     }
-    const exitCode = error instanceof UsageError ? exitCodes.misused : exitCodes.notDone;
+    const exitCode = error instanceof UsageError ? exitCodes.usageError : exitCodes.failure;
     return { exitCode, document: { error: reason } };
   }
 }

@@ -11,13 +11,13 @@ export class ChangeError extends Error {
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = "", path, syscall, message } = error as NodeJS.ErrnoException;
-  const { [code]: words } = systemErrors;
-  if (words === undefined) return message.replace(nodeAdvicePattern, "");
+  const { [code]: explanation } = systemErrors;
+  if (explanation === undefined) return message.replace(nodeAdvicePattern, "");
   if (syscall === "mkdir" && code === "ENOENT") {
-    return `${path}: the system lets nobody make a folder there; expected one on a disk`;
+    return `${path}: folders cannot be created there; expected a path on a disk`;
   }
-  if (syscall === "kill") return `a process is not this user's: ${words}`;
-  return path === undefined ? message : `${path}: ${words}`;
+  if (syscall === "kill") return `a process belongs to another user: ${explanation}`;
+  return path === undefined ? message : `${path}: ${explanation}`;
 }
 
 /** Matches Node.js's advice about its own command-line options, which users of this program cannot set. */
@@ -25,9 +25,9 @@ const nodeAdvicePattern = /; if the root CA is installed locally, .*$/;
 
 /** The meaning of system error codes, for users who do not know them. */
 const systemErrors: Readonly<Record<string, string>> = {
-  EACCES: "it may not be opened; expected one that this user may read and write",
-  EPERM: "this is not permitted; expected to be run by the same user as before",
-  EEXIST: "it exists already; expected a name that is not taken",
+  EACCES: "permission denied; expected a path that this user can read and write",
+  EPERM: "operation not permitted; run the command as the same user as before",
+  EEXIST: "it already exists; expected an unused name",
   EISDIR: "it is a folder; expected a file",
   ENOENT: "there is no such file or folder",
   ENOSPC: "the disk is full",

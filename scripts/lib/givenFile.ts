@@ -7,7 +7,7 @@ import { describeError } from "./failure.ts";
  * @param option the option's name, with which an error message begins
  * @throws UsageError with the file's name
  */
-export function readGivenText(file: string, option?: string): string {
+export function readArgumentFile(file: string, option?: string): string {
   try {
     return readText(file);
   } catch (error) {

@@ -24,6 +24,6 @@ export async function loadOrCreateKey(file: string): Promise<string> {
   }
   const key = `0x${randomBytes(32).toString("hex")}`;
   await writeFile(file, `${key}\n`, { mode: 0o600, flag: "wx" });
-  printLine(`a new key is in ${file}: anyone who has it controls its address`);
+  printLine(`wrote a new key to ${file}: anyone who has it controls its address`);
   return key;
 }

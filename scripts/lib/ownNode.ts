@@ -7,7 +7,7 @@ import { npmProgram } from "./npmProgram.ts";
 /** Cluster nodes need the HTTP server's `shouldUpgradeCallback` option, and SQLite. */
 const versionMin = [24, 9] as const;
 
-export function isRecent(version = process.versions.node): boolean {
+export function isSupportedNodeVersion(version = process.versions.node): boolean {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   return major > versionMin[0] || (major === versionMin[0] && minor >= versionMin[1]);
 }

@@ -10,12 +10,12 @@ import {
 } from "../../node/src/chain/endpoints/rpc.ts";
 import { ChainError, unreachable } from "../../node/src/chain/errors.ts";
 
-const retryDelayMs = { first: 200, most: 2_000 } as const;
+const retryDelayMs = { initial: 200, max: 2_000 } as const;
 /** Limits the retries of a call that is always refused while other calls succeed. */
 const triesMax = 60;
 
 /** @param timeoutMs the timeout for each response, and also how long to retry while the endpoint refuses every call */
-export function patientEndpoint(url: string, timeoutMs: number): Endpoint {
+export function createRetryingEndpoint(url: string, timeoutMs: number): Endpoint {
   return withRateLimitRetries(createRpcEndpoint(url, 0, timeoutMs), timeoutMs);
 }
 
@@ -36,7 +36,7 @@ export function withRateLimitRetries(rpc: Endpoint, retryWindowMs: number): Endp
           throw rateLimitError(rpc, method, error);
       }
       // Add jitter, so that calls that were refused together are not retried together.
-      const waitMs = Math.min(retryDelayMs.first * tries, retryDelayMs.most);
+      const waitMs = Math.min(retryDelayMs.initial * tries, retryDelayMs.max);
       await pause(waitMs * (0.5 + Math.random()));
     }
   };
@@ -46,7 +46,10 @@ export function withRateLimitRetries(rpc: Endpoint, retryWindowMs: number): Endp
 function rateLimitError({ name }: Endpoint, method: string, cause: unknown): ChainError {
   const reason = cause instanceof ChainError ? "status 429" : (cause as Error).message;
   const remedy = "try again later, or with an endpoint that allows more calls";
-  return unreachable(`${name}, ${method}: it stays over its rate limit (${reason}); ${remedy}`, {
-    cause,
-  });
+  return unreachable(
+    `${name}, ${method}: still rate-limited after retries (${reason}); ${remedy}`,
+    {
+      cause,
+    },
+  );
 }

@@ -16,7 +16,7 @@ export type Random = {
   fork(stream: number): Random;
 };
 
-export function randomOf(seed: number): Random {
+export function createRandom(seed: number): Random {
   const next = sfc32(seed);
   for (let round = 0; round < 12; round += 1) next();
   const float = () => next() / 2 ** 32;
@@ -30,7 +30,8 @@ export function randomOf(seed: number): Random {
       if (picked === undefined) throw new Error("expected something to pick from");
       return picked;
     },
-    fork: (stream) => randomOf((Math.imul(seed, 0x9e3779b1) ^ Math.imul(stream, 0x85ebca6b)) >>> 0),
+    fork: (stream) =>
+      createRandom((Math.imul(seed, 0x9e3779b1) ^ Math.imul(stream, 0x85ebca6b)) >>> 0),
   };
 }
 

@@ -62,7 +62,7 @@ export async function sendOnce(
       throw error;
     }
     const transactionLabel = isSigned ? Hash.keccak256(transaction) : `of ${transaction.from}`;
-    const warning = `the transaction ${transactionLabel} may be mined all the same: look for it before you run this again`;
+    const warning = `the transaction ${transactionLabel} may still be mined: check for it before you run this again`;
     const reason = describeError(error).replace("the chain cannot be reached: ", "");
     throw unreachable(`${reason}; ${warning}`, { cause: error });
   }

@@ -35,5 +35,5 @@ function hasStopped(statFile: string): boolean {
  */
 export async function waitUntilStopped(pid: number): Promise<void> {
   if (await pollUntil(() => isStopped(pid) !== false, stopTimeoutMs)) return;
-  throw new Error(`process ${pid} still runs, ${stopTimeoutMs} ms after SIGSTOP`);
+  throw new Error(`process ${pid} is still running ${stopTimeoutMs} ms after SIGSTOP`);
 }

@@ -30,7 +30,7 @@ export type Supervisor = {
   /** Ends services within `graceMs`: SIGTERM first, SIGKILL at the end of that time. */
   stop(names: readonly string[], graceMs: number): Promise<void>;
   /** Resolves once the service's process has exited, for whatever reason. */
-  ended(name: string): Promise<void>;
+  waitForExit(name: string): Promise<void>;
   isRunning(name: string): boolean;
   /** @throws StartError with the last lines of its log if the service has ended */
   requireRunning(name: string): void;
@@ -39,11 +39,11 @@ export type Supervisor = {
 
 export type SupervisorEvents = {
   /** Called when a process was started or has ended: `processes()` has changed. */
-  readonly changed: () => void;
+  readonly onProcessesChanged: () => void;
   readonly report: (line: string) => void;
 };
 
-type Entry = { readonly service: Service; readonly child: Child; expected: boolean };
+type Entry = { readonly service: Service; readonly child: Child; isExitExpected: boolean };
 
 const restartsMax = 5;
 const restartWindowMs = 60_000;
@@ -55,18 +55,19 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
   let closed = false;
 
   async function start(service: Service): Promise<void> {
-    if (closed) throw new StartError(`${service.name} is not started: the cluster is stopping`);
-    if (findRunning(service.name) !== null) throw new StartError(`${service.name} runs already`);
-    const entry: Entry = { service, child: await run(service.command), expected: closed };
+    if (closed) throw new StartError(`${service.name} was not started: the cluster is stopping`);
+    if (findRunning(service.name) !== null)
+      throw new StartError(`${service.name} is already running`);
+    const entry: Entry = { service, child: await run(service.command), isExitExpected: closed };
     if (closed) entry.child.signal("SIGKILL");
     entries.set(service.name, entry);
-    events.changed();
-    void entry.child.ended.then((exitStatus) => onExit(entry, exitStatus));
+    events.onProcessesChanged();
+    void entry.child.exited.then((exitStatus) => onExit(entry, exitStatus));
   }
 
   async function onExit(entry: Entry, exitStatus: ExitStatus): Promise<void> {
-    events.changed();
-    if (entry.expected) return;
+    events.onProcessesChanged();
+    if (entry.isExitExpected) return;
     const { name, restartCode } = entry.service;
     if (exitStatus.code !== null && exitStatus.code === restartCode && mayRestart(name)) {
       events.report(`${name} was replaced by a newer boot of its member; starting it again`);
@@ -79,13 +80,13 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
 
   function findRunning(name: string): Entry | null {
     const entry = entries.get(name);
-    return entry === undefined || entry.child.ending() !== null ? null : entry;
+    return entry === undefined || entry.child.exitStatus() !== null ? null : entry;
   }
 
   async function stop(names: readonly string[], graceMs: number): Promise<void> {
     const runningEntries = names.map(findRunning).filter((entry) => entry !== null);
     for (const entry of runningEntries) {
-      entry.expected = true;
+      entry.isExitExpected = true;
       entry.child.signal("SIGTERM");
       entry.child.signal("SIGCONT");
     }
@@ -100,24 +101,24 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
     },
     expectExit(name) {
       const entry = findRunning(name);
-      if (entry !== null) entry.expected = true;
+      if (entry !== null) entry.isExitExpected = true;
     },
     close() {
       closed = true;
     },
     signal(name, signal) {
       const entry = findRunning(name);
-      if (entry === null) throw new StartError(`${name} does not run`);
-      if (signal === "SIGKILL" || signal === "SIGTERM") entry.expected = true;
+      if (entry === null) throw new StartError(`${name} is not running`);
+      if (signal === "SIGKILL" || signal === "SIGTERM") entry.isExitExpected = true;
       entry.child.signal(signal);
     },
-    async ended(name) {
-      await entries.get(name)?.child.ended;
+    async waitForExit(name) {
+      await entries.get(name)?.child.exited;
     },
     isRunning: (name) => findRunning(name) !== null,
     requireRunning(name) {
       const { child, service } = entries.get(name) ?? {};
-      const exitStatus = child?.ending();
+      const exitStatus = child?.exitStatus();
       if (service && exitStatus)
         throw new StartError(describeUnexpectedExit(service, exitStatus, reportsExits));
     },
@@ -126,7 +127,7 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
 }
 
 function isLive({ child }: Entry): boolean {
-  return child.ending() === null;
+  return child.exitStatus() === null;
 }
 
 function toRecord({ service, child }: Entry): RecordedProcess {
@@ -148,7 +149,7 @@ function createRestartLimiter(): (name: string) => boolean {
 }
 
 async function killAfterGrace(runningEntries: readonly Entry[], graceMs: number): Promise<void> {
-  const allEnded = Promise.all(runningEntries.map(({ child }) => child.ended));
+  const allEnded = Promise.all(runningEntries.map(({ child }) => child.exited));
   const abort = new AbortController();
   const graceOver = delay(graceMs, undefined, { signal: abort.signal }).catch(() => undefined);
   await Promise.race([allEnded, graceOver]);
@@ -158,17 +159,19 @@ async function killAfterGrace(runningEntries: readonly Entry[], graceMs: number)
 }
 
 /**
- * @param othersRun whether the other services keep running. If false, the cluster's start fails, and the service cannot
+ * @param areOthersRunning whether the other services keep running. If false, the cluster's start fails, and the service cannot
  * be restarted by itself.
  */
 function describeUnexpectedExit(
-  { name, command, restartCommand: revival }: Service,
+  { name, command, restartCommand }: Service,
   exitStatus: ExitStatus,
-  othersRun: boolean,
+  areOthersRunning: boolean,
 ): string {
   const { logFile } = command;
-  const restartAdvice = othersRun ? `${revival} starts it again` : "fix that, and start again";
-  const remedy = revival === undefined ? "" : `; ${restartAdvice}`;
+  const restartAdvice = areOthersRunning
+    ? `${restartCommand} starts it again`
+    : "fix that, and start again";
+  const remedy = restartCommand === undefined ? "" : `; ${restartAdvice}`;
   const summary = `${name} ${describeExit(exitStatus)}${remedy}`;
   // The log of a process that was killed from outside does not say why.
   const lines = exitStatus.signal === null ? lastLines(logFile) : [];

@@ -10,9 +10,9 @@ for (const stream of [process.stdout, process.stderr]) stream.on("error", () => 
 
 let isStdoutReserved = false;
 
-/** @param forPrograms whether standard output is reserved for the one JSON document that `printJson` prints */
-export function reserveStdout(forPrograms: boolean): void {
-  isStdoutReserved = forPrograms;
+/** @param isForJson whether standard output is reserved for the one JSON document that `printJson` prints */
+export function reserveStdout(isForJson: boolean): void {
+  isStdoutReserved = isForJson;
 }
 
 /** The stream on which people read a command's output. */
@@ -43,7 +43,7 @@ export function printError(text: string): void {
 }
 
 /** Resolves once all output is written, or the reader has closed the stream. */
-export async function flushed(): Promise<void> {
+export async function flushOutput(): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) {
     await new Promise<void>((resolve) => stream.write("", () => resolve()));
   }

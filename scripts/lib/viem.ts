@@ -30,7 +30,7 @@ const actionNames = [
 ] as const;
 
 /** Each action throws RpcRefusal, or ChainError if there is no readable response. */
-export function viemAt(rpc: Endpoint): Actions {
+export function createViemActions(rpc: Endpoint): Actions {
   const actions = actionNames.map((name) => [
     name,
     (parameters: never) => runAction(rpc, name, parameters),
@@ -62,7 +62,7 @@ async function runAction(rpc: Endpoint, name: keyof Actions, parameters: never):
     );
     if (endpointError !== undefined) throw endpointError;
     if (method !== null && name !== "sendTransaction") {
-      throw unreachable(`${rpc.name}: the answer to ${method} cannot be read`, { cause: error });
+      throw unreachable(`${rpc.name}: the response to ${method} cannot be read`, { cause: error });
     }
     // The arguments or the signer are at fault. viem's long message would repeat the whole transaction.
     const rootCause = causes.at(-1) ?? error;
@@ -98,7 +98,7 @@ export function nullIfLacking(error: unknown): null {
   throw error;
 }
 
-const pollMs = { first: 50, most: 2_000 } as const;
+const pollMs = { initial: 50, max: 2_000 } as const;
 
 /**
  * Waits for a transaction's receipt. Unlike viem's `waitForTransactionReceipt`, it continues after an error: endpoints
@@ -112,8 +112,8 @@ export async function waitForReceipt(
   timeoutMs: number,
 ): Promise<TransactionReceipt | null> {
   const endMs = performance.now() + timeoutMs;
-  for (let waitMs: number = pollMs.first; ; waitMs = Math.min(2 * waitMs, pollMs.most)) {
-    const receipt = await viemAt(rpc)
+  for (let waitMs: number = pollMs.initial; ; waitMs = Math.min(2 * waitMs, pollMs.max)) {
+    const receipt = await createViemActions(rpc)
       .getTransactionReceipt({ hash })
       .catch(() => null);
     if (receipt !== null || performance.now() >= endMs) return receipt;

@@ -10,7 +10,7 @@ export type Faults = {
    * @throws ChangeError
    */
   execute(request: FaultRequest): Promise<string>;
-  notes(): readonly NodeFaultLabel[];
+  listLabels(): readonly NodeFaultLabel[];
 };
 
 /**

@@ -31,7 +31,7 @@ export type ClusterOptions = ClusterSettings & {
   /** Changes how a node's process is started, for example to add proxies or a preload. */
   readonly adaptNode?: AdaptNode;
   /** Enables fault injection. `adaptNode` must then route the nodes through its proxies. */
-  readonly levers?: FaultInjection | undefined;
+  readonly faultInjection?: FaultInjection | undefined;
   /** Path of an anvil to use instead of the one from npm. */
   readonly anvil?: string | undefined;
   /** Receives progress messages, and messages about processes that exited on their own. */
@@ -47,7 +47,7 @@ export type Context = {
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   readonly adaptNode: AdaptNode;
   /** `null` if fault injection is disabled. */
-  readonly levers: FaultInjection | null;
+  readonly faultInjection: FaultInjection | null;
   readonly supervisor: Supervisor;
   readonly report: (line: string) => void;
   record(): ClusterRecord;
@@ -96,14 +96,17 @@ async function createContext(
   layout: Layout,
 ): Promise<Omit<Context, "programs" | "release">> {
   const { fresh = false, report = () => undefined, nodeEnvironment = {} } = options;
-  const { adaptNode = (_, command) => command, levers = null } = options;
+  const { adaptNode = (_, command) => command, faultInjection = null } = options;
   const existing = readExistingRecord(layout, options);
   requireStopped(existing, layout);
   // A fresh start discards the data, but keeps the ports.
   const { basePort = fresh ? existing?.basePort : undefined } = options;
   const plan = planCluster({ ...options, basePort }, fresh ? null : existing, layout);
   const ports = getPorts(plan.basePort, nodeNumbers(plan));
-  await requireFree(portsInUse(ports), "stop what listens there, or choose another --base-port");
+  await requireFree(
+    portsInUse(ports),
+    "stop the process that listens there, or choose another --base-port",
+  );
   if (fresh) removeData(layout);
 
   // Remove the sockets that a killed starter left behind.
@@ -120,14 +123,14 @@ async function createContext(
     supervisor: supervisedBy,
   });
   const supervisor = createSupervisor({
-    changed: () => {
+    onProcessesChanged: () => {
       update({ processes: supervisor.processes() }).catch((error: unknown) =>
         report(`cannot write ${layout.record}: ${describeError(error)}`),
       );
     },
     report,
   });
-  return { layout, supervisor, record, update, nodeEnvironment, adaptNode, levers, report };
+  return { layout, supervisor, record, update, nodeEnvironment, adaptNode, faultInjection, report };
 }
 
 async function createRecordWriter(

@@ -39,7 +39,7 @@ export function createClusterHandle(
     async kill(position, signal) {
       const name = nodeName(toNumber(position));
       supervisor.signal(name, signal);
-      if (signal === "SIGKILL" || signal === "SIGTERM") await supervisor.ended(name);
+      if (signal === "SIGKILL" || signal === "SIGTERM") await supervisor.waitForExit(name);
     },
     restart: (position) => startNode(context, toNumber(position)),
     waitUntilServing: (timeoutMs, awaited = positions()) =>
@@ -48,7 +48,7 @@ export function createClusterHandle(
     leave: (position, options = {}) => changes.leave(toNumber(position), options),
     async signalAgents(signal) {
       supervisor.signal(agentsName, signal);
-      if (signal === "SIGKILL") await supervisor.ended(agentsName);
+      if (signal === "SIGKILL") await supervisor.waitForExit(agentsName);
     },
     startAgents() {
       // A node that joined later has a process of its own for its guest agent.

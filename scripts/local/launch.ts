@@ -8,7 +8,7 @@ import { describeError, StartError } from "../lib/failure.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../target/addresses.ts";
 import { controlSocket, removeTemporarySockets } from "../target/layout.ts";
 import { nodeNumbers } from "../target/record.ts";
-import { keepChainStateCopied } from "./chain/chainState.ts";
+import { startChainStateBackups } from "./chain/chainState.ts";
 import type { Cluster } from "./clusterType.ts";
 import { type ClusterOptions, type Context, prepare } from "./context.ts";
 import { openControl } from "./control/server.ts";
@@ -37,7 +37,7 @@ export async function startCluster(
   signal: AbortSignal = new AbortController().signal,
 ): Promise<Cluster> {
   const context = await prepare(options);
-  const stopCopying = keepChainStateCopied(context.layout.chainState);
+  const stopCopying = startChainStateBackups(context.layout.chainState);
   const cleanups: Cleanup[] = [stopCopying];
   const stop = once(async () => {
     for (const close of cleanups.toReversed()) await close();
@@ -66,7 +66,7 @@ async function startAll(
 ): Promise<Cluster> {
   const { report, record } = context;
   const allNumbers = nodeNumbers(record());
-  report(`console    ${nodeUrl(record(), allNumbers[0] ?? 1)}, as soon as its node runs`);
+  report(`console    ${nodeUrl(record(), allNumbers[0] ?? 1)}, once its node is running`);
   const [{ setUp }, { createChanges }] = await Promise.all([
     // Loading these modules takes as long as starting the chain and the agents, so do both in parallel.
     import("./chain/setup.ts"),
@@ -74,8 +74,8 @@ async function startAll(
     startChain(context),
     startAgents(context, agentsName, allNumbers),
   ]);
-  report(`chain      anvil answers at ${localRpcUrl(record().basePort)}`);
-  report(`simulator  ${formatCount(allNumbers.length, "guest agent")} below ${record().socketDir}`);
+  report(`chain      anvil is listening at ${localRpcUrl(record().basePort)}`);
+  report(`simulator  ${formatCount(allNumbers.length, "guest agent")} in ${record().socketDir}`);
 
   const { deployment, nodes } = await provision(context, setUp);
   const requiredNodes = nodes.filter(mustServe);

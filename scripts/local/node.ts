@@ -81,7 +81,7 @@ function trustEnvironment(basePort: number, socketDir: string): Readonly<Record<
 }
 
 /** Whether the node reports itself healthy: it is a member, and is in contact with its leader. */
-export async function serves(url: string): Promise<boolean> {
+export async function isHealthy(url: string): Promise<boolean> {
   try {
     return (await get(`${url}/health`, healthTimeoutMs)).status === 200;
   } catch {
@@ -91,23 +91,23 @@ export async function serves(url: string): Promise<boolean> {
 
 /** Why a node does not serve, for a caller that has just seen it fail. */
 export async function whyNotServing(url: string): Promise<string> {
-  return (await checkHealth(url)).trouble ?? "serves by now";
+  return (await checkHealth(url)).problem ?? "is healthy now";
 }
 
 export type HealthCheck = {
   readonly responded: boolean;
   /** Why the node does not serve, as the node reported it if it responded. `null` if it serves. */
-  readonly trouble: string | null;
+  readonly problem: string | null;
 };
 
 /** Takes the verdict and its reason from one response, so that they cannot contradict each other. */
 export async function checkHealth(url: string, timeoutMs = healthTimeoutMs): Promise<HealthCheck> {
   try {
     const { status, text } = await get(`${url}/health`, timeoutMs);
-    if (status === 200) return { responded: true, trouble: null };
+    if (status === 200) return { responded: true, problem: null };
     const problem = readJson(text, problemSchema);
-    return { responded: true, trouble: problem.ok ? problem.value.detail : `status ${status}` };
+    return { responded: true, problem: problem.ok ? problem.value.detail : `status ${status}` };
   } catch (error) {
-    return { responded: false, trouble: `does not answer (${describeError(error)})` };
+    return { responded: false, problem: `does not answer (${describeError(error)})` };
   }
 }

@@ -7,7 +7,7 @@ import { nodeName, nodeUrl } from "../target/addresses.ts";
 import { getPccsPort } from "../target/ports.ts";
 import { agentsService, areAgentsListening } from "./agents.ts";
 import type { Context } from "./context.ts";
-import { nodeService, serves, whyNotServing } from "./node.ts";
+import { isHealthy, nodeService, whyNotServing } from "./node.ts";
 
 /** The name of the process that serves the guest agents of the initial nodes. */
 export const agentsName = "simulator";
@@ -20,7 +20,7 @@ const reportIntervalMs = 3_000;
 /** @throws StartError if the contract is not deployed or the node runs already */
 export async function startNode(context: Context, number: number): Promise<void> {
   const { basePort, tls, socketDir, deployment } = context.record();
-  if (deployment === null) throw new StartError("a node needs the contract: set up first");
+  if (deployment === null) throw new StartError("a node needs the contract: run the set-up first");
   const { contract } = deployment;
   const environment = context.nodeEnvironment;
   const options = { number, basePort, tls, socketDir, contract, environment };
@@ -55,13 +55,13 @@ export async function waitUntilReachable(
   name: string,
   isReachable: () => Promise<boolean>,
 ): Promise<void> {
-  const answered = await pollUntil(async () => {
+  const responded = await pollUntil(async () => {
     context.supervisor.requireRunning(name);
     return isReachable();
   }, startTimeoutMs);
-  if (answered) return;
+  if (responded) return;
   throw new StartError(
-    `${name} did not answer within ${startTimeoutMs / 1_000} s; see ${context.layout.log(name)}`,
+    `${name} did not respond within ${startTimeoutMs / 1_000} s; see ${context.layout.log(name)}`,
   );
 }
 
@@ -81,16 +81,16 @@ export async function waitUntilServing(
       const isServing = () =>
         pollUntil(() => {
           supervisor.requireRunning(name);
-          return serves(url);
+          return isHealthy(url);
         }, timeoutMs);
       let progress = "";
       while (!(await isServing())) {
         const previousProgress = progress;
         progress = await fetchSnapshotProgress(context, numbers);
         if (progress !== previousProgress) continue;
-        const why = await whyNotServing(url);
+        const reason = await whyNotServing(url);
         throw new StartError(
-          `${name} does not serve after ${timeoutMs / 1_000} s: ${why}; see ${layout.log(name)}`,
+          `${name} is not ready after ${timeoutMs / 1_000} s: ${reason}; see ${layout.log(name)}`,
         );
       }
     }),
@@ -130,7 +130,7 @@ async function reportWaiting(
 
 async function describeWaiting(context: Context, number: number): Promise<string | null> {
   const url = nodeUrl(context.record(), number);
-  if (await serves(url)) return null;
+  if (await isHealthy(url)) return null;
   return `${nodeName(number).padEnd(10)} ${describeStarting(await whyNotServing(url))}`;
 }
 

@@ -63,8 +63,8 @@ export function requireStopped(existing: ClusterRecord | null, layout: Layout): 
   const { supervisor } = existing;
   if (supervisor !== null && isRunning(supervisor)) {
     throw new StartError(
-      `a cluster runs on ${layout.dataDir} already (${supervisor.name}, pid ${supervisor.pid}); ` +
-        `${stopCommand(layout)} ends it`,
+      `a cluster is already running on ${layout.dataDir} (${supervisor.name}, pid ${supervisor.pid}); ` +
+        `${stopCommand(layout)} stops it`,
     );
   }
   const leftOver = existing.processes.filter(isRunning);
@@ -72,7 +72,7 @@ export function requireStopped(existing: ClusterRecord | null, layout: Layout): 
   const list = leftOver.map(({ name, pid }) => `${name} (pid ${pid})`).join(", ");
   throw new StartError(
     `an earlier start on ${layout.dataDir} was killed and left behind: ${list}; ` +
-      `${stopCommand(layout)} ends them`,
+      `${stopCommand(layout)} stops them`,
   );
 }
 

@@ -38,7 +38,7 @@ function requireExecutable(path: string, source: string): string {
     accessSync(path, constants.X_OK);
     return path;
   } catch {
-    throw new StartError(`${path} (from ${source}) is not a program that can be run`);
+    throw new StartError(`${path} (from ${source}) is not an executable program`);
   }
 }
 
@@ -47,6 +47,6 @@ function requireReadable(path: string): string {
     accessSync(path, constants.R_OK);
     return path;
   } catch {
-    throw new StartError(`${path} is missing: is this a whole checkout of the project?`);
+    throw new StartError(`${path} is missing: is this a complete checkout of the project?`);
   }
 }

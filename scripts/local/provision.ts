@@ -33,7 +33,9 @@ export async function provision(context: Context, setUp: SetUp): Promise<Provisi
   });
   const recorded = nodes.map(({ number, wallet, leaving }) => ({ number, wallet, leaving }));
   await context.update({ deployment, nodes: recorded });
-  const outcome = deployed ? "deployed, members funded and minted" : "found, with its members";
+  const outcome = deployed
+    ? "deployed, with funds and tokens for the members"
+    : "found, with its members";
   context.report(`contract   ${contract} ${outcome}`);
   return { deployment, nodes };
 }

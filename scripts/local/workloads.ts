@@ -22,7 +22,7 @@ import { readRecord } from "../target/record.ts";
  * @returns the replicas that ran in the containers, as `NAME/ID`
  * @throws Error if the engine does not respond
  */
-export async function endWorkloads(
+export async function removeWorkloads(
   layout: Layout,
   onlyNumber?: number,
 ): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 /** The clusters that `docker compose up` runs from this folder, as Docker describes them. */
 
-import { patientEndpoint } from "../lib/patientEndpoint.ts";
+import { createRetryingEndpoint } from "../lib/patientEndpoint.ts";
 import { projectRoot } from "../lib/projectRoot.ts";
 import type { ComposeCluster } from "./cluster.ts";
 import { castEndpoint } from "./docker/cast.ts";
@@ -23,7 +23,7 @@ export async function openComposeCluster(project: string): Promise<ComposeCluste
     project,
     members: nodes.map(({ environment }) => environment.get("ENDPOINT") ?? ""),
     openChain: (timeoutMs) =>
-      rpcUrl === null ? castEndpoint(chain.name) : patientEndpoint(rpcUrl, timeoutMs),
+      rpcUrl === null ? castEndpoint(chain.name) : createRetryingEndpoint(rpcUrl, timeoutMs),
     readContract: async () => (await readContractAddress(nodes)).toLowerCase(),
     readRoot: async () => Buffer.from(await docker(["exec", simulator.name, "cat", rootFile])),
   };

@@ -8,7 +8,7 @@ import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../lib/arguments.ts";
 import { UsageError } from "../lib/command.ts";
 import { ChangeError, describeError } from "../lib/failure.ts";
-import { patientEndpoint } from "../lib/patientEndpoint.ts";
+import { createRetryingEndpoint } from "../lib/patientEndpoint.ts";
 import { printError } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
 import { orderByHealth } from "./health.ts";
@@ -147,7 +147,7 @@ export async function findChain(
   options: ClusterChoice & MemberOptions & { readonly rpc?: string },
   timeoutMs: number,
 ): Promise<Endpoint> {
-  if (options.rpc !== undefined) return patientEndpoint(options.rpc, timeoutMs);
+  if (options.rpc !== undefined) return createRetryingEndpoint(options.rpc, timeoutMs);
   return (await findLocalCluster(options)).openChain(timeoutMs);
 }
 
@@ -162,7 +162,7 @@ export async function findContract(
   options: ClusterOptions,
   timeoutMs: number,
 ): Promise<{ readonly rpc: Endpoint; readonly contract: string }> {
-  const rpc = options.rpc === undefined ? null : patientEndpoint(options.rpc, timeoutMs);
+  const rpc = options.rpc === undefined ? null : createRetryingEndpoint(options.rpc, timeoutMs);
   if (rpc !== null && options.contract !== undefined) return { rpc, contract: options.contract };
   const members = namedMembers(options);
   const local = await findLocalCluster(options).catch((cause: unknown) => {

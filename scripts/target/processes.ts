@@ -1,6 +1,6 @@
 /** The cluster that `npm start` runs, as its data directory describes it. */
 import { ChangeError } from "../lib/failure.ts";
-import { patientEndpoint } from "../lib/patientEndpoint.ts";
+import { createRetryingEndpoint } from "../lib/patientEndpoint.ts";
 import { localRpcUrl, nodeUrl } from "./addresses.ts";
 import type { ProcessCluster } from "./cluster.ts";
 import { createLayout } from "./layout.ts";
@@ -14,7 +14,7 @@ export function openProcessCluster(dataDir: string): ProcessCluster {
     kind: "processes",
     layout,
     members: record.nodes.map(({ number }) => nodeUrl(record, number)),
-    openChain: (timeoutMs) => patientEndpoint(localRpcUrl(record.basePort), timeoutMs),
+    openChain: (timeoutMs) => createRetryingEndpoint(localRpcUrl(record.basePort), timeoutMs),
     async readContract() {
       if (record.deployment !== null) return record.deployment.contract.toLowerCase();
       throw new ChangeError("the local cluster has no contract yet; try again once it has started");

@@ -6,7 +6,7 @@ export type AgentVersion = {
    * Whether the agent supports Sign, Verify, Attest and ed25519. Such an agent also omits the run-time digests from a
    * quote's event log.
    */
-  readonly signs: boolean;
+  readonly supportsSigning: boolean;
   /** Whether the agent has the Version method, and the cloud fields of Info. */
   readonly reportsVersion: boolean;
   /** Whether the agent measures the `storage-fs` event. */
@@ -20,7 +20,7 @@ export function parseAgentVersion(text: string): AgentVersion | null {
   const patch = Number(match[1]);
   return {
     text,
-    signs: patch >= 6,
+    supportsSigning: patch >= 6,
     reportsVersion: patch >= 7,
     measuresStorage: patch >= 5,
   };

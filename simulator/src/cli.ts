@@ -76,11 +76,11 @@ Each instance has dstack.sock and, for older clients, tappd.sock; a TCP port ser
 find it by DSTACK_SIMULATOR_ENDPOINT. All instances share the app's key.
 
 Once all listen, one line of JSON has "event":"ready" and the output of --print-identity. Hex has
-no 0x, except kmsRoot: the account that a contract must accept. That follows from the seed alone, so
+no 0x, except kmsRoot: the account that a contract must accept. That depends only on the seed, so
 deploy the contract first and pass it as --app-id, which changes derived keys and instance ids.
 deviceId is the SHA-256 of the PPID in the device's certificate.
 
-One PCCS serves all simulators of a seed: --instances 0 --pccs-port 8081. It answers pckcrl and
+One PCCS serves all simulators of a seed: --instances 0 --pccs-port 8081. It serves pckcrl and
 rootcacrl (valid from 2020 to 2049, as certificates are), and qe/identity and tcb (valid for thirty
 days; fmspc=00DE57AC0000 only). With --fault-control, callers on this machine can POST a JSON array
 of its faults to /faults, and GET them. Faults of quotes last as long as the process.
@@ -160,7 +160,7 @@ function instanceOptions(): readonly Option[] {
       .default(resolve(".cluster/simulator"), ".cluster/simulator"),
     new Option("--socket-mode <octal>", "permission bits of the sockets, such as 0666")
       .argParser(parseMode)
-      .default(null, "the umask's"),
+      .default(null, "set by the umask"),
     new Option("--instances <count>", "how many instances, named node1, node2, …")
       .argParser(parseInstanceCount)
       .default(3),
@@ -216,13 +216,13 @@ function machineOptions(): readonly Option[] {
       .default("simulator"),
     new Option("--mrtd <hex>", "override the image's MRTD (48 bytes)")
       .argParser(parseMrtd)
-      .default(null, "the image's"),
+      .default(null, "from the image"),
     new Option("--os-image-hash <hex>", "override the image's hash (32 bytes)")
       .argParser(parseOsImageHash)
-      .default(null, "the image's"),
+      .default(null, "from the image"),
     new Option("--boot-log <file>", "override the image's events for registers 0 to 2 (JSON)")
       .argParser(readBootLog)
-      .default(null, "the image's"),
+      .default(null, "from the image"),
   ];
 }
 
@@ -281,9 +281,11 @@ function checkOptions(command: Command, options: Options, names: readonly string
   if (pccsPort !== null) return;
   const [collateralFault] = faults.collateral;
   if (names.length === 0 && options.gatewayRoute.length === 0) {
-    command.error("error: --instances 0 serves nothing without --pccs-port or --gateway-route");
+    command.error(
+      "error: --instances 0 has nothing to serve without --pccs-port or --gateway-route",
+    );
   }
-  if (faultControl) command.error("error: --fault-control controls nothing without --pccs-port");
+  if (faultControl) command.error("error: --fault-control has no effect without --pccs-port");
   if (collateralFault !== undefined) {
     command.error(`error: --fault ${collateralFault} has no effect without --pccs-port`);
   }

@@ -12,7 +12,7 @@
 const quoteFaults = {
   "wrong-report-data": "quotes hold the complement of the report data that was asked for",
   debug: "quotes come from a trust domain that its host may debug",
-  "replayed-quote": "each instance answers every request with the first quote that it gave",
+  "replayed-quote": "each instance returns its first quote for every request",
   "wrong-event-log": "a quote's log reports a false mr-kms, so its replay fails",
   "foreign-root": "quotes are signed under the root of another seed",
   "bad-signature": "one bit of a quote's signature is wrong",
@@ -21,7 +21,7 @@ const quoteFaults = {
 const collateralFaults = {
   "out-of-date": "the platform lacks updates: status OutOfDate, with an advisory",
   "tcb-revoked": "the platform's TCB level is revoked: status Revoked",
-  "pck-revoked": "the list of the platform authority revokes the device's certificate",
+  "pck-revoked": "the platform CA's revocation list includes the device's certificate",
   "expired-collateral": "TCB info, enclave identity and revocation lists expired thirty days ago",
   "not-found": "the PCCS has no collateral: status 404",
   unavailable: "the PCCS is overloaded: status 503",
@@ -41,7 +41,7 @@ export function isCollateralFault(name: string): name is CollateralFault {
 /** The names and meanings of all faults, one per line. */
 export function faultHelp(): string {
   return [
-    ...formatSection("Faults of quotes:", quoteFaults),
+    ...formatSection("Quote faults:", quoteFaults),
     "",
     ...formatSection("Faults of the collateral that the PCCS serves:", collateralFaults),
   ].join("\n");

@@ -51,7 +51,7 @@ async function clearStaleSocket(path: string): Promise<void> {
   if (!file.isSocket())
     throw new Error(`cannot listen at ${path}: a file exists there that is not a socket`);
   if (await isListening(path)) {
-    throw new Error(`cannot listen at ${path}: another process answers there; stop it first`);
+    throw new Error(`cannot listen at ${path}: another process is listening there; stop it first`);
   }
   await unlink(path);
 }

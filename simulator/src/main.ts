@@ -16,7 +16,7 @@ process.exitCode = await main(process.argv.slice(2), NODE_ENV);
 
 async function main(args: readonly string[], nodeEnv: string | undefined): Promise<number> {
   if (nodeEnv === "production") {
-    const reason = "its keys follow from a public seed and its quotes prove nothing";
+    const reason = "its keys are derived from a public seed and its quotes prove nothing";
     process.stderr.write(`The simulator refuses to run with NODE_ENV=production: ${reason}.\n`);
     return misconfiguredExitCode;
   }

@@ -150,10 +150,10 @@ function instanceListeners(
 }
 
 function pccsListeners(settings: SimulatorSettings, app: App, logger: Logger): readonly Listener[] {
-  const { pccs, tcbLevels: levelsOf, collateralFaults: faults } = settings;
+  const { pccs, tcbLevels: tcbModel, collateralFaults: faults } = settings;
   if (pccs === null) return [];
   const { host, port, isControlled } = pccs;
-  const server = createPccsServer({ pki: app.pki, levelsOf, faults, isControlled, logger });
+  const server = createPccsServer({ pki: app.pki, tcbModel, faults, isControlled, logger });
   return [{ server, address: { kind: "tcp", host, port } }];
 }
 

@@ -196,7 +196,7 @@ test("the console distinguishes a partitioned member from a cluster without a le
   const follower = pickFollower(await leader());
   const page = await open(follower);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
-  await faultInjection.levers.applyFault({
+  await faultInjection.faultInjection.applyFault({
     kind: "partition",
     numbers: [follower + 1],
     oneWay: false,
@@ -207,7 +207,7 @@ test("the console distinguishes a partitioned member from a cluster without a le
   // Both directions between it and each of the others.
   await expect.poll(() => cutOff.count(), patience).toBe(4);
   expect(await page.locator(".ring .cut").count()).toBe(2);
-  await faultInjection.levers.clearFaults();
+  await faultInjection.faultInjection.clearFaults();
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await expect.poll(() => channels.getByRole("cell", { name: / ms$/ }).count(), patience).toBe(6);
 });

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import * as AbiEvent from "ox/AbiEvent";
 import { beforeAll, expect, test, vi } from "vitest";
-import { randomOf } from "../../scripts/lib/random.ts";
+import { createRandom } from "../../scripts/lib/random.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -85,7 +85,7 @@ beforeAll(async () => {
 /** Each kill takes as long as a node's restart. */
 const kills = readWholeNumber("KILLS", 4);
 const killsPerRound = 5;
-const random = randomOf(seed);
+const random = createRandom(seed);
 
 /** Pays until aborted, while the chain drops its last blocks again and again. */
 async function reorganise(signal: AbortSignal): Promise<void> {

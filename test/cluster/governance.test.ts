@@ -70,7 +70,7 @@ test("members refuse a governance contract of another chain, and switch governan
   const [token, other] = governanceCreations(contract, founder, pace);
   for (const { data } of [token, other]) {
     await outbox.send("create it", { to: factory, data });
-    await outbox.settled(patienceMs);
+    await outbox.waitUntilMined(patienceMs);
   }
   await expect(follow(other.address)).rejects.toThrow("expected --replace");
   const replaced = await follow(other.address, "--replace");

@@ -90,7 +90,7 @@ async function revokeToken(cluster: Cluster, position: number): Promise<void> {
   const outbox = await openOutbox(rpc);
   const data = AbiFunction.encodeData(AbiFunction.fromAbi(membershipAbi, "revoke"), [tokenId]);
   await outbox.send("revoke a token", { to: contract, data });
-  await outbox.settled(patienceMs);
+  await outbox.waitUntilMined(patienceMs);
 }
 
 async function waitForAcks(load: Load, more: number): Promise<void> {
@@ -190,7 +190,7 @@ test("a leave waits until the remaining members have a quorum", async () => {
 
   await expect(tooEarly).rejects.toThrow(/a quorum without it is live, 2 of 2; not live: node2/);
   await expect(tooEarly).rejects.toThrow("the request stands on the chain");
-  expect(lines.join("\n")).toContain("departing: asked for on the chain");
+  expect(lines.join("\n")).toContain("departing: removal requested on the chain");
   expect((await increment(getUrl(cluster, 2))).value).toBe(1);
 
   await cluster.restart(1);

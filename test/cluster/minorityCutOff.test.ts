@@ -43,14 +43,18 @@ test.for([
   const numbers = unheard.map((position) => position + 1);
   const before = await mandateAt(rest);
   const cutMs = performance.now();
-  await faultInjection.levers.applyFault({ kind: "partition", numbers, oneWay: cut.oneWay });
+  await faultInjection.faultInjection.applyFault({
+    kind: "partition",
+    numbers,
+    oneWay: cut.oneWay,
+  });
   const served = await Promise.all(
     rest.map((position) => pollUntil(() => tryWrite(position), servedWithinMs)),
   );
   const seconds = ((performance.now() - cutMs) / 1_000).toFixed(1);
   const mandates = (await mandateAt(rest)) - before;
   console.info(`it ${cut.how}: served after ${seconds} s, by mandate ${mandates} since`);
-  await faultInjection.levers.clearFaults();
+  await faultInjection.faultInjection.clearFaults();
   expect(served).toEqual(rest.map(() => true));
   expect(mandates).toBeLessThanOrEqual(mandatesMax);
 });

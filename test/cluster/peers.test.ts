@@ -30,8 +30,12 @@ test("a partitioned member shows as disconnected, with the age of its last messa
     return [other, cut].map((url) => peers.find(({ endpoint }) => endpoint === url));
   };
   await expect.poll(channels, patience).toMatchObject([up, up]);
-  await faultInjection.levers.applyFault({ kind: "partition", numbers: [3], oneWay: false });
+  await faultInjection.faultInjection.applyFault({
+    kind: "partition",
+    numbers: [3],
+    oneWay: false,
+  });
   await expect.poll(channels, patience).toMatchObject([up, gone]);
-  await faultInjection.levers.clearFaults();
+  await faultInjection.faultInjection.clearFaults();
   await expect.poll(channels, patience).toMatchObject([up, up]);
 });

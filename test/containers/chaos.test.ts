@@ -10,8 +10,8 @@ import { inspectContainer } from "../../scripts/lab/containers/containers.ts";
 import { openProject } from "../../scripts/lab/containers/project.ts";
 import { startContainers } from "../../scripts/lab/containers/start.ts";
 import { whilePaused } from "../../scripts/lab/faultInjector.ts";
-import { clonedMark, cloneName } from "../../scripts/local/control/faults.ts";
-import { serves, whyNotServing } from "../../scripts/local/node.ts";
+import { clonedLabel, cloneName } from "../../scripts/local/control/faults.ts";
+import { isHealthy, whyNotServing } from "../../scripts/local/node.ts";
 import { docker } from "../../scripts/target/docker/docker.ts";
 import { buildReservationMs, findBasePort } from "../../scripts/target/ports.ts";
 
@@ -35,7 +35,7 @@ afterAll(async () => {
   await rm(dataDir, { recursive: true, force: true });
 });
 
-const serving = () => Promise.all(subject.nodes.map(({ url }) => serves(url)));
+const serving = () => Promise.all(subject.nodes.map(({ url }) => isHealthy(url)));
 const allServe = () => expect.poll(serving, slow).toEqual([true, true, true]);
 
 test("only the partitioned node stops serving, and it stays reachable for clients", async () => {
@@ -65,7 +65,7 @@ test("a member's clone starts from a copy of its disk, and is removed completely
   const { cluster } = subject;
   await whilePaused(cluster, 1, () => cluster.clones.prepare(1));
   await cluster.clones.start(1);
-  expect((await cluster.observe()).nodes[0]?.marks).toEqual([clonedMark]);
+  expect((await cluster.observe()).nodes[0]?.marks).toEqual([clonedLabel]);
   // On a busy machine `start` returns before the clone answers.
   const output = () => docker(["logs", `${projectName()}-${cloneName(1)}`]);
   await expect.poll(output, { ...slow, timeout: 180_000 }).toContain("the disk was read");

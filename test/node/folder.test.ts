@@ -34,9 +34,7 @@ test.runIf(process.platform === "linux")(
   "makeFolder fails with a reason where the system allows no folders",
   async () => {
     const reason = await makeFolder("/proc/x/y").catch(describeError);
-    expect(reason).toBe(
-      "/proc/x: the system lets nobody make a folder there; expected one on a disk",
-    );
+    expect(reason).toBe("/proc/x: folders cannot be created there; expected a path on a disk");
   },
 );
 

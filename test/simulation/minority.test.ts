@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { randomOf } from "../../scripts/lib/random.ts";
+import { createRandom } from "../../scripts/lib/random.ts";
 import { checkMajorityServes, disconnectMinority, drawMinority } from "./minority.ts";
 import { setStage } from "./stage.ts";
 
@@ -21,7 +21,7 @@ const drawn = [15, 16, 17, 10, 11, 12, 13, 14];
 test.each(drawn)(
   "a majority serves whichever minority is unreachable, and for whatever reason: draw %i",
   (seed) => {
-    const random = randomOf(seed);
+    const random = createRandom(seed);
     const memberCount = random.pick([3, 4, 5, 6, 7]);
     const blockMs = random.pick([20, 500, 2_000]);
     const stage = setStage(memberCount, { seed, blockMs, confirmations: random.integer(1, 4) });

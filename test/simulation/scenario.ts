@@ -1,6 +1,6 @@
 /** The scenario of one seed: the cluster, its environment, and the faults to come. */
 
-import { type Random, randomOf } from "../../scripts/lib/random.ts";
+import { createRandom, type Random } from "../../scripts/lib/random.ts";
 import { drawMadeUps } from "./faults/madeUp.ts";
 import { drawFaults } from "./faults/plan.ts";
 import { drawRefusals } from "./process/attestation.ts";
@@ -11,7 +11,7 @@ import type { NetworkSettings } from "./world/network.ts";
 export const slowBlockMs = 12_000;
 
 export function drawScenario(seed: number): Scenario {
-  const random = randomOf(seed).fork(1);
+  const random = createRandom(seed).fork(1);
   const memberCount = random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 6, 7]);
   const isSlowChain = random.chance(0.08);
   const heartbeatMs = isSlowChain ? 100 : random.pick([100, 200, 400]);
@@ -22,7 +22,7 @@ export function drawScenario(seed: number): Scenario {
   const mayLoseOne = coldStart === "majority" && memberCount > 2;
   const membership = { memberCount, siteCount, mayLoseOne };
   // Drawn from a separate stream, so that the other runs do not change.
-  const storeClientCount = randomOf(seed).fork(23).pick([0, 0, 1, 2]);
+  const storeClientCount = createRandom(seed).fork(23).pick([0, 0, 1, 2]);
   return {
     seed,
     memberCount,
@@ -50,7 +50,7 @@ export function drawScenario(seed: number): Scenario {
       ...drawRefusals({ random: random.fork(6), ...membership, heartbeatMs, faultsMs }),
       ...drawMadeUps({ random: random.fork(7), ...membership, heartbeatMs, faultsMs }),
     ].sort((a, b) => a.atMs - b.atMs),
-    minorityStaysAway: randomOf(seed).fork(29).chance(0.35),
+    minorityStaysAway: createRandom(seed).fork(29).chance(0.35),
   };
 }
 

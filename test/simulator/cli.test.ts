@@ -92,7 +92,7 @@ test.each([
   [["--boot-log", "/nowhere"], "Expected a file with the events of registers 0 to 2"],
   [["--fault", "gremlin"], "Expected one of wrong-report-data, debug, "],
   [["--fault", "out-of-date"], "has no effect without --pccs-port"],
-  [["--fault-control"], "controls nothing without --pccs-port"],
+  [["--fault-control"], "has no effect without --pccs-port"],
   [["--pccs-port", "0"], "Expected a whole number from 1 to 65535"],
   [["--unknown"], "unknown option"],
   [["surplus"], "too many arguments"],

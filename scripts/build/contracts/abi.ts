@@ -141,7 +141,7 @@ function checkUpToDate(path: string, expected: string): void {
     // A missing module is reported as out of date, because the fix is the same.
   }
   if (actual === expected) return;
-  console.error(`${path} is not what contracts/src compiles to: run \`npm run contracts:abi\``);
+  console.error(`${path} is out of date with contracts/src: run \`npm run contracts:abi\``);
   process.exitCode = 1;
 }
 

@@ -37,7 +37,7 @@ export const membership = "${compressBytecode(membershipBytecode)}";
 `,
 );
 printLine(
-  "kept: run `npm run format`, and add it to `released` in scripts/contracts/builds/build.ts " +
+  "saved: run `npm run format`, and add it to `released` in scripts/contracts/builds/build.ts " +
     "and to `builds` in test/support/releasedMembership.ts",
 );
 

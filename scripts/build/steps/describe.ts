@@ -19,9 +19,15 @@ export function describeFailedTest(script: string, { name }: Failure): string {
   return `FAIL  ${script}: ${name}`;
 }
 
-export function describeResult({ script, isPassed, ending, seconds, lines }: StepResult): string {
+export function describeResult({
+  script,
+  isPassed,
+  exitDescription,
+  seconds,
+  lines,
+}: StepResult): string {
   const time = `${Math.round(seconds)} s`;
-  if (!isPassed) return [`FAIL  ${script} (${time}, ${ending})`, ...lines].join("\n");
+  if (!isPassed) return [`FAIL  ${script} (${time}, ${exitDescription})`, ...lines].join("\n");
   const totals = lines.filter(isTotalsLine).map((line) => `      ${stripFormatting(line)}`);
   return [`ok    ${script} (${time})`, ...totals].join("\n");
 }
@@ -46,7 +52,12 @@ export function describeSummary(
   ].join("\n");
 }
 
-function summarizeFailures({ script, ending, lines, failures }: StepResult): readonly string[] {
+function summarizeFailures({
+  script,
+  exitDescription,
+  lines,
+  failures,
+}: StepResult): readonly string[] {
   const listed = failures
     .slice(0, failuresMax)
     .flatMap(({ name, reason, command }) => [
@@ -58,7 +69,7 @@ function summarizeFailures({ script, ending, lines, failures }: StepResult): rea
     listed.push(`  and ${failures.length - failuresMax} more, shown above`);
   }
   const details = failures.length > 0 ? listed : excerpt(lines).map((line) => `  ${shorten(line)}`);
-  return ["", `FAIL  ${script} (${ending})`, ...details];
+  return ["", `FAIL  ${script} (${exitDescription})`, ...details];
 }
 
 /** Picks the lines to show for a script that failed without naming a test: its first errors, or else its last lines. */

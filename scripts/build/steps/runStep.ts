@@ -20,7 +20,7 @@ export type StepResult = {
   readonly script: string;
   readonly isPassed: boolean;
   /** For example "exit code 1" or "signal SIGKILL". */
-  readonly ending: string;
+  readonly exitDescription: string;
   readonly seconds: number;
   /** Standard output and standard error, without the events. */
   readonly lines: readonly string[];
@@ -73,7 +73,7 @@ export async function runStep(
   return {
     script,
     isPassed: exitCode === 0,
-    ending: signalCode === null ? `exit code ${exitCode}` : `signal ${signalCode}`,
+    exitDescription: signalCode === null ? `exit code ${exitCode}` : `signal ${signalCode}`,
     seconds: (performance.now() - startedMs) / 1_000,
     lines,
     failures,

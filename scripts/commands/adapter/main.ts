@@ -19,7 +19,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = command().parse(args, { from: "user" }).opts<AdapterOptions>();
   const { close, ...document } = await openAdapter(options, printLine);
   const text = `${document.url} signs as ${document.address}. Press Ctrl-C to stop.`;
-  return { exitCode: exitCodes.done, document, text, rest: stopRequested().then(close) };
+  return { exitCode: exitCodes.success, document, text, ongoingWork: stopRequested().then(close) };
 }
 
 export async function openAdapter(options: AdapterOptions, log: (sentence: string) => void) {

@@ -195,7 +195,7 @@ async function runScaleTests(
   const failed = new Set(figures.failures.map(({ part }) => part));
   if (failed.size === 0) return result;
   const document = { ...result.document, error: `these parts failed: ${[...failed].join(", ")}` };
-  return { ...result, exitCode: exitCodes.notDone, document };
+  return { ...result, exitCode: exitCodes.failure, document };
 }
 
 function saveResults(figures: object, { options, etcd }: BenchSetup, report: string): Result {
@@ -207,5 +207,5 @@ function saveResults(figures: object, { options, etcd }: BenchSetup, report: str
   writeFileSync(file, `${JSON.stringify(document, null, 2)}\n`);
   const baseline = etcd === null ? "" : `${describeEtcdVersion(etcd.version)}\n`;
   const text = `\n${report}\n\n${baseline}written to ${file}`;
-  return { exitCode: exitCodes.done, document: { file, ...document }, text };
+  return { exitCode: exitCodes.success, document: { file, ...document }, text };
 }

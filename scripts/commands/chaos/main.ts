@@ -58,7 +58,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   );
   if (options.dryRun) {
     const document = { seed, schedule: plainSchedule(schedule) };
-    return { exitCode: exitCodes.done, document, text: describeSchedule(schedule) };
+    return { exitCode: exitCodes.success, document, text: describeSchedule(schedule) };
   }
   return runSchedule(options, schedule);
 }
@@ -117,8 +117,8 @@ async function runSchedule(
 }
 
 const exitCodeByVerdict = {
-  passed: exitCodes.done,
-  failed: exitCodes.notDone,
+  passed: exitCodes.success,
+  failed: exitCodes.failure,
   unknown: 3,
 } as const;
 

@@ -1,9 +1,9 @@
 /** The standalone entry point of `connect`, which its container image runs. */
 import { runAndReport } from "../../lib/command.ts";
-import { flushed } from "../../lib/terminal.ts";
+import { flushOutput } from "../../lib/terminal.ts";
 import { main } from "./main.ts";
 
 const args = process.argv.slice(2);
 const exitCode = await runAndReport(args, () => main(args));
-await flushed();
+await flushOutput();
 process.exit(exitCode);

@@ -9,7 +9,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { port, ownNode: own } = options;
   const url = `http://${host}:${port}`;
   const buildResult = (text: string) => ({
-    exitCode: exitCodes.done,
+    exitCode: exitCodes.success,
     document: { url },
     text,
     rest: stopRequested(),

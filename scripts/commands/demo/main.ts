@@ -42,7 +42,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   try {
     const document = await runScenario(cluster, { folder, image, log });
     return {
-      exitCode: exitCodes.done,
+      exitCode: exitCodes.success,
       document,
       text: "The contract paid against the members' signatures, without trusting any single key or leader.",
     };

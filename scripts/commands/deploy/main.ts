@@ -7,9 +7,9 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
+import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
@@ -62,8 +62,8 @@ async function deployWithLock(options: DeployOptions): Promise<Result> {
 
 async function deploy(options: DeployOptions): Promise<Result> {
   const { dir, dryRun, rpc: rpcUrl, prune, despiteSilence } = options;
-  const rpc = patientEndpoint(rpcUrl, callTimeoutMs);
-  const gasPrice = await viemAt(rpc).getGasPrice();
+  const rpc = createRetryingEndpoint(rpcUrl, callTimeoutMs);
+  const gasPrice = await createViemActions(rpc).getGasPrice();
   // Twice the current price, so that a rising price does not stall transactions.
   const price = 2n * gasPrice;
   // The signer must be opened before the chain is read. See `Signer` for the reason.
@@ -98,7 +98,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   for (const problem of [...refusals, ...problems]) printError(`error: ${problem}`);
   if (refusals.length > 0) {
     return {
-      exitCode: exitCodes.notDone,
+      exitCode: exitCodes.failure,
       document: plan,
       text: "Nothing is sent until these errors are fixed.",
     };
@@ -108,7 +108,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
       "--device has no effect while any device is allowed. Add --no-any-device to allow only the listed devices.",
     );
   }
-  const exitCode = problems.length === 0 ? exitCodes.done : exitCodes.notDone;
+  const exitCode = problems.length === 0 ? exitCodes.success : exitCodes.failure;
   const founderSigns = await findFounderSigner(rpc, deployment.founder, {
     options,
     signer: signer?.address ?? null,
@@ -129,7 +129,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   if (sendableSteps.length > 0 && !options.yes) {
     const question = `Send ${sendableSteps.length} of these ${steps.length}, for at most ${formatEther(totalCost(sendableSteps, price))}?`;
     const text = "Nothing was sent.";
-    if (!(await confirm(question))) return { exitCode: exitCodes.notDone, document: plan, text };
+    if (!(await confirm(question))) return { exitCode: exitCodes.failure, document: plan, text };
   }
 
   // Save the deployment before anything is sent, so that a run after an interruption finds the same contract.
@@ -161,7 +161,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   }).catch(rethrowAfterSending);
   const nextStepsContext = { ...voter, dir, deployment, unknown, membership };
   return {
-    exitCode: remainingSteps.length === 0 && isFinal ? exitCode : exitCodes.notDone,
+    exitCode: remainingSteps.length === 0 && isFinal ? exitCode : exitCodes.failure,
     document: {
       ...plan,
       left: stepsToJson(remainingSteps, price),

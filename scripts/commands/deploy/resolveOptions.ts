@@ -3,7 +3,7 @@ import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../../contracts/factory.ts";
 import { UsageError } from "../../lib/command.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { encodeMembershipCreation } from "../../operations/deploy/creation.ts";
 import {
@@ -39,7 +39,7 @@ export async function resolveOptions(
   payer: Address | null,
 ): Promise<ResolvedOptions> {
   const { dir, record, composeHash, member } = options;
-  const chainId = await viemAt(rpc).getChainId();
+  const chainId = await createViemActions(rpc).getChainId();
   const before = await readDeployment(dir);
   const chosenDeployment = chooseDeployment(before, options, chainId);
   const { isDeployed, ...location } = await locateContract(rpc, chosenDeployment, options, payer);

@@ -55,7 +55,7 @@ type CommandOutput = Pick<Result, "document" | "text" | "rest"> & { readonly exi
 
 export async function main(args: readonly string[]): Promise<Result> {
   const { task, ...clusterOptions } = parseDeploymentOptions(args);
-  return { exitCode: exitCodes.done, ...(await withPlainErrors(runTask(clusterOptions, task))) };
+  return { exitCode: exitCodes.success, ...(await withPlainErrors(runTask(clusterOptions, task))) };
 }
 
 /** Executes the command `run IMAGE`. */
@@ -76,7 +76,7 @@ export async function deployImage(args: readonly string[]): Promise<Result> {
   const deployments = await parseDeploymentRequests(image, specOptions);
   const cluster = await openCluster(options);
   return {
-    exitCode: exitCodes.done,
+    exitCode: exitCodes.success,
     ...(await withPlainErrors(deploy(cluster, deployments, timeout))),
   };
 }
@@ -156,7 +156,7 @@ async function dryRun(cluster: Cluster, task: Extract<Task, { kind: "plan" | "di
   const differs = task.kind === "diff" && requests.some(({ changes }) => changes?.length !== 0);
   return {
     ...mergeOutputs(requests, outputs),
-    exitCode: differs ? exitCodes.notDone : exitCodes.done,
+    exitCode: differs ? exitCodes.failure : exitCodes.success,
   };
 }
 
@@ -172,7 +172,7 @@ async function showLogs(
     // This request fails if the replica is unknown. Without it, an unknown replica would look like one that has exited.
     if (replica !== undefined) await cluster.text(`${path}/output?${query}`);
     const following = follow(cluster, { ...task, say: printLine, complain: printError });
-    return { document: { name }, rest: Promise.race([following, stopRequested()]) };
+    return { document: { name }, ongoingWork: Promise.race([following, stopRequested()]) };
   }
   const text = await cluster.text(`${path}/logs?${query}`);
   return { document: { logs: text }, text: text.trimEnd() };
@@ -260,7 +260,7 @@ async function waitForDeployment(
   if (problem === null) return { document: shown, text };
   const error = `${name}: ${problem}\n${formatAdvice(shown)}`;
   return {
-    exitCode: exitCodes.notDone,
+    exitCode: exitCodes.failure,
     document: { error, deployment: shown },
     text,
   };
@@ -303,7 +303,7 @@ async function showEvidence(
     ? `${name} matches its specification: the number of containers, the image and the settings.`
     : `${name} could not be verified against its specification.`;
   return {
-    exitCode: holds ? exitCodes.done : exitCodes.notDone,
+    exitCode: holds ? exitCodes.success : exitCodes.failure,
     document: { holds, steps },
     text: [...formatSteps(withSignerNames(steps, names)), "", verdict].join("\n"),
   };

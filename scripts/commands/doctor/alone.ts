@@ -2,10 +2,10 @@
  * The standalone entry point of `doctor`, for a container beside a node in its CVM. Users' commands depend on its path.
  */
 import { runAndReport } from "../../lib/command.ts";
-import { flushed } from "../../lib/terminal.ts";
+import { flushOutput } from "../../lib/terminal.ts";
 import { main } from "./main.ts";
 
 const args = process.argv.slice(2);
 const exitCode = await runAndReport(args, () => main(args));
-await flushed();
+await flushOutput();
 process.exit(exitCode);

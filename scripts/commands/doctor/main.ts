@@ -39,7 +39,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const target = await findTarget(options, process.env);
   const diagnoses = await diagnose(target, options);
   const hasFailure = diagnoses.some(({ result }) => result === "ill");
-  const exitCode = hasFailure ? exitCodes.notDone : exitCodes.done;
+  const exitCode = hasFailure ? exitCodes.failure : exitCodes.success;
   return { exitCode, document: diagnoses, text: formatDiagnoses(diagnoses) };
 }
 

@@ -43,7 +43,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (!wait) {
     const after = await cluster.observe();
     const text = `\n${formatComparisonTable(before, after)}\n`;
-    return { exitCode: exitCodes.done, document: { ...fault, after }, text };
+    return { exitCode: exitCodes.success, document: { ...fault, after }, text };
   }
 
   const watchAbort = new AbortController();
@@ -62,11 +62,11 @@ export async function main(args: readonly string[]): Promise<Result> {
   const text = [...election.map(formatStep), "", table, ""].join("\n");
   if (missing !== null) {
     const error = `the cluster has not settled after ${timeout} s: ${missing}`;
-    return { exitCode: exitCodes.notDone, document: { ...document, error }, text };
+    return { exitCode: exitCodes.failure, document: { ...document, error }, text };
   }
   const settledLine = `settled ${(settledMs / 1_000).toFixed(1)} s after the command`;
   return {
-    exitCode: exitCodes.done,
+    exitCode: exitCodes.success,
     document: { ...document, settledMs },
     text: `${text}\n${settledLine}`,
   };

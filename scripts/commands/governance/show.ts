@@ -93,7 +93,7 @@ async function showOverview(context: GovernanceContext): Promise<Result> {
     ...columns(parameterRows),
     `${formatTokens(staked)} of ${formatTokens(supply)} tokens are staked.`,
   ].join("\n");
-  return { exitCode: exitCodes.done, document: { proposals, parameters, staked, supply }, text };
+  return { exitCode: exitCodes.success, document: { proposals, parameters, staked, supply }, text };
 }
 
 async function showProposal(proposal: Proposal, context: GovernanceContext): Promise<Result> {
@@ -107,7 +107,7 @@ async function showProposal(proposal: Proposal, context: GovernanceContext): Pro
     ...calls.map((call) => `  ${printable(call)}`),
     formatVotes(status),
   ].join("\n");
-  return { exitCode: exitCodes.done, document: status, text };
+  return { exitCode: exitCodes.success, document: status, text };
 }
 
 async function showAccount(account: Address, { rpc, parts }: GovernanceContext): Promise<Result> {
@@ -125,7 +125,7 @@ async function showAccount(account: Address, { rpc, parts }: GovernanceContext):
     ...(cooling === 0n ? [] : [["to be withdrawn", `${formatTokens(cooling)}, ${when}`]]),
   ];
   const document = { account, balance, staked, cooling, readyAt, votes, rewardWei };
-  return { exitCode: exitCodes.done, document, text: columns(rows).join("\n") };
+  return { exitCode: exitCodes.success, document, text: columns(rows).join("\n") };
 }
 
 type ProposalStatus = Awaited<ReturnType<typeof readProposalStatus>>;

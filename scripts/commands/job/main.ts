@@ -28,7 +28,7 @@ type TaskOutput = Pick<Result, "document" | "text">;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const { task, ...options } = parseJobOptions(args);
-  return { exitCode: exitCodes.done, ...(await runTask(options, task)) };
+  return { exitCode: exitCodes.success, ...(await runTask(options, task)) };
 }
 
 /** No key file is created for a task that signs nothing, or for a job that fails validation here. */

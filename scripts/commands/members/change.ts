@@ -50,5 +50,5 @@ export async function runChange(
   if (number === null)
     throw new Error("the change is done, but the supervisor did not report the node's number");
   const document = { name: nodeName(number), url: nodeUrl(record, number) };
-  return { exitCode: exitCodes.done, document };
+  return { exitCode: exitCodes.success, document };
 }

@@ -60,7 +60,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     const [old, next] = openClusters as [Cluster, Cluster];
     const { text, ...document } = buildReport(await move(old, next, options), options);
     const isDone = document.toDo.length === 0;
-    return { exitCode: isDone ? exitCodes.done : exitCodes.notDone, document, text };
+    return { exitCode: isDone ? exitCodes.success : exitCodes.failure, document, text };
   } finally {
     for (const { etcd } of openClusters) etcd.close();
   }

@@ -35,7 +35,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     "  npm start",
   ].join("\n");
   const files = (await readdir(folder)).toSorted();
-  return { exitCode: exitCodes.done, document: { name, folder, files }, text };
+  return { exitCode: exitCodes.success, document: { name, folder, files }, text };
 }
 
 function requireUsableName(name: string): void {

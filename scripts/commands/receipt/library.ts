@@ -6,7 +6,7 @@
  */
 
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
+import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import type { VerificationStep } from "../../operations/receipts/certificate.ts";
 import { verifyProof as judgeProof } from "../../operations/receipts/proof.ts";
 import { type EntryContent, toEntryContent } from "../../operations/receipts/report.ts";
@@ -42,7 +42,7 @@ export function rosterOf(cluster: {
   readonly rpc: string;
   readonly contract: string;
 }): Promise<Roster> {
-  return readRoster(patientEndpoint(cluster.rpc, callTimeoutMs), cluster.contract);
+  return readRoster(createRetryingEndpoint(cluster.rpc, callTimeoutMs), cluster.contract);
 }
 
 /** @param text the receipt, as returned by the client's `receipt` method */

@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { decodeText } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
-import { readGivenText } from "../../lib/givenFile.ts";
+import { readArgumentFile } from "../../lib/givenFile.ts";
 import { type NamesByWallet, readMemberNames } from "../../lib/memberNames.ts";
 import { withStep } from "../../operations/receipts/certificate.ts";
 import { verifyOnChain } from "../../operations/receipts/onChain.ts";
@@ -38,7 +38,7 @@ export async function main(args: readonly string[]): Promise<Result> {
         ),
       )
     : offlineVerdict;
-  const exitCode = verdict.holds ? exitCodes.done : exitCodes.notDone;
+  const exitCode = verdict.holds ? exitCodes.success : exitCodes.failure;
   const names = await readSignerNames(options, roster);
   return { exitCode, document: verdictToJson(verdict), text: formatVerdict(verdict, names) };
 }
@@ -62,7 +62,7 @@ async function readSignerNames(
 async function readReceipt(file: string): Promise<string> {
   return file === "-"
     ? withUsageErrors(buffer(process.stdin).then(decodeText))
-    : readGivenText(file);
+    : readArgumentFile(file);
 }
 
 async function resolveRoster(options: ReceiptOptions): Promise<SavedRoster> {

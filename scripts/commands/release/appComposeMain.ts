@@ -24,7 +24,11 @@ export async function main(args: readonly string[]): Promise<Result> {
   const replacementNote =
     previousHash === null || previousHash === composeHash ? "" : `, replacing ${previousHash}`;
   printError(`wrote ${output}${replacementNote}; its compose hash:`);
-  return { exitCode: exitCodes.done, document: { file: output, composeHash }, text: composeHash };
+  return {
+    exitCode: exitCodes.success,
+    document: { file: output, composeHash },
+    text: composeHash,
+  };
 }
 
 /** @returns `null` if there is no such file */

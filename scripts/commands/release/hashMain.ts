@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
+import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
 import {
   changeApproval,
@@ -41,7 +41,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     ? { composeHash, openEnds, call: null, outcome: null }
     : { composeHash, openEnds, ...(await updateAllowlist(options, composeHash)) };
   const isIncomplete = refused || report.outcome?.kind === "notSigned";
-  const exitCode = isIncomplete ? exitCodes.notDone : exitCodes.done;
+  const exitCode = isIncomplete ? exitCodes.failure : exitCodes.success;
   const reportDocument = toDocument(report);
   const error = "the hash was not added to the allowlist; use --force to add it anyway";
   const document = refused && add ? { ...reportDocument, error } : reportDocument;
@@ -57,7 +57,7 @@ async function updateAllowlist(
   const change = add ? "add" : "remove";
   const call = ownerCall(contract, change, composeHash);
   if (rpc === undefined) return { call, outcome: null };
-  const endpoint = patientEndpoint(rpc, callTimeoutMs);
+  const endpoint = createRetryingEndpoint(rpc, callTimeoutMs);
   const request = { rpc: endpoint, contract, change, composeHash } as const;
   return { call, outcome: await changeApproval({ ...request, timeoutMs: miningTimeoutMs }) };
 }

@@ -42,7 +42,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     const result = await soak(cluster, options, interrupted);
     await cluster.stop();
     // After a failure, the nodes' logs are kept: they say what went wrong.
-    if (result.exitCode === exitCodes.done) rmSync(dataDir, { recursive: true, force: true });
+    if (result.exitCode === exitCodes.success) rmSync(dataDir, { recursive: true, force: true });
     return result;
   } finally {
     await cluster?.stop();
@@ -81,7 +81,7 @@ async function soak(
   const run = { seconds, warmUpSeconds, samples: samples.length, restarts };
   const report = formatReport(run, findings, writeAudit);
   writeFileSync(join(options.out, "report.txt"), `${report}\n`);
-  const exitCode = hasPassed(findings, writeAudit) ? exitCodes.done : exitCodes.notDone;
+  const exitCode = hasPassed(findings, writeAudit) ? exitCodes.success : exitCodes.failure;
   const drifts = findings.map((each) => ({ ...each, growthMax: series[each.name].growthMax }));
   const document = { folder: options.out, ...run, writes: writeAudit, series: drifts };
   return { exitCode, document, text: `\n${report}\n\nsamples are in ${options.out}` };

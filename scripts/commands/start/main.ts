@@ -28,7 +28,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (options.inBackground) return runInBackground(options);
   if (!options.detach) return runInForeground(options);
   const withoutDetach = args.filter((arg) => arg !== "--detach");
-  return { exitCode: exitCodes.done, ...(await startInBackground(withoutDetach, printLine)) };
+  return { exitCode: exitCodes.success, ...(await startInBackground(withoutDetach, printLine)) };
 }
 
 async function runInForeground(options: StartOptions): Promise<Result> {
@@ -40,13 +40,13 @@ async function runInForeground(options: StartOptions): Promise<Result> {
     onServing: serving,
   }).then(() => endContainers(options));
   const outcome = await Promise.race([served, ended.then(() => stoppedBeforeServing)]);
-  return { exitCode: exitCodes.done, ...outcome, rest: ended };
+  return { exitCode: exitCodes.success, ...outcome, ongoingWork: ended };
 }
 
 /** Not used for a cluster in the background, whose containers are stopped and reported by `stop`. */
 async function endContainers({ dataDir }: StartOptions): Promise<void> {
   // Loaded only now, because it would delay the start.
-  const { endWorkloads } = await import("../../local/workloads.ts");
+  const { endWorkloads: removeWorkloads } = await import("../../local/workloads.ts");
   const containers = await endWorkloads(createLayout(dataDir));
   if (containers.length > 0) printLine(`${elapsed()} stopped ${containers.join(", ")}`);
 }
@@ -67,7 +67,7 @@ async function runInBackground(options: StartOptions): Promise<Result> {
       onServing: foreground.release,
     });
     if (!hasServed) await foreground.fail("the cluster was stopped before it was ready");
-    return { exitCode: exitCodes.done, ...stoppedBeforeServing };
+    return { exitCode: exitCodes.success, ...stoppedBeforeServing };
   } catch (error) {
     await foreground.fail(describeError(error));
     throw error;

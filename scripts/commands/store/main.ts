@@ -111,7 +111,7 @@ async function restoreLegacyCounter(etcd: Etcd, counter: LegacyCounter): Promise
   const { count, keys } = counter;
   const text = `the counter is at ${count}, and ${keys.length} idempotency keys keep their responses`;
   return {
-    exitCode: exitCodes.done,
+    exitCode: exitCodes.success,
     document: { counter: count, idempotencyKeys: keys.length },
     text,
   };
@@ -136,10 +136,10 @@ async function save(
   const noteLines = lines.length === 0 ? [] : [...lines, guardedKeysNote];
   if (file !== "-") {
     const text = [`${summary} ${locationText}`, ...noteLines].join("\n");
-    return { exitCode: exitCodes.done, document, text };
+    return { exitCode: exitCodes.success, document, text };
   }
   printError([summary, ...noteLines].join("\n"));
-  return { exitCode: exitCodes.done, document };
+  return { exitCode: exitCodes.success, document };
 }
 
 function describeRestored({ put, there, kept }: RestoreResult, { counts }: Selection): Result {
@@ -157,7 +157,7 @@ function describeRestored({ put, there, kept }: RestoreResult, { counts }: Selec
     kept,
     serviceKeysLeftOut: Object.fromEntries(serviceKeys),
   };
-  return { exitCode: exitCodes.done, document, text };
+  return { exitCode: exitCodes.success, document, text };
 }
 
 async function resolveAccess(options: Omit<StoreOptions, "task">): Promise<Access> {

@@ -10,6 +10,6 @@ import { parseVerifyOptions } from "./cli.ts";
  */
 export async function main(args: readonly string[]): Promise<Result> {
   const report = await withMemberNames(await examineCluster(parseVerifyOptions(args)));
-  const exitCode = isAccepted(report) ? exitCodes.done : exitCodes.notDone;
+  const exitCode = isAccepted(report) ? exitCodes.success : exitCodes.failure;
   return { exitCode, document: reportToJson(report), text: formatReport(report) };
 }

@@ -89,7 +89,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   };
   const { completed, failed, released } = document;
   const text = `${completed} ${completed === 1 ? "job" : "jobs"} completed, ${failed} failed, ${released} released.`;
-  return { exitCode: exitCodes.done, document, text };
+  return { exitCode: exitCodes.success, document, text };
 }
 
 /**

@@ -84,17 +84,17 @@ export const currentBuild: Build = {
 const released: readonly PackedBuild[] = [e48c7c7e];
 
 /**
- * @param creationOf returns the contract's address and creation data for a given build
+ * @param getCreation returns the contract's address and creation data for a given build
  * @returns the first build from which the contract was created on this chain, or the current build if the contract does
  * not exist yet
  * @throws ChainError, RpcRefusal
  */
 export async function findDeployedBuild(
   rpc: Endpoint,
-  creationOf: (build: Build) => Creation,
+  getCreation: (build: Build) => Creation,
 ): Promise<Build> {
   const builds = [...releasedBuilds(), currentBuild];
-  const creations = builds.map(creationOf);
+  const creations = builds.map(getCreation);
   const missing = await findMissingContracts(rpc, creations);
   return builds.find((_, index) => !missing.includes(creations[index] as Creation)) ?? currentBuild;
 }

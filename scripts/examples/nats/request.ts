@@ -36,7 +36,7 @@ export async function request(
         }
         return rest.toString("utf8", verb === "HMSG" ? Number(words.at(-2)) : 0, length);
       }
-      if (verb === "-ERR") throw new Error(`NATS refuses: ${words.join(" ")}`);
+      if (verb === "-ERR") throw new Error(`NATS returned an error: ${words.join(" ")}`);
       if (verb === "PING") socket.write("PONG\r\n");
       unread = rest;
     }

@@ -52,7 +52,7 @@ async function workUntil(signal) {
     try {
       if (!isRegistered) await market.signedCall("/api/v1/workers/register", { capabilities });
       isRegistered = true;
-      showStatus(`${market.address} waits for a job.`);
+      showStatus(`${market.address} is waiting for a job.`);
       // Skip jobs with secret environment variables, which this worker cannot decrypt.
       const offer = (await market.offers()).find(({ env }) => env === null);
       if (offer !== undefined) addLogEntry(`${offer.id}: ${await attempt(offer.id, signal)}`);
@@ -78,7 +78,8 @@ function addLogEntry(sentence) {
  */
 async function attempt(id, shutdown) {
   const { fence, leaseMs, job } = await market.signedCall(`/api/v1/jobs/${id}/claim`);
-  const report = (act, more) => market.signedCall(`/api/v1/jobs/${id}/${act}`, { fence, ...more });
+  const report = (action, fields) =>
+    market.signedCall(`/api/v1/jobs/${id}/${action}`, { fence, ...fields });
   const stopping = new AbortController();
   const renewing = setInterval(async () => {
     const { wanted } = await report("heartbeat", { state: "running" }).catch((error) => ({
@@ -89,7 +90,7 @@ async function attempt(id, shutdown) {
   }, leaseMs / 3);
   const signal = AbortSignal.any([shutdown, stopping.signal]);
   try {
-    showStatus(`Works at ${id}.`);
+    showStatus(`Running job ${id}.`);
     const { exitCode, output, files } = await run(job, signal);
     // The output of a failed job is not sent, because the job's creator would get the result without paying.
     if (exitCode !== 0) throw new Error(`exit code ${exitCode}`);
@@ -99,7 +100,7 @@ async function attempt(id, shutdown) {
     return "done";
   } catch (error) {
     await (signal.aborted ? report("release") : report("fail", { error: error.message }));
-    return signal.aborted ? "given back" : `failed: ${error.message}`;
+    return signal.aborted ? "released" : `failed: ${error.message}`;
   } finally {
     clearInterval(renewing);
   }

@@ -79,7 +79,7 @@ export async function startEtcd(
 ): Promise<GrowingSubject> {
   const basePort = await findBasePort(memberCount);
   const supervisor = createSupervisor({
-    changed: () => undefined,
+    onProcessesChanged: () => undefined,
     report: printError,
   });
   const listensAt = (position: number) => basePort + peerPortOffset + position;
@@ -173,7 +173,7 @@ function createProcessControls({ supervisor, services, urls, network }: EtcdProc
     network,
     async signal(position: number, signal: NodeJS.Signals) {
       supervisor.signal(getMemberName(position), signal);
-      if (signal === "SIGKILL") await supervisor.ended(getMemberName(position));
+      if (signal === "SIGKILL") await supervisor.waitForExit(getMemberName(position));
     },
     async restart(position: number) {
       const service = services[position];
@@ -181,7 +181,7 @@ function createProcessControls({ supervisor, services, urls, network }: EtcdProc
     },
     async ready(position: number) {
       if (await pollUntil(() => isServing(urls[position] ?? ""), readyTimeoutMs)) return;
-      throw new Error(`${getMemberName(position)} does not serve after ${readyTimeoutMs} ms`);
+      throw new Error(`${getMemberName(position)} is not ready after ${readyTimeoutMs} ms`);
     },
     async stop() {
       supervisor.close();

@@ -1,7 +1,7 @@
 /** Executes a schedule: injects each fault, holds it, heals it, and waits until the cluster is healthy again. */
 import { setTimeout as delay } from "node:timers/promises";
 import { describeError } from "../../lib/failure.ts";
-import { randomOf } from "../../lib/random.ts";
+import { createRandom } from "../../lib/random.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { ClusterUnderTest } from "../clusterUnderTest.ts";
 import type { LongReadClient } from "./clients/longReadClient.ts";
@@ -132,7 +132,7 @@ function createFaultContext(
   const leader = currentLeader();
   return {
     subject,
-    random: randomOf(seed),
+    random: createRandom(seed),
     leader,
     target: ((leader - 1 + offset) % subject.nodes.length) + 1,
     holdMs,

@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
-import { randomOf } from "../../lib/random.ts";
+import { createRandom } from "../../lib/random.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { type ClusterUnderTest, type NodeUnderTest, unseen } from "../clusterUnderTest.ts";
 import { call } from "./clients/call.ts";
@@ -69,7 +69,7 @@ export async function run(options: RunOptions): Promise<Run> {
   const clients = startClients(options, recorder, stopping.signal);
   const store = startStoreClients({
     nodes,
-    random: randomOf(seed).fork(0),
+    random: createRandom(seed).fork(0),
     pauseMs,
     nowNs: recorder.nowNs,
     signal: stopping.signal,
@@ -80,14 +80,14 @@ export async function run(options: RunOptions): Promise<Run> {
     pauseMs,
     nowNs: recorder.nowNs,
     signal: stopping.signal,
-    random: randomOf(seed).fork(1_000),
+    random: createRandom(seed).fork(1_000),
   });
   const jobs = startJobClients({
     nodes,
     pauseMs,
     nowNs: recorder.nowNs,
     signal: stopping.signal,
-    random: randomOf(seed).fork(2_000),
+    random: createRandom(seed).fork(2_000),
   });
   const deployment = startDeployment(options, recorder, stopping.signal);
   const reading = keepReadingLogs(logs, stopping.signal);
@@ -140,7 +140,7 @@ function startClients(
   signal: AbortSignal,
 ): readonly Promise<void>[] {
   const { nodes } = subject;
-  const random = randomOf(seed);
+  const random = createRandom(seed);
   return Array.from({ length: clientCount }, (_, client) =>
     runClient({ client, nodes, recorder, random: random.fork(client + 1), pauseMs, signal }),
   );

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { StartError } from "../../lib/failure.ts";
 import { projectRoot } from "../../lib/projectRoot.ts";
 import { pollUntil } from "../../lib/wait.ts";
-import { serves, whyNotServing } from "../../local/node.ts";
+import { isHealthy, whyNotServing } from "../../local/node.ts";
 import { type DockerOutput, docker } from "../../target/docker/docker.ts";
 import { readLogs } from "./containers.ts";
 import type { ContainerLayout } from "./layout.ts";
@@ -63,7 +63,7 @@ export async function composeUp(project: Project, { nodes }: ContainerLayout, si
     signal,
   );
   for (const { name, url } of nodes) {
-    const serving = () => signal.aborted || serves(url);
+    const serving = () => signal.aborted || isHealthy(url);
     if (await pollUntil(serving, upWithinSeconds * 1_000)) continue;
     throw new StartError(`${name} does not serve: ${await whyNotServing(url)}`);
   }

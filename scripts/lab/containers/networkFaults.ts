@@ -2,7 +2,7 @@
 
 import { ChangeError } from "../../lib/failure.ts";
 import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/messages.ts";
-import { cutOffMark } from "../../local/control/messages.ts";
+import { cutOffLabel } from "../../local/control/messages.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { type ClusterContainers, meshName, type NodeContainer } from "../../target/docker/parts.ts";
 import type { FaultInjector } from "../faultInjector.ts";
@@ -80,8 +80,8 @@ export function createContainerNetworkFaults({
     marksOn({ number, addresses }) {
       const nodeMeshes = meshes.filter(({ numbers }) => numbers.includes(number));
       const isCutOff = !nodeMeshes.some(({ network }) => addresses.has(network));
-      const otherLabels = [clocks, endpoints].flatMap((part) => part?.marksOn(number) ?? []);
-      return [...(isCutOff ? [cutOffMark] : []), ...otherLabels];
+      const otherLabels = [clocks, endpoints].flatMap((part) => part?.listLabels(number) ?? []);
+      return [...(isCutOff ? [cutOffLabel] : []), ...otherLabels];
     },
   };
 }

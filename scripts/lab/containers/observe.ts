@@ -2,7 +2,7 @@
 
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { fetchBlockNumber } from "../../local/chain/blocks.ts";
-import { clonedMark } from "../../local/control/faults.ts";
+import { clonedLabel } from "../../local/control/faults.ts";
 import type { FaultLabel } from "../../local/control/messages.ts";
 import type { ContainerDescription } from "../../target/docker/descriptions.ts";
 import { docker } from "../../target/docker/docker.ts";
@@ -23,7 +23,7 @@ export async function observe(
         const marks = [
           ...(nodesWithAgent.has(node.number) ? [] : [agentlessMark]),
           ...marksOn(node),
-          ...(clone?.status === "running" ? [clonedMark] : []),
+          ...(clone?.status === "running" ? [clonedLabel] : []),
         ];
         return observeNode({ ...describeNode(node), marks });
       }),

@@ -1,6 +1,6 @@
 /** Opens the running cluster that the `fault` or `status` command acts on. */
 
-import { requestChange, requestNotes } from "../../local/control/client.ts";
+import { fetchFaultLabels, requestChange } from "../../local/control/client.ts";
 import type { FaultRequest } from "../../local/control/messages.ts";
 import { findLocalCluster } from "../../target/find.ts";
 import type { FaultInjector } from "../faultInjector.ts";
@@ -22,7 +22,7 @@ export async function openCluster(
     async execute(request: FaultRequest) {
       await requestChange(layout, request, log);
     },
-    notes: () => requestNotes(layout),
+    notes: () => fetchFaultLabels(layout),
   };
   return openProcesses(layout, starter, log);
 }

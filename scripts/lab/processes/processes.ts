@@ -48,7 +48,7 @@ export function openProcesses(
   const getContract = async () => {
     const { deployment } = requireRunningRecord(layout);
     if (deployment !== null) return deployment.contract;
-    throw new ChangeError("there is no contract yet: the cluster starts");
+    throw new ChangeError("there is no contract yet: the cluster is starting");
   };
   return {
     async observe() {

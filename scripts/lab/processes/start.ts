@@ -76,7 +76,7 @@ export async function startProcesses(
 function inProcessStarter({ faults }: Cluster): Starter {
   return {
     execute: async (request) => void (await faults.execute(request)),
-    notes: async () => faults.notes(),
+    notes: async () => faults.listLabels(),
   };
 }
 

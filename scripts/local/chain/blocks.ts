@@ -96,7 +96,7 @@ export async function handOver(
   const findMember = (url: string) => {
     const member = members.find(({ endpoint }) => endpoint === url);
     if (member !== undefined) return member;
-    throw new ChangeError(`the contract knows no member at ${url}`);
+    throw new ChangeError(`the contract lists no member at ${url}`);
   };
   const { wallet } = findMember(leader);
   const call = AbiFunction.fromAbi(membershipAbi, "handOver");

@@ -17,13 +17,14 @@ const copyIntervalMs = 5_000;
 export function repairChainState(stateFile: string): string | null {
   if (!exists(stateFile) || isIntact(stateFile)) return null;
   renameSync(stateFile, `${stateFile}.torn`);
-  if (!isIntact(backupPath(stateFile))) return `${stateFile} was torn and there is no copy of it`;
+  if (!isIntact(backupPath(stateFile)))
+    return `${stateFile} was only partly written, and there is no backup`;
   renameSync(backupPath(stateFile), stateFile);
-  return `${stateFile} was torn; went back to the last copy of it`;
+  return `${stateFile} was only partly written; restored the last backup`;
 }
 
 /** Backs up the state periodically, whenever it is intact. Returns a function that stops the backups. */
-export function keepChainStateCopied(stateFile: string): () => void {
+export function startChainStateBackups(stateFile: string): () => void {
   let copying: Promise<void> = Promise.resolve();
   const timer = setInterval(() => {
     // A failed backup is harmless, because the chain uses the original file.

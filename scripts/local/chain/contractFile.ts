@@ -17,7 +17,7 @@ export function readContractFile(path: string): string | null {
   try {
     const text = readFileSync(path, "utf8");
     const contract = /^CONTRACT_ADDRESS=(0x[0-9a-fA-F]{40})$/m.exec(text)?.[1];
-    if (contract === undefined) throw new Error(`${path} holds no CONTRACT_ADDRESS`);
+    if (contract === undefined) throw new Error(`${path} does not contain CONTRACT_ADDRESS`);
     return contract;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;

@@ -116,7 +116,7 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
     // Set the gas explicitly: an estimate for the governance contract would fail until its token's deployment is mined.
     await outbox.send(`deploy ${target}`, { to: factory, data, gas: creationGas });
   }
-  await outbox.settled(timeoutMs);
+  await outbox.waitUntilMined(timeoutMs);
   return {
     chainId: Number(chainId),
     contract: address,
@@ -139,7 +139,7 @@ async function readNode(
 
 function requireOneApp(candidates: readonly Candidate[]): Candidate {
   const [firstCandidate, ...otherCandidates] = candidates;
-  if (firstCandidate === undefined) throw new SetUpError("a cluster has at least one member");
+  if (firstCandidate === undefined) throw new SetUpError("a cluster needs at least one member");
   const mismatch = otherCandidates.find(
     ({ appId, kmsRoot }) => appId !== firstCandidate.appId || kmsRoot !== firstCandidate.kmsRoot,
   );
@@ -199,7 +199,7 @@ async function configure(outbox: Outbox, address: string, app: Candidate): Promi
   });
   // The operator remains the owner until a governance vote accepts the transfer.
   const timelock = computeTimelockAddress(developmentGovernanceCreation(address).address);
-  await outbox.send("offer the contract to the votes", {
+  await outbox.send("offer the contract's ownership to the governance", {
     to: address,
     gas: callGas,
     data: AbiFunction.encodeData(transferOwnership, [timelock]),

@@ -36,7 +36,7 @@ export async function requestChange(
  * Fetches the faults on individual nodes from the starter.
  * @throws ChangeError
  */
-export async function requestNotes(layout: Layout): Promise<readonly NodeFaultLabel[]> {
+export async function fetchFaultLabels(layout: Layout): Promise<readonly NodeFaultLabel[]> {
   const notes: NodeFaultLabel[] = [];
   for await (const response of sendRequest({ kind: "notes" }, layout)) {
     if (response.kind !== "note") continue;
@@ -63,7 +63,7 @@ async function* sendRequest(
       if (response.kind === "failed") throw new ChangeError(response.reason);
       yield response;
     }
-    throw new ChangeError("the starter ended before it answered");
+    throw new ChangeError("the starter exited before it responded");
   } finally {
     socket.destroy();
   }
@@ -87,10 +87,10 @@ function connectTo(path: string, layout: Layout): Promise<Socket> {
     socket.once("connect", () => resolve(socket));
     // After the connection is established, an error just ends the stream of responses.
     socket.on("error", (error) => {
-      const reason = `the cluster on ${layout.dataDir} takes no requests now (${error.message})`;
+      const reason = `the cluster on ${layout.dataDir} is not accepting requests (${error.message})`;
       reject(
         new ChangeError(
-          `${reason}: it is starting or stopping; try again once it serves, or see what it waits for with \`status\``,
+          `${reason}: it is starting or stopping; try again once it is ready, or see what it is waiting for with \`status\``,
         ),
       );
     });

@@ -20,48 +20,48 @@ type ClusterControls = Pick<
   | "startAgents"
 >;
 type FaultDependencies = {
-  readonly levers: FaultInjection | null;
+  readonly faultInjection: FaultInjection | null;
   readonly supervisor: Pick<Supervisor, "start" | "signal" | "ended" | "isRunning">;
   readonly report: (line: string) => void;
 };
 
 export function createFaults(
   cluster: ClusterControls,
-  { levers, supervisor, report }: FaultDependencies,
+  { faultInjection, supervisor, report }: FaultDependencies,
 ): Faults {
-  const clones = createClones(levers, supervisor);
+  const clones = createClones(faultInjection, supervisor);
   return {
     async execute(request) {
       const description = await execute(request);
       report(`fault      ${description}`);
       return description;
     },
-    notes: () => cluster.positions().flatMap((position) => listNodeFaults(position + 1)),
+    listLabels: () => cluster.positions().flatMap((position) => listNodeFaults(position + 1)),
   };
 
   function execute(request: FaultRequest): Promise<string> {
     if (request.kind === "node-fault") return applyNodeFault(request.act, request.number);
     if (request.kind === "part-fault") return applyClusterFault(request.act);
     for (const number of request.numbers) requireNode(number);
-    return requireFaultInjection(levers).applyFault(request);
+    return requireFaultInjection(faultInjection).applyFault(request);
   }
 
-  async function applyNodeFault(act: NodeAction, number: number): Promise<string> {
+  async function applyNodeFault(action: NodeAction, number: number): Promise<string> {
     // The clone's node may have left meanwhile.
-    if (act === "end-clone") return clones.end(number);
+    if (action === "end-clone") return clones.end(number);
     const name = nodeName(number);
     const node = requireNode(number);
-    if (act === "clone") return clones.start(number);
-    if (act === "start") {
-      if (node.pid() !== null) return `${name} runs already`;
+    if (action === "clone") return clones.start(number);
+    if (action === "start") {
+      if (node.pid() !== null) return `${name} is already running`;
       await cluster.restart(number - 1);
       return `${name} started`;
     }
     const pid = node.pid();
-    if (pid === null) return `${name} does not run`;
-    const [signal, done] = signalsByAction[act];
+    if (pid === null) return `${name} is not running`;
+    const [signal, done] = signalsByAction[action];
     await cluster.kill(number - 1, signal);
-    if (act === "pause") await waitUntilStopped(pid);
+    if (action === "pause") await waitUntilStopped(pid);
     return `${name} ${done}`;
   }
 
@@ -73,8 +73,8 @@ export function createFaults(
     throw new ChangeError(`${nodeName(number)} is unknown; expected one of ${names}`);
   }
 
-  async function applyClusterFault(act: ClusterAction): Promise<string> {
-    switch (act) {
+  async function applyClusterFault(action: ClusterAction): Promise<string> {
+    switch (action) {
       case "stop-chain":
         await cluster.stopChain();
         return "chain stopped";
@@ -89,43 +89,43 @@ export function createFaults(
         return "guest agents started";
       case "let-go":
         // Without fault injection, there is nothing to undo.
-        await levers?.clearFaults();
-        return "links, RPC endpoints and clocks are as they should be";
+        await faultInjection?.clearFaults();
+        return "no network, RPC or clock faults remain";
     }
   }
 
   function listNodeFaults(number: number): readonly NodeFaultLabel[] {
-    const marks = [...clones.marksOn(number), ...(levers?.marksOn(number) ?? [])];
-    return marks.map((mark) => ({ number, ...mark }));
+    const labels = [...clones.listLabels(number), ...(faultInjection?.listLabels(number) ?? [])];
+    return labels.map((label) => ({ number, ...label }));
   }
 }
 
 /** Clones: second processes of nodes. The supervisor stops them in the same way as the originals. */
 function createClones(
-  levers: FaultDependencies["levers"],
+  faultInjection: FaultDependencies["faultInjection"],
   supervisor: FaultDependencies["supervisor"],
 ) {
   return {
     async start(number: number): Promise<string> {
       const name = cloneName(number);
-      if (supervisor.isRunning(name)) throw new ChangeError(`${name} runs already`);
-      const command = requireFaultInjection(levers).clone(number);
+      if (supervisor.isRunning(name)) throw new ChangeError(`${name} is already running`);
+      const command = requireFaultInjection(faultInjection).clone(number);
       await supervisor.start({ name, command, restartCode: null });
       return `${name} started beside ${nodeName(number)}`;
     },
     async end(number: number): Promise<string> {
       const name = cloneName(number);
-      if (!supervisor.isRunning(name)) return `${name} has ended by itself`;
+      if (!supervisor.isRunning(name)) return `${name} has already exited`;
       supervisor.signal(name, "SIGKILL");
-      await supervisor.ended(name);
+      await supervisor.waitForExit(name);
       return `${name} ended`;
     },
-    marksOn: (number: number): readonly FaultLabel[] =>
-      supervisor.isRunning(cloneName(number)) ? [clonedMark] : [],
+    listLabels: (number: number): readonly FaultLabel[] =>
+      supervisor.isRunning(cloneName(number)) ? [clonedLabel] : [],
   };
 }
 
-export const clonedMark: FaultLabel = { text: "a clone beside it", hampers: true };
+export const clonedLabel: FaultLabel = { text: "a clone beside it", hampers: true };
 
 export function cloneName(number: number): string {
   return `${nodeName(number)}-clone`;
@@ -140,10 +140,10 @@ const signalsByAction = {
   resume: ["SIGCONT", "resumed"],
 } as const;
 
-function requireFaultInjection(levers: FaultInjection | null): FaultInjection {
-  if (levers !== null) return levers;
+function requireFaultInjection(faultInjection: FaultInjection | null): FaultInjection {
+  if (faultInjection !== null) return faultInjection;
   throw new ChangeError(
-    "this cluster was started without fault injection; stop the cluster and start it by " +
-      "`npx dstack-cluster start --faults`: its data stay",
+    "this cluster was started without fault injection; stop the cluster and start it with " +
+      "`npx dstack-cluster start --faults`: its data is kept",
   );
 }

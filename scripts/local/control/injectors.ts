@@ -8,7 +8,7 @@ export type FaultInjection = {
   applyFault(request: EnvironmentFaultRequest): Promise<string>;
   /** Undoes all of these faults. */
   clearFaults(): Promise<void>;
-  marksOn(number: number): readonly FaultLabel[];
+  listLabels(number: number): readonly FaultLabel[];
   /**
    * Returns the command that starts a clone of a node, on a copy of its disk that was made earlier.
    *

@@ -153,4 +153,4 @@ export function parseResponse(line: string): ChangeResponse | null {
   return parsed.ok ? parsed.value : null;
 }
 
-export const cutOffMark: FaultLabel = { text: "cut off", hampers: true };
+export const cutOffLabel: FaultLabel = { text: "cut off", hampers: true };

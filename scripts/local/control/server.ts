@@ -72,7 +72,7 @@ async function handleRequest(
       const number = await changeMembership(handlers.changes, request, { onProgress, abandoned });
       respond({ kind: "changed", number });
     } else if (request.kind === "notes") {
-      for (const note of handlers.faults.notes()) respond({ kind: "note", ...note });
+      for (const note of handlers.faults.listLabels()) respond({ kind: "note", ...note });
     } else {
       onProgress(await handlers.faults.execute(request));
     }

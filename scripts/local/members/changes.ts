@@ -45,11 +45,11 @@ export function createChanges(context: Context): Changes {
   const exclusively = oneAtATime(signal);
   return {
     join: (options) =>
-      exclusively("a node joins", (setDescription) =>
+      exclusively("a node is joining", (setDescription) =>
         joinNode(context, options, signal, setDescription),
       ),
     leave: (number, options) =>
-      exclusively(`${nodeName(number)} leaves`, () =>
+      exclusively(`${nodeName(number)} is leaving`, () =>
         leaveNode(context, departures, number, options),
       ),
     resume() {
@@ -73,7 +73,7 @@ function oneAtATime(signal: AbortSignal) {
   return async <Result>(description: string, action: ChangeAction<Result>): Promise<Result> => {
     if (currentChange !== null) {
       throw new ChangeError(
-        `one change at a time: ${currentChange} now; try again once that is over`,
+        `one change at a time: ${currentChange} now; try again once that has finished`,
       );
     }
     currentChange = description;
@@ -106,7 +106,7 @@ async function joinNode(
 ): Promise<number> {
   await requireToken(context);
   const number = await addRecordedNode(context);
-  setDescription(`${nodeName(number)} joins`);
+  setDescription(`${nodeName(number)} is joining`);
   const log = createNodeLogger(number, (line) => {
     context.report(line);
     options.onProgress?.(line);
@@ -122,14 +122,15 @@ async function leaveNode(
   options: LeaveOptions,
 ): Promise<void> {
   const { wallet } = requireNode(context, number);
-  if (wallet === null) throw new ChangeError(`${nodeName(number)} has no wallet yet: it joins`);
+  if (wallet === null)
+    throw new ChangeError(`${nodeName(number)} has no wallet yet: it is still joining`);
   if (!departures.isInProgress(number)) {
     await requireLeavable(context, number, wallet, options.forget ?? false);
   }
   const departure = departures.getOrStart(number, wallet);
   const onProgress = options.onProgress ?? (() => undefined);
   if (departure.lastText() !== "") createNodeLogger(number, onProgress)(departure.lastText());
-  const unsubscribe = departure.follow(onProgress);
+  const unsubscribe = departure.subscribe(onProgress);
   try {
     await waitForDeparture(departure, toWaitLimits(context, options), nodeName(number));
   } finally {
@@ -150,7 +151,7 @@ async function waitForDeparture(
     if ((await Promise.race([departure.done, timeout])) !== "late") return;
     throw new ChangeError(
       `${name} has not left after ${timeoutMs / 1_000} s (${departure.lastText()}); the request ` +
-        "stands on the chain: once it is removed, its process is ended too",
+        "remains on the chain: once the node is removed, its process is stopped too",
     );
   } finally {
     finished.abort();
@@ -172,13 +173,13 @@ async function requireLeavable(
     );
     if (remainingMembers.length > 0) return;
     throw new ChangeError(
-      `${name} is the last member that stays; \`npx dstack-cluster stop\` ends the whole cluster`,
+      `${name} is the last remaining member; \`npx dstack-cluster stop\` stops the whole cluster`,
     );
   }
   if (forget || pending.some((member) => member.wallet === wallet)) return;
   const { standing } = await operator.node(wallet);
   throw new ChangeError(
-    `${name} is not a member (the contract says: ${standing}); --forget ends its process and ` +
+    `${name} is not a member (its state on the contract: ${standing}); --forget stops its process and ` +
       "removes it from the record",
   );
 }

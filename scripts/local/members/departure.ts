@@ -9,7 +9,7 @@ import type { Membership } from "../../contracts/membership.ts";
 import { describeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
-import { endWorkloads } from "../workloads.ts";
+import { removeWorkloads } from "../workloads.ts";
 import { agentServiceName, type MemberChange, pollIntervalMs } from "./change.ts";
 import { createOperator, type Operator } from "./operator.ts";
 import { removeRecordedNode, requireNode, updateRecordedNode } from "./recordedNodes.ts";
@@ -36,11 +36,11 @@ export async function depart(change: MemberChange, wallet: string): Promise<void
   // Ignores its exit code, which may ask for a restart: a restarted node would register again.
   context.supervisor.expectExit(nodeName(number));
   // If this departure is resumed after a restart, the node may be pending again although it was a member before.
-  const counted = isResumed || state !== "pending";
+  const mayHaveBeenMember = isResumed || state !== "pending";
   const membershipAfter = await waitUntilRemoved(change, operator, {
     wallet,
-    counted,
-    removedBy: null,
+    mayHaveBeenMember,
+    removedInMandate: null,
   });
   await finish(change, operator, wallet, membershipAfter);
 }
@@ -48,9 +48,9 @@ export async function depart(change: MemberChange, wallet: string): Promise<void
 type LeavingNode = {
   readonly wallet: string;
   /** Whether the node may have been in a roster. A pending node that is dropped never was. */
-  readonly counted: boolean;
+  readonly mayHaveBeenMember: boolean;
   /** The first mandate seen without the node; `null` while it is a member. */
-  readonly removedBy: number | null;
+  readonly removedInMandate: number | null;
 };
 
 async function waitUntilRemoved(
@@ -62,21 +62,21 @@ async function waitUntilRemoved(
   const { wallet } = initialNode;
   for (;;) {
     const membership = await operator.membership().catch(() => null);
-    if (membership === null) log("departing: waits for the chain to answer");
+    if (membership === null) log("departing: waiting for the chain to respond");
     else {
       // This fails only if the membership has changed in the meantime, which the next poll will show.
       await requestRemovalIn(membership, operator, wallet).catch(() => undefined);
       leavingNode = updateLeavingNode(membership, leavingNode);
-      const obstacle = await findObstacle(context, membership, leavingNode);
-      if (obstacle === null) {
+      const blocker = await findBlocker(context, membership, leavingNode);
+      if (blocker === null) {
         log(
-          leavingNode.counted
-            ? `removed in mandate ${leavingNode.removedBy}`
+          leavingNode.mayHaveBeenMember
+            ? `removed in mandate ${leavingNode.removedInMandate}`
             : "dropped, never a member",
         );
         return membership;
       }
-      log(`departing: ${obstacle}`);
+      log(`departing: ${blocker}`);
     }
     await delay(pollIntervalMs, undefined, { signal });
   }
@@ -86,19 +86,19 @@ function updateLeavingNode(
   { members, mandate }: Membership,
   leavingNode: LeavingNode,
 ): LeavingNode {
-  const isMember = members.some((seat) => seat.wallet === leavingNode.wallet);
+  const isMember = members.some((registeredNode) => registeredNode.wallet === leavingNode.wallet);
   return isMember
-    ? { ...leavingNode, counted: true, removedBy: null }
-    : { ...leavingNode, removedBy: leavingNode.removedBy ?? mandate };
+    ? { ...leavingNode, mayHaveBeenMember: true, removedInMandate: null }
+    : { ...leavingNode, removedInMandate: leavingNode.removedInMandate ?? mandate };
 }
 
 /** The node's state in the contract before its removal is requested. */
 type MembershipState = "member" | "pending" | "absent";
 
 const messagesByState: Readonly<Record<MembershipState, string>> = {
-  member: "departing: asked for on the chain",
+  member: "departing: removal requested on the chain",
   pending: "departing: it was not a member yet",
-  absent: "not a member: the chain is asked for nothing",
+  absent: "not a member: no transaction is needed",
 };
 
 async function requestRemoval(operator: Operator, wallet: string): Promise<MembershipState> {
@@ -111,26 +111,26 @@ async function requestRemovalIn(
   operator: Operator,
   wallet: string,
 ): Promise<MembershipState> {
-  const member = members.find((seat) => seat.wallet === wallet);
-  const seat = member ?? pending.find((pendingNode) => pendingNode.wallet === wallet);
-  if (seat === undefined) return "absent";
-  if (!seat.departing) await operator.retire(seat.tokenId);
+  const member = members.find((registeredNode) => registeredNode.wallet === wallet);
+  const registeredNode = member ?? pending.find((pendingNode) => pendingNode.wallet === wallet);
+  if (registeredNode === undefined) return "absent";
+  if (!registeredNode.departing) await operator.retire(registeredNode.tokenId);
   return member === undefined ? "pending" : "member";
 }
 
 /** @returns what the departure is waiting for, or `null` if the node has been removed and no member needs it */
-async function findObstacle(
+async function findBlocker(
   context: Context,
   membership: Membership,
-  { wallet, counted, removedBy }: LeavingNode,
+  { wallet, mayHaveBeenMember, removedInMandate }: LeavingNode,
 ): Promise<string | null> {
-  if (removedBy === null) return whyStillMember(context, membership, wallet);
-  if (!counted) return null;
+  if (removedInMandate === null) return whyStillMember(context, membership, wallet);
+  if (!mayHaveBeenMember) return null;
   const committed = await Promise.all(
-    membership.members.map(({ endpoint }) => hasCommittedInMandate(endpoint, removedBy)),
+    membership.members.map(({ endpoint }) => hasCommittedInMandate(endpoint, removedInMandate)),
   );
   if (committed.includes(true)) return null;
-  return `removed by mandate ${removedBy}; waits for the others to go on without it`;
+  return `removed by mandate ${removedInMandate}; waiting for the other members to continue without it`;
 }
 
 /** The leader does not remove a node if the remaining live members would not form a quorum. */
@@ -139,14 +139,16 @@ async function whyStillMember(
   { members }: Membership,
   wallet: string,
 ): Promise<string> {
-  const otherMembers = members.filter((seat) => seat.wallet !== wallet);
+  const otherMembers = members.filter((registeredNode) => registeredNode.wallet !== wallet);
   const statuses = await Promise.all(otherMembers.map(({ endpoint }) => fetchStatus(endpoint)));
   const notLive = otherMembers.filter((_, position) => !isLive(statuses[position] ?? null));
   const needed = quorumSize(otherMembers.length);
-  if (otherMembers.length - notLive.length >= needed) return "waits for the leader to remove it";
+  if (otherMembers.length - notLive.length >= needed) return "waiting for the leader to remove it";
   const names = new Map(record().nodes.map((node) => [node.wallet, nodeName(node.number)]));
-  const list = notLive.map((seat) => names.get(seat.wallet) ?? `token-${seat.tokenId}`).join(", ");
-  return `waits until a quorum without it is live, ${needed} of ${otherMembers.length}; not live: ${list}`;
+  const list = notLive
+    .map((registeredNode) => names.get(registeredNode.wallet) ?? `token-${registeredNode.tokenId}`)
+    .join(", ");
+  return `waiting until a quorum without it is live, ${needed} of ${otherMembers.length}; not live: ${list}`;
 }
 
 async function finish(
@@ -157,15 +159,17 @@ async function finish(
 ): Promise<void> {
   const { supervisor, layout } = context;
   const name = nodeName(number);
-  const processOutcome = supervisor.isRunning(name) ? "process ended" : "had ended before";
+  const processOutcome = supervisor.isRunning(name)
+    ? "process stopped"
+    : "process had already exited";
   await supervisor.stop([name], graceMs);
   await supervisor.stop([agentServiceName(number)], graceMs);
-  log(`${processOutcome}; its disk stays in ${layout.nodeDir(name)}`);
-  const containers = await endWorkloads(layout, number).catch((error: unknown) => {
+  log(`${processOutcome}; its data is kept in ${layout.nodeDir(name)}`);
+  const containers = await removeWorkloads(layout, number).catch((error: unknown) => {
     log(describeError(error));
     return [];
   });
-  if (containers.length > 0) log(`its containers ended: ${containers.join(", ")}`);
+  if (containers.length > 0) log(`removed its containers: ${containers.join(", ")}`);
   await reclaimToken(operator, wallet).catch((error: unknown) => {
     log(`its token is still assigned to it: ${describeError(error)}`);
   });

@@ -11,7 +11,7 @@ export type Departure = {
   /** The last line that was reported; empty at first. */
   lastText(): string;
   /** Calls `listener` with each further line. Returns a function that unsubscribes. */
-  follow(listener: (line: string) => void): () => void;
+  subscribe(listener: (line: string) => void): () => void;
 };
 
 export type Departures = {
@@ -38,12 +38,12 @@ export function createDepartures(context: Context, signal: AbortSignal): Departu
       inProgress.delete(number),
     );
     done.catch((error: unknown) => {
-      if (!signal.aborted) log(`stays: ${describeError(error)}`);
+      if (!signal.aborted) log(`was not removed: ${describeError(error)}`);
     });
     return {
       done,
       lastText: () => lastText,
-      follow(listener) {
+      subscribe(listener) {
         listeners.add(listener);
         return () => listeners.delete(listener);
       },

@@ -7,7 +7,7 @@ import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import { guestSocket } from "../../target/layout.ts";
 import { setUp } from "../chain/setup.ts";
 import type { Context } from "../context.ts";
-import { serves } from "../node.ts";
+import { isHealthy } from "../node.ts";
 import { blockDelayMs, startAgents, startNode, startTimeoutMs } from "../nodes.ts";
 import { agentServiceName, type MemberChange, pollIntervalMs, type WaitLimits } from "./change.ts";
 import { createOperator } from "./operator.ts";
@@ -72,12 +72,12 @@ async function waitUntilMember(
   for (;;) {
     context.supervisor.requireRunning(name);
     const status = await fetchStatus(url);
-    if (isLive(status) && (await serves(url))) return;
+    if (isLive(status) && (await isHealthy(url))) return;
     const progress = await describeProgress(status, wallet);
     log(progress);
     if (abandoned.aborted || performance.now() > deadlineMs) {
       throw new ChangeError(
-        `${name} is not a member after ${timeoutMs / 1_000} s: ${progress}; it goes on by itself, ` +
+        `${name} is not a member after ${timeoutMs / 1_000} s: ${progress}; it keeps trying in the background, ` +
           `see ${url}/status and ${context.layout.log(name)}`,
       );
     }
@@ -86,10 +86,10 @@ async function waitUntilMember(
 }
 
 async function describeProgress(status: NodeStatus | null, wallet: string): Promise<string> {
-  if (status === null) return "its process starts";
+  if (status === null) return "its process is starting";
   switch (status.role) {
     case "unregistered":
-      return status.waitingFor === undefined ? "registers" : `waits for ${status.waitingFor}`;
+      return status.waitingFor === undefined ? "registering" : `waiting for ${status.waitingFor}`;
     case "pending": {
       const { leader } = status;
       const lag = leader === null ? null : await fetchLag(leader.endpoint, wallet);
@@ -123,6 +123,6 @@ async function undoJoin({ context, number, log }: MemberChange): Promise<void> {
     await removeRecordedNode(context, number);
     log("did not join, and was removed");
   } catch (error) {
-    log(`cannot be removed: ${describeError(error)}; the next start goes on with it`);
+    log(`cannot be removed: ${describeError(error)}; the next start will include it`);
   }
 }

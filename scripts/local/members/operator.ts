@@ -21,13 +21,14 @@ const callTimeoutMs = 5_000;
 
 export function createOperator(context: Context): Operator {
   const { basePort, deployment } = context.record();
-  if (deployment === null) throw new ChangeError("there is no contract yet: the cluster starts");
+  if (deployment === null)
+    throw new ChangeError("there is no contract yet: the cluster is starting");
   const { contract } = deployment;
   const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, callTimeoutMs);
   const sendAndWait = async (sendTransactions: (outbox: Outbox) => Promise<void>) => {
     const outbox = await openOutbox(rpc);
     await sendTransactions(outbox);
-    await outbox.settled(startTimeoutMs + blockDelayMs(context));
+    await outbox.waitUntilMined(startTimeoutMs + blockDelayMs(context));
   };
   return {
     ...membershipReader(rpc, contract),

@@ -21,19 +21,17 @@ import type { Context } from "../context.ts";
 export async function addRecordedNode({ record, update }: Context): Promise<number> {
   const { nodes, lastNumber, basePort } = record();
   if (nodes.length >= nodeCountMax) {
-    throw new ChangeError(
-      `there are ${nodes.length} nodes, the most that one machine runs at once`,
-    );
+    throw new ChangeError(`there are ${nodes.length} nodes, which is the maximum for one machine`);
   }
   if (lastNumber >= nodeNumberMax) {
     throw new ChangeError(
-      `all numbers up to ${nodeNumberMax} were given out, and none is given again; ` +
+      `all numbers up to ${nodeNumberMax} have been used, and numbers are never reused; ` +
         "a new cluster starts again at 1",
     );
   }
   const number = lastNumber + 1;
   const ports = listNodePorts(getNodePorts(basePort, number));
-  await requireFree(ports, "stop what listens there");
+  await requireFree(ports, "stop the process that listens there");
   const node: RecordedNode = { number, wallet: null, leaving: false };
   await update({ nodes: [...record().nodes, node], lastNumber: number });
   return number;
@@ -45,8 +43,8 @@ export function requireNode({ record }: Context, number: number): RecordedNode {
   const node = nodes.find((each) => each.number === number);
   if (node !== undefined) return node;
   const list = nodeNumbers(record()).map(nodeName).join(", ");
-  const why = number <= lastNumber ? "has left, or never joined" : "is unknown";
-  throw new ChangeError(`${nodeName(number)} ${why}; expected one of ${list}`);
+  const reason = number <= lastNumber ? "has left, or never joined" : "is unknown";
+  throw new ChangeError(`${nodeName(number)} ${reason}; expected one of ${list}`);
 }
 
 export function updateRecordedNode(

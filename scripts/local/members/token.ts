@@ -26,7 +26,8 @@ const callTimeoutMs = 5_000;
 /** @throws ChangeError if no token is available, with the command that proposes minting one */
 export async function requireToken({ record, layout }: Context): Promise<void> {
   const { basePort, deployment, lastNumber } = record();
-  if (deployment === null) throw new ChangeError("there is no contract yet: the cluster starts");
+  if (deployment === null)
+    throw new ChangeError("there is no contract yet: the cluster is starting");
   const { contract } = deployment;
   const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, callTimeoutMs);
   const [{ from: operator }, reader] = [await openOutbox(rpc), membershipReader(rpc, contract)];
@@ -49,9 +50,9 @@ export async function requireToken({ record, layout }: Context): Promise<void> {
   const nextStep =
     proposed === null
       ? `Propose it:\n  ${formatProposeCommand([mintCall], dataDirOption)}`
-      : `That is proposed. To have it done once it is voted for:\n  npx dstack-cluster governance carry ${proposed} --wait${dataDirOption}`;
+      : `It is already proposed. To execute it once the vote has passed:\n  npx dstack-cluster governance carry ${proposed} --wait${dataDirOption}`;
   throw new ChangeError(
-    `${name} needs a token, which only votes can mint: they own the contract. ${nextStep}\n` +
+    `${name} needs a token, which only a governance vote can mint, because governance owns the contract. ${nextStep}\n` +
       "Once that proposal has passed and is executed, run this again",
   );
 }

@@ -10,10 +10,10 @@ import type { FaultLabel } from "../control/messages.ts";
 
 export type Clocks = {
   adapt(number: number, command: Command): Command;
-  /** @param offMs how far the clock is ahead; 0 restores the correct time */
-  set(number: number, offMs: number): Promise<void>;
+  /** @param offsetMs how far the clock is ahead; 0 restores the correct time */
+  set(number: number, offsetMs: number): Promise<void>;
   heal(): Promise<void>;
-  marksOn(number: number): readonly FaultLabel[];
+  listLabels(number: number): readonly FaultLabel[];
 };
 
 export const clockPreload = fileURLToPath(new URL("./clockPreload.ts", import.meta.url));
@@ -29,13 +29,13 @@ export function createClocks(folder: string): Clocks {
   const offsets = new Map<number, number>();
   const filePath = (number: number) => join(folder, clockFileName(number));
 
-  async function set(number: number, offMs: number): Promise<void> {
+  async function set(number: number, offsetMs: number): Promise<void> {
     await makeFolder(folder);
     // Replace the file atomically, so that a node never reads a partial number.
     const temporaryPath = `${filePath(number)}.next`;
-    await writeFile(temporaryPath, String(offMs));
+    await writeFile(temporaryPath, String(offsetMs));
     await rename(temporaryPath, filePath(number));
-    offsets.set(number, offMs);
+    offsets.set(number, offsetMs);
   }
 
   return {
@@ -49,9 +49,9 @@ export function createClocks(folder: string): Clocks {
     async heal() {
       for (const number of offsets.keys()) await set(number, 0);
     },
-    marksOn(number) {
-      const offMs = offsets.get(number) ?? 0;
-      return offMs === 0 ? [] : [{ text: `clock ${signedDuration(offMs)}`, hampers: false }];
+    listLabels(number) {
+      const offsetMs = offsets.get(number) ?? 0;
+      return offsetMs === 0 ? [] : [{ text: `clock ${signedDuration(offsetMs)}`, hampers: false }];
     },
   };
 }

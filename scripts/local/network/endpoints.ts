@@ -14,7 +14,7 @@ export type Endpoints = {
   /** @param nth the index of the member that a false response is about, modulo the number of members */
   set(number: number, behaviour: RpcBehaviour, nth?: number): void;
   heal(): void;
-  marksOn(number: number): readonly FaultLabel[];
+  listLabels(number: number): readonly FaultLabel[];
   close(): Promise<void>;
 };
 
@@ -22,13 +22,13 @@ const slowMs = 1_500;
 const lateBlocks = 5;
 
 export const rpcDescriptions: Readonly<Record<RpcBehaviour, string>> = {
-  true: "tells the truth",
+  true: "is healthy",
   away: "is unreachable",
-  hangs: "takes calls and never answers",
+  hangs: "accepts calls but never responds",
   slow: `takes ${slowMs} ms for each response`,
-  "over-limit": "refuses all calls, as over its daily limit",
-  indexing: "refuses receipts, as while it indexes",
-  "late-logs": `has logs ${lateBlocks} blocks late`,
+  "over-limit": "refuses all calls, as if over its daily limit",
+  indexing: "refuses receipt requests, as if it were still indexing",
+  "late-logs": `returns logs ${lateBlocks} blocks late`,
   "lies-mandate": "lies about the mandate",
   "lies-leader": "lies about the leader",
   "lies-successor": "lies about the leader",
@@ -63,7 +63,7 @@ export async function openEndpoints(chainUrl: () => string, proxyHost = host): P
     heal() {
       for (const number of behaviours.keys()) set(number, "true");
     },
-    marksOn(number) {
+    listLabels(number) {
       const behaviour = behaviours.get(number) ?? "true";
       if (behaviour === "true") return [];
       const hampers = behaviour !== "slow" && behaviour !== "late-logs";

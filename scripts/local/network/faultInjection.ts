@@ -23,7 +23,7 @@ import { canFindSocketOwners } from "./socketOwner.ts";
 
 export type FaultInjectionHandle = {
   readonly adaptNode: AdaptNode;
-  readonly levers: FaultInjection;
+  readonly faultInjection: FaultInjection;
   readonly onDelivery: Links["onDelivery"];
   /** Call this once the cluster is stopped. */
   close(): Promise<void>;
@@ -41,7 +41,9 @@ export async function openFaultInjection(
   logError: (line: string) => void,
 ): Promise<FaultInjectionHandle> {
   if (!canFindSocketOwners)
-    throw new StartError("faults need Linux: it reads from /proc which member opened a connection");
+    throw new StartError(
+      "fault injection needs Linux, because it reads from /proc which member opened a connection",
+    );
   const getRecord = () => requireRecord(layout);
   const links = await openLinks(getRecord, (number, error) =>
     logError(`could not start the proxy for ${nodeName(number)}: ${describeError(error)}`),
@@ -59,12 +61,12 @@ export async function openFaultInjection(
       commands.set(number, adapted);
       return adapted;
     },
-    levers: {
+    faultInjection: {
       applyFault: (request) => applyFault(request, { links, endpoints, clocks }),
       async clearFaults() {
         for (const injector of injectors) await injector.heal();
       },
-      marksOn: (number) => injectors.flatMap((injector) => injector.marksOn(number)),
+      listLabels: (number) => injectors.flatMap((injector) => injector.listLabels(number)),
       clone: (number) =>
         buildCloneCommand(number, { layout, commands, basePort: getRecord().basePort }),
     },
@@ -109,7 +111,7 @@ async function applyFault(
       return `RPC endpoint of ${names} ${rpcDescriptions[request.behaviour]}`;
     case "clock":
       for (const number of request.numbers) await clocks.set(number, request.offMs);
-      return `clock of ${names} ${request.offMs === 0 ? "right" : signedDuration(request.offMs)}`;
+      return `clock of ${names} ${request.offMs === 0 ? "restored" : signedDuration(request.offMs)}`;
     default:
       return request satisfies never;
   }
@@ -140,7 +142,7 @@ function buildCloneCommand(number: number, { layout, commands, basePort }: Clone
   const dataDir = cloneDisk(layout, number);
   const original = commands.get(number);
   if (original === undefined || !existsSync(dataDir)) {
-    throw new ChangeError(`no copy of ${nodeName(number)}'s disk lies in ${dataDir}`);
+    throw new ChangeError(`no copy of ${nodeName(number)}'s disk exists in ${dataDir}`);
   }
   // The clone advertises the endpoints of the original, but listens on other ports.
   const env = {

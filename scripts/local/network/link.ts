@@ -2,7 +2,7 @@
 
 export type LinkState = {
   /** The link silently blocks all traffic. The proxy buffers the bytes that a real network would retransmit. */
-  readonly cut: boolean;
+  readonly isCut: boolean;
   /** Delay of every chunk. */
   readonly delayMs: number;
   /** Maximum of an additional random delay for each chunk. */
@@ -17,7 +17,7 @@ export type LinkState = {
 };
 
 export const openLink: LinkState = {
-  cut: false,
+  isCut: false,
   delayMs: 0,
   jitterMs: 0,
   loss: 0,
@@ -31,7 +31,7 @@ export type Link = {
   onChange(listener: () => void): () => void;
   /** Calls `listener` just before bytes are delivered to the receiver. Returns a function that unsubscribes. */
   onDelivery(listener: (bytes: number) => void): () => void;
-  delivering(bytes: number): void;
+  notifyDelivery(bytes: number): void;
 };
 
 export function createLink(): Link {
@@ -46,7 +46,7 @@ export function createLink(): Link {
     },
     onChange: (listener) => subscribe(changeListeners, listener),
     onDelivery: (listener) => subscribe(deliveryListeners, listener),
-    delivering(bytes) {
+    notifyDelivery(bytes) {
       for (const listener of [...deliveryListeners]) listener(bytes);
     },
   };

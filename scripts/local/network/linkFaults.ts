@@ -5,10 +5,10 @@
 
 import { nodeName } from "../../target/addresses.ts";
 import type { FaultLabel } from "../control/messages.ts";
-import { cutOffMark } from "../control/messages.ts";
+import { cutOffLabel } from "../control/messages.ts";
 import { type LinkState, openLink } from "./link.ts";
 
-const oneWayMark: FaultLabel = { text: "not heard", hampers: true };
+const oneWayLabel: FaultLabel = { text: "not heard", hampers: true };
 
 export type LinkFaults = {
   /** Replaces earlier partitions, unless `stay` is set. */
@@ -17,8 +17,8 @@ export type LinkFaults = {
   /** @param loss 0 to 1 */
   lossy(numbers: readonly number[], loss: number): void;
   heal(): void;
-  between(from: number, to: number): LinkState;
-  marksOn(number: number): readonly FaultLabel[];
+  getLinkState(from: number, to: number): LinkState;
+  listLabels(number: number): readonly FaultLabel[];
 };
 
 export type Partition = {
@@ -53,14 +53,14 @@ export function createLinkFaults(): LinkFaults {
       slowness.clear();
       losses.clear();
     },
-    between: (from, to) => ({
-      cut: cuts.some(
+    getLinkState: (from, to) => ({
+      isCut: cuts.some(
         (cut) => isBlocked(cut, from, to) || (!cut.oneWay && isBlocked(cut, to, from)),
       ),
       loss: Math.max(losses.get(from) ?? 0, losses.get(to) ?? 0),
       ...pickSlower(slowness.get(from) ?? openLink, slowness.get(to) ?? openLink),
     }),
-    marksOn(number) {
+    listLabels(number) {
       const [delayMs, loss] = [slowness.get(number)?.delayMs ?? 0, losses.get(number) ?? 0];
       return [
         ...cuts.filter(({ numbers }) => numbers.includes(number)).map(toLabel),
@@ -77,7 +77,7 @@ function isBlocked({ numbers, from: otherSide }: Partition, from: number, to: nu
 }
 
 function toLabel({ oneWay, from }: Partition): FaultLabel {
-  const { text, hampers } = oneWay ? oneWayMark : cutOffMark;
+  const { text, hampers } = oneWay ? oneWayLabel : cutOffLabel;
   if (from === undefined) return { text, hampers };
   return { text: `${text} ${oneWay ? "by" : "from"} ${from.map(nodeName).join(", ")}`, hampers };
 }

@@ -27,7 +27,7 @@ export type Links = {
    */
   onDelivery(from: number, to: number, listener: () => void): () => void;
   heal(): void;
-  marksOn(number: number): readonly FaultLabel[];
+  listLabels(number: number): readonly FaultLabel[];
   close(): Promise<void>;
 };
 
@@ -53,12 +53,12 @@ export async function openLinks(
   const proxy = await startPeerProxy({
     host,
     count: 0,
-    listensAt,
-    dialler: (ports) => findDialler(ports, getRecord()),
+    getBackendPort,
+    findSourceNode: (ports) => findSourceNode(ports, getRecord()),
   });
 
   /** Every second connection to a node with a clone reaches the clone. */
-  function listensAt(number: number): number {
+  function getBackendPort(number: number): number {
     const { basePort, processes } = getRecord();
     const { peer } = getNodePorts(basePort, number);
     const hasClone = processes.some(({ name }) => name === cloneName(number));
@@ -72,7 +72,7 @@ export async function openLinks(
     mutate(faults);
     for (const from of proxied) {
       for (const to of proxied) {
-        proxy.link(from, to).set(faults.between(from, to));
+        proxy.link(from, to).set(faults.getLinkState(from, to));
       }
     }
   }
@@ -94,7 +94,7 @@ export async function openLinks(
     },
     onDelivery: (from, to, listener) => proxy.link(from, to).onDelivery(listener),
     heal: () => change((linkFaults) => linkFaults.heal()),
-    marksOn: faults.marksOn,
+    listLabels: faults.listLabels,
     close: () => proxy.close(),
   };
 }
@@ -107,7 +107,7 @@ export function clonePeerPort(basePort: number, number: number): number {
  * Finds the node that opened a connection. It uses the record, because the supervisor is not available until the
  * cluster has started.
  */
-function findDialler(
+function findSourceNode(
   ports: { readonly local: number; readonly remote: number },
   { nodes, processes }: ClusterRecord,
 ): number | null {

@@ -12,9 +12,12 @@ export type PeerProxyOptions = {
   readonly host: string;
   /** The number of initial nodes. They are numbered from 0, and each gets a free port. */
   readonly count: number;
-  readonly listensAt: (node: number) => number;
+  readonly getBackendPort: (node: number) => number;
   /** Returns the node that opened the connection with these ports, or null if it is not a node. */
-  readonly dialler: (ports: { readonly local: number; readonly remote: number }) => number | null;
+  readonly findSourceNode: (ports: {
+    readonly local: number;
+    readonly remote: number;
+  }) => number | null;
 };
 
 export type PeerProxy = {
@@ -28,7 +31,7 @@ export type PeerProxy = {
   close(): Promise<void>;
 };
 
-type Connection = { readonly a: number; readonly b: number; readonly ends: readonly Socket[] };
+type Connection = { readonly a: number; readonly b: number; readonly sockets: readonly Socket[] };
 
 export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerProxy> {
   const { count, host } = options;
@@ -50,7 +53,7 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
   function accept(socket: Socket, to: number): void {
     socket.on("error", () => undefined);
     const ports = { local: socket.remotePort ?? 0, remote: socket.localPort ?? 0 };
-    const from = options.dialler(ports);
+    const from = options.findSourceNode(ports);
     // Reject a connection whose client is not a node, or has already exited.
     if (from === null) {
       socket.destroy();
@@ -70,7 +73,7 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
   }): void {
     const upstream = connect({
       host,
-      port: options.listensAt(to),
+      port: options.getBackendPort(to),
       noDelay: true,
       allowHalfOpen: true,
     });
@@ -95,11 +98,11 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
       for (const connection of connections) {
         const isBetweenNodes =
           (connection.a === a && connection.b === b) || (connection.a === b && connection.b === a);
-        if (isBetweenNodes) for (const end of connection.ends) end.resetAndDestroy();
+        if (isBetweenNodes) for (const end of connection.sockets) end.resetAndDestroy();
       }
     },
     async close() {
-      for (const { ends } of connections) for (const end of ends) end.destroy();
+      for (const { sockets: ends } of connections) for (const end of ends) end.destroy();
       await Promise.all(servers.map(closeServer));
     },
   };

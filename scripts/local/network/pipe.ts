@@ -7,8 +7,8 @@
 import type { Socket } from "node:net";
 import { type Link, stallMs } from "./link.ts";
 
-/** Data, or the way in which the sender closed: "end" for a clean close, and "gone" if its process exited. */
-type ChunkOrClose = Buffer | "end" | "gone";
+/** Data, or the way in which the sender closed: "end" for a clean close, and "destroyed" if its process exited. */
+type ChunkOrClose = Buffer | "end" | "destroyed";
 type QueuedItem = { readonly chunk: ChunkOrClose; readonly dueMs: number };
 
 /** The maximum number of queued bytes. Above it, the sender's own buffers fill up, as with any slow receiver. */
@@ -39,7 +39,7 @@ export function pipe(from: Socket, to: Socket, link: Link): void {
   function deliverDueChunks(): void {
     if (timer !== null) clearTimeout(timer);
     timer = null;
-    for (let next = queue[0]; next !== undefined && !link.state().cut; next = queue[0]) {
+    for (let next = queue[0]; next !== undefined && !link.state().isCut; next = queue[0]) {
       const remainingMs = next.dueMs - performance.now();
       if (remainingMs > 0.5) {
         timer = setTimeout(deliverDueChunks, remainingMs);
@@ -51,11 +51,11 @@ export function pipe(from: Socket, to: Socket, link: Link): void {
   }
 
   function deliver(chunk: ChunkOrClose): void {
-    if (chunk === "gone") to.destroy();
+    if (chunk === "destroyed") to.destroy();
     else if (chunk === "end") to.end();
     else {
       waitingBytes -= chunk.length;
-      link.delivering(chunk.length);
+      link.notifyDelivery(chunk.length);
       if (!to.destroyed && !to.write(chunk)) from.pause();
       else if (waitingBytes < waitingBytesMax) from.resume();
     }
@@ -68,7 +68,7 @@ export function pipe(from: Socket, to: Socket, link: Link): void {
   });
   to.on("drain", () => from.resume());
   from.on("end", () => enqueue("end"));
-  from.on("close", () => enqueue("gone"));
+  from.on("close", () => enqueue("destroyed"));
   const unsubscribe = link.onChange(deliverDueChunks);
   to.on("close", () => {
     unsubscribe();

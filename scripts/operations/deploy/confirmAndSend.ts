@@ -29,8 +29,8 @@ export async function confirmAndSend(
     !yes &&
     !(await confirm(`Send ${sendableSteps.length} of these?`))
   ) {
-    return { exitCode: exitCodes.notDone, document, text: "Nothing was sent." };
+    return { exitCode: exitCodes.failure, document, text: "Nothing was sent." };
   }
   const unsentSteps = await sendSteps(rpc, steps, { signer, log: printLine });
-  return { exitCode: unsentSteps.length === 0 ? exitCodes.done : exitCodes.notDone, document };
+  return { exitCode: unsentSteps.length === 0 ? exitCodes.success : exitCodes.failure, document };
 }

@@ -8,7 +8,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { describeError } from "../../lib/failure.ts";
-import { nullIfLacking, viemAt } from "../../lib/viem.ts";
+import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
 import { formatDuration } from "../governance/readView.ts";
 import { union } from "./chooseDeployment.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
@@ -62,8 +62,8 @@ export async function readKmsView(
 
 /** @throws ChainError, RpcRefusal, for instance if the endpoint does not report a finalized block */
 export async function readFinality(rpc: Endpoint, app: App): Promise<Finality> {
-  const finalizedBlock = await viemAt(rpc).getBlock({ blockTag: "finalized" });
-  const latestBlock = await viemAt(rpc).getBlock();
+  const finalizedBlock = await createViemActions(rpc).getBlock({ blockTag: "finalized" });
+  const latestBlock = await createViemActions(rpc).getBlock();
   const lagSeconds = Math.max(0, Number(latestBlock.timestamp - finalizedBlock.timestamp));
   const latestView = await readKmsView(rpc, app, "latest");
   const state = await readKmsView(rpc, app, "finalized").then(
@@ -86,12 +86,12 @@ export async function awaitFinality(
 ): Promise<string | null> {
   const startMs = performance.now();
   const latestView = await readKmsView(rpc, app, "latest");
-  const targetBlock = await viemAt(rpc).getBlock();
+  const targetBlock = await createViemActions(rpc).getBlock();
   let lastText = "";
   for (let waitMs: number = pollMs.first; ; waitMs = Math.min(2 * waitMs, pollMs.max)) {
     let obstacle: string;
     try {
-      const finalizedBlock = await viemAt(rpc).getBlock({ blockTag: "finalized" });
+      const finalizedBlock = await createViemActions(rpc).getBlock({ blockTag: "finalized" });
       const view = await readKmsView(rpc, app, "finalized").catch(() => undefined);
       if (finalizedBlock.number >= targetBlock.number || view === latestView) break;
       obstacle = `the final block is ${finalizedBlock.number}, expected ${targetBlock.number}`;

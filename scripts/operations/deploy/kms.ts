@@ -10,7 +10,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Address from "ox/Address";
 import * as PublicKey from "ox/PublicKey";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
-import { lacksFunction, viemAt } from "../../lib/viem.ts";
+import { createViemActions, lacksFunction } from "../../lib/viem.ts";
 import type { Address as AddressText, Bytes32 } from "./deployment.ts";
 import type { BlockTag } from "./membership.ts";
 
@@ -36,7 +36,7 @@ export function kmsReader(
   kms: AddressText,
   blockTag: BlockTag = "latest",
 ): KmsReader {
-  const { readContract } = viemAt(rpc);
+  const { readContract } = createViemActions(rpc);
   const contract = { address: kms, abi, blockTag };
   const refuse = (error: unknown): never => {
     if (!lacksFunction(error)) throw error;

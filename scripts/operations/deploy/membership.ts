@@ -2,7 +2,7 @@
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { Allowlists } from "./allowlists.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 
@@ -50,7 +50,7 @@ export async function readMembership(
 ): Promise<Membership> {
   const readAddress = async (functionName: "owner" | "pendingOwner" | "kmsRoot" | "appId") => {
     const read = { address: contract, abi: membershipAbi, functionName };
-    return (await viemAt(rpc).readContract(read)).toLowerCase() as Address;
+    return (await createViemActions(rpc).readContract(read)).toLowerCase() as Address;
   };
 
   const reader = membershipReader(rpc, contract);
@@ -82,7 +82,7 @@ export async function readAllowlists(
   query: Pick<MembershipQuery, keyof typeof allowlistGetters>,
   blockTag: BlockTag = "latest",
 ): Promise<Allowlists> {
-  const { readContract } = viemAt(rpc);
+  const { readContract } = createViemActions(rpc);
   const readOptions = { address: contract, abi: membershipAbi, blockTag };
   const filterAllowed = async (list: keyof typeof allowlistGetters) => {
     const results = await Promise.all(

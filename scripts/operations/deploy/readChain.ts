@@ -1,7 +1,7 @@
 /** Reads the chain's state for everything that a deployment wants. The plan is made from it. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { applyToAllowlists, isNarrower } from "./allowlists.ts";
 import { union } from "./chooseDeployment.ts";
 import { missingContracts } from "./contracts.ts";
@@ -35,7 +35,7 @@ export async function readChain(
   const isImageAllowed = await Promise.all(osImages.map((hash) => reader.allowsOsImage(hash)));
   const balances = await Promise.all(
     wallets.map(async (wallet) => {
-      return [wallet, await viemAt(rpc).getBalance({ address: wallet })] as const;
+      return [wallet, await createViemActions(rpc).getBalance({ address: wallet })] as const;
     }),
   );
   const membership = isDeployed

@@ -12,7 +12,7 @@ import { deployDevelopmentKms } from "../../contracts/kms.ts";
 import type { Result } from "../../lib/command.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
 import { shellWord } from "../../lib/shellWord.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { formatFollowUpOptions } from "../governance/followUpOptions.ts";
 import { buildTemplate } from "../release/appCompose.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
@@ -37,7 +37,7 @@ export async function rehearse(
   try {
     const rpc = createRpcEndpoint(chain.url, 0, rpcTimeoutMs);
     const kms = await deployDevelopmentKms(rpc, options.osImage);
-    const operator = (await viemAt(rpc).getAddresses())[1]?.toLowerCase();
+    const operator = (await createViemActions(rpc).getAddresses())[1]?.toLowerCase();
     const { account: _, keystore: __, ...rest } = options;
     const recorded = await chooseRelease(options, dir);
     const result = await deploy({

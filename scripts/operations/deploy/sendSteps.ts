@@ -1,6 +1,6 @@
 /** Sends the missing transactions one at a time, because each may depend on the earlier ones. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
@@ -65,10 +65,10 @@ async function send(
 }
 
 export async function hasCode(rpc: Endpoint, address: Address): Promise<boolean> {
-  return (await viemAt(rpc).getCode({ address })) !== undefined;
+  return (await createViemActions(rpc).getCode({ address })) !== undefined;
 }
 
 /** Simulates a step with eth_call: a revert costs nothing, and gives the contract's own error. */
 async function simulate(rpc: Endpoint, { to, data, value }: Step, from: Address): Promise<void> {
-  await viemAt(rpc).call({ account: from, to, data, value });
+  await createViemActions(rpc).call({ account: from, to, data, value });
 }

@@ -10,7 +10,7 @@ import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from 
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
-import { viemAt, waitForReceipt } from "../../lib/viem.ts";
+import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
@@ -67,7 +67,7 @@ export async function openSigner(
   const account = await openAccount(options);
   if (account === null) return null;
   const address = account.address.toLowerCase() as Address;
-  const viem = viemAt(rpc);
+  const viem = createViemActions(rpc);
   let nonce = await nextNonce(rpc, address);
   return {
     address,
@@ -94,7 +94,7 @@ export async function openSigner(
 
 /** Whether the account is unlocked on this development chain, so that `--unlocked` can use it. */
 export async function isUnlocked(rpc: Endpoint, account: Address): Promise<boolean> {
-  const accounts = await viemAt(rpc)
+  const accounts = await createViemActions(rpc)
     .getAddresses()
     .catch(() => []);
   return accounts.some((each) => each.toLowerCase() === account);
@@ -118,13 +118,13 @@ export async function openTextSigner(
     return { address, sign: (message) => account.signMessage({ message }) };
   }
   if (rpc === null) throw new UsageError("--unlocked: expected --rpc as well");
-  const viem = viemAt(rpc);
+  const viem = createViemActions(rpc);
   return { address, sign: (message) => viem.signMessage({ account, message }) };
 }
 
 /** @throws Error while the account has pending transactions, because this program may have sent them */
 async function nextNonce(rpc: Endpoint, address: Address): Promise<number> {
-  const { getTransactionCount } = viemAt(rpc);
+  const { getTransactionCount } = createViemActions(rpc);
   const minedCount = await getTransactionCount({ address });
   if ((await getTransactionCount({ address, blockTag: "pending" })) <= minedCount)
     return minedCount;

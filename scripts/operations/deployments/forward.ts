@@ -44,7 +44,7 @@ export async function forward(
   return {
     document: { address, port },
     text: `${address} leads to healthy replicas of ${name}, until Ctrl-C.`,
-    rest: stopRequested(),
+    ongoingWork: stopRequested(),
   };
 }
 

@@ -8,7 +8,7 @@ import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { decodeText, TextError } from "../../../node/src/textFile.ts";
 import { cores, variable, wholeNumber } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
-import { readGivenText } from "../../lib/givenFile.ts";
+import { readArgumentFile } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { shellWords } from "../../lib/shellWord.ts";
 import { parseComposeProject, type SpecInput } from "./composeFile.ts";
@@ -210,7 +210,7 @@ const anySpec = z.looseObject({
 });
 
 async function readSpecFile(file: string): Promise<z.output<typeof anySpec>> {
-  const text = file === "-" ? await readStandardInput() : readGivenText(file, "--file");
+  const text = file === "-" ? await readStandardInput() : readArgumentFile(file, "--file");
   const parsed = readJson(text, anySpec);
   if (parsed.ok) return parsed.value;
   const advice = /^services:/m.test(text)

@@ -11,7 +11,7 @@ import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { readCertificateKey } from "../../../node/src/transport/identity.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { findMissingEntries } from "../deploy/allowlists.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { dailyGas } from "../deploy/gas.ts";
@@ -42,7 +42,7 @@ export async function checkMembers(
   const cluster = await openContract([rpc], contract).read();
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
-  const price = await viemAt(rpc).getGasPrice();
+  const price = await createViemActions(rpc).getGasPrice();
   const dailyCost = price * dailyGas(anchorEveryMs);
   const checks = [...members, ...pending].map(async (member) => {
     const { id: wallet } = member;
@@ -53,7 +53,7 @@ export async function checkMembers(
     return [
       checkGas(
         namedMember,
-        await viemAt(rpc).getBalance({ address: wallet as Address }),
+        await createViemActions(rpc).getBalance({ address: wallet as Address }),
         dailyCost,
       ),
       await checkClientEndpoint(namedMember, timeoutMs),

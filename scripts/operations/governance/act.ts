@@ -3,7 +3,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { developer } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { findChain, findContract } from "../../target/find.ts";
 import { confirmAndSend } from "../deploy/confirmAndSend.ts";
 import type { Step } from "../deploy/planTypes.ts";
@@ -38,7 +38,7 @@ export async function act(
   const isDevelopment = options.rpc === undefined || signerOptions.unlocked !== undefined;
   if (isDevelopment) await mine(rpc);
   const context = { rpc, parts: await readGovernanceAddresses(rpc, address) };
-  const price = 2n * (await viemAt(rpc).getGasPrice());
+  const price = 2n * (await createViemActions(rpc).getGasPrice());
   const activeSigner = await openSigner(signerOptions, { rpc, priceMax: price });
   if (act.kind === "vote" && act.sign) {
     return await signBallot(
@@ -64,7 +64,7 @@ export async function act(
   const about = id === undefined ? {} : { id: String(id) };
   const result = await confirmAndSend(rpc, steps, { signer: activeSigner, price, yes }, about);
   if (id === undefined || result.text !== undefined) return result;
-  const isDone = result.exitCode === exitCodes.done;
+  const isDone = result.exitCode === exitCodes.success;
   const again = formatFollowUpOptions(options, { ...signing, governance: address });
   const text = await formatNextSteps({ kind: act.kind, id, isDone, again }, context).catch(
     (error: Error) =>

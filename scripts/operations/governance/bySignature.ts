@@ -19,10 +19,10 @@ import {
   verifyContractSignature,
 } from "../../../node/src/walletSignature.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { readGivenText } from "../../lib/givenFile.ts";
+import { readArgumentFile } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { printError } from "../../lib/terminal.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { address } from "../deploy/deployment.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
@@ -66,12 +66,12 @@ export async function signBallot(
   await planVote({ id, side }, context, voter);
   const { governor } = context.parts;
   const nonce = String(await readView(context.rpc, governor, functions.ballotNonce, voter));
-  const chainId = await viemAt(context.rpc).getChainId();
+  const chainId = await createViemActions(context.rpc).getChainId();
   const vote = { proposal: String(id), side, voter, nonce };
   const signature = await signer.signTyped(ballotToSign({ chainId, governor }, vote));
   printError(`It is void once another ballot of ${voter} was brought: sign one after the other.`);
   const document = { chainId, governor, ...vote, signature };
-  return { exitCode: exitCodes.done, document, text: JSON.stringify(document, null, 2) };
+  return { exitCode: exitCodes.success, document, text: JSON.stringify(document, null, 2) };
 }
 
 /**
@@ -82,14 +82,14 @@ export async function planCastBallot(
   file: string,
   context: GovernanceContext,
 ): Promise<{ readonly id: bigint; readonly step: Step }> {
-  const parsed = readJson(readGivenText(file), ballotSchema);
+  const parsed = readJson(readArgumentFile(file), ballotSchema);
   if (!parsed.ok) {
     throw new UsageError(
       `${file}: ${parsed.problem}; expected a ballot of \`governance vote --sign\``,
     );
   }
   const { chainId, governor, proposal, side, voter } = parsed.value;
-  const actualChainId = await viemAt(context.rpc).getChainId();
+  const actualChainId = await createViemActions(context.rpc).getChainId();
   if (chainId !== actualChainId || governor !== context.parts.governor) {
     throw new UsageError(
       `${file} is for the governor ${governor} on chain ${chainId}: expected ${context.parts.governor} on chain ${actualChainId}`,
@@ -152,7 +152,7 @@ export async function planStakeWithPermit(
     domain: {
       name: await readView(rpc, token, functions.tokenName),
       version: "1",
-      chainId: await viemAt(rpc).getChainId(),
+      chainId: await createViemActions(rpc).getChainId(),
       verifyingContract: token,
     },
     types: {

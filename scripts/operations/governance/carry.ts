@@ -33,9 +33,9 @@ export async function executeWhenDue(
   const document = { id: String(id) };
   for (let isAgreed = false; ; isAgreed = true) {
     const phase = await waitUntilDue(id, context, options.mine);
-    if (phase === "executed") return { exitCode: exitCodes.done, document, text: "It is done." };
+    if (phase === "executed") return { exitCode: exitCodes.success, document, text: "It is done." };
     const result = await options.send(await planExecution(document.id, context), isAgreed);
-    if (result.exitCode !== exitCodes.done) return result;
+    if (result.exitCode !== exitCodes.success) return result;
   }
 }
 

@@ -8,7 +8,7 @@ import type { Domain } from "../../../node/src/services/typedCall.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { printProgress } from "../../lib/terminal.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { domainAt, openClient } from "../../target/client.ts";
 import { findChain, findMembers } from "../../target/find.ts";
@@ -52,7 +52,7 @@ export async function followGovernance(
     const question = `The cluster follows ${list}. Follow ${governance} in their place?`;
     if (!(await confirm(question, "--replace, to follow this one in the place of another"))) {
       const text = "Nothing was changed.";
-      return { exitCode: exitCodes.notDone, document: { governance }, text };
+      return { exitCode: exitCodes.failure, document: { governance }, text };
     }
   }
   for (const { name } of conflictingSources) await removeSource(name, call);
@@ -62,14 +62,14 @@ export async function followGovernance(
   await followJobBook(cluster, rpc, call);
   await requireFollowed(governance, call);
   const text = `The cluster follows ${governance}. What is to be governed belongs to its timelock, ${parts.timelock}.`;
-  return { exitCode: exitCodes.done, document: { governance, ...parts }, text };
+  return { exitCode: exitCodes.success, document: { governance, ...parts }, text };
 }
 
 /**
  * Members read events from their own RPC endpoints, so they would never see the events of contracts on another chain.
  */
 async function requireSameChain({ chainId, contract }: Domain, rpc: Endpoint): Promise<void> {
-  const actualChainId = await viemAt(rpc).getChainId();
+  const actualChainId = await createViemActions(rpc).getChainId();
   if (actualChainId !== chainId) {
     throw new UsageError(
       `${rpc.name} is of chain ${actualChainId}: expected the cluster's, ${chainId}`,

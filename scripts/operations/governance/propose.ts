@@ -11,7 +11,7 @@ import {
 import { proposerMark } from "../../../node/src/services/governance/proposals.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { describeTransactionError } from "../deploy/refusal.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
@@ -167,7 +167,7 @@ async function simulateCalls(calls: readonly Call[], context: GovernanceContext)
     }
     // The governor accepts calls to itself only while it executes a proposal, so these calls cannot be simulated.
     if (to === parts.governor) continue;
-    await viemAt(rpc)
+    await createViemActions(rpc)
       .call({ account: parts.timelock, to, data })
       .catch((error: unknown) => {
         const problem = `call ${index + 1}, of ${to}, would fail: ${describeTransactionError(error)}`;

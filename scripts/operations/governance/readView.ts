@@ -4,7 +4,7 @@ import * as Value from "ox/Value";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { GovernanceAddresses } from "../../contracts/governance.ts";
-import { nullIfLacking, viemAt } from "../../lib/viem.ts";
+import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
 import { describeTransactionError } from "../deploy/refusal.ts";
 
 const expiry = AbiFunction.fromAbi(clusterGovernorAbi, "EXPIRY");
@@ -22,7 +22,7 @@ export async function readView<const View extends AbiFunction.AbiFunction>(
   ...values: readonly unknown[]
 ): Promise<AbiFunction.decodeResult.ReturnType<View>> {
   const abi: readonly AbiFunction.AbiFunction[] = [view];
-  const result = await viemAt(rpc)
+  const result = await createViemActions(rpc)
     .readContract({ address: contract, abi, functionName: view.name, args: values })
     .catch((error: unknown) => {
       throw error instanceof RpcRefusal
@@ -43,7 +43,7 @@ export async function isLegacyGovernance({ rpc, parts }: GovernanceContext): Pro
 
 /** The timestamp of the latest block, in seconds since the Unix epoch. Votes begin and end according to this time. */
 export async function readChainTime(rpc: Endpoint): Promise<number> {
-  return Number((await viemAt(rpc).getBlock()).timestamp);
+  return Number((await createViemActions(rpc).getBlock()).timestamp);
 }
 
 /** @param amount in the token's smallest unit */

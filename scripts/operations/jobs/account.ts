@@ -4,7 +4,7 @@ import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc
 import { revertText } from "../../../node/src/chain/errors.ts";
 import { signerAddress } from "../../../node/src/services/signed.ts";
 import { describeError } from "../../lib/failure.ts";
-import { viemAt, waitForReceipt } from "../../lib/viem.ts";
+import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
 
 type HexText = `0x${string}`;
 export type OutgoingTransaction = {
@@ -34,7 +34,7 @@ const developmentFundsWei = 10n ** 19n;
 
 export function createAccount(privateKey: string, rpc: Endpoint): Account {
   const address = signerAddress(privateKey) as HexText;
-  const viem = viemAt(rpc);
+  const viem = createViemActions(rpc);
   return {
     address,
     balance: () => viem.getBalance({ address }),
@@ -79,7 +79,7 @@ export async function fundOnDevelopmentChain(
   rpc: Endpoint,
 ): Promise<boolean> {
   const address = account.address as HexText;
-  const viem = viemAt(rpc);
+  const viem = createViemActions(rpc);
   if ((await viem.getBalance({ address })) > 0n) return false;
   const [unlockedAccount] = await viem.getAddresses().catch(() => []);
   if (unlockedAccount === undefined) return false;

@@ -5,7 +5,7 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type Proof, proofSchema } from "../../../node/src/runtime/proofs/proof.ts";
 import { readVersion } from "../../contracts/version.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { Account } from "./account.ts";
 
 type HexText = `0x${string}`;
@@ -66,7 +66,7 @@ export async function fundJob(
  */
 export async function readFeeLimit(rpc: Endpoint, book: string): Promise<number | null> {
   if (!(await hasVersion(rpc, book))) return null;
-  const [fee] = await viemAt(rpc).readContract({ ...bookAt(book), functionName: "fee" });
+  const [fee] = await createViemActions(rpc).readContract({ ...bookAt(book), functionName: "fee" });
   return fee;
 }
 
@@ -78,7 +78,11 @@ export async function hasVersion(rpc: Endpoint, book: string): Promise<boolean> 
 /** @returns the fee in percent that this job pays if its reward is earned, as it was when the job was funded */
 export async function readJobFee(rpc: Endpoint, book: string, id: string): Promise<number> {
   const args = [BigInt(id.slice(1))] as const;
-  const job = await viemAt(rpc).readContract({ ...bookAt(book), functionName: "jobOf", args });
+  const job = await createViemActions(rpc).readContract({
+    ...bookAt(book),
+    functionName: "jobOf",
+    args,
+  });
   return job.feeBasisPoints / 100;
 }
 
@@ -152,7 +156,11 @@ export async function readCredit(
   { whose, token }: { readonly whose: string; readonly token: string | null },
 ): Promise<bigint> {
   const args = [(token ?? zeroAddress) as HexText, whose as HexText] as const;
-  return await viemAt(rpc).readContract({ ...bookAt(book), functionName: "creditOf", args });
+  return await createViemActions(rpc).readContract({
+    ...bookAt(book),
+    functionName: "creditOf",
+    args,
+  });
 }
 
 function bookAt(address: string) {

@@ -1,7 +1,7 @@
 /** Creates contracts through the CREATE2 factory, at addresses that are derived from their code. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type Creation, factory } from "../../contracts/factory.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { Account } from "./account.ts";
 
 /**
@@ -14,7 +14,7 @@ export async function createContract(
   { address, data }: Creation,
 ): Promise<void> {
   const hasCode = async (account: `0x${string}`) =>
-    (await viemAt(rpc).getCode({ address: account })) !== undefined;
+    (await createViemActions(rpc).getCode({ address: account })) !== undefined;
   if (await hasCode(address)) return;
   if (!(await hasCode(factory))) {
     throw new Error(`this chain has no contract at ${factory}: expected the usual factory`);

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findReputationBook } from "../../contracts/reputationBook.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { Market } from "../worker/market.ts";
 import { type Account, fundOnDevelopmentChain } from "./account.ts";
 import { createContract } from "./create.ts";
@@ -30,7 +30,7 @@ export async function createReputationBook(
   owner: string = account.address,
 ): Promise<ReputationBook> {
   const writer = await fetchWriter(market);
-  const chainId = await viemAt(rpc).getChainId();
+  const chainId = await createViemActions(rpc).getChainId();
   const creation = await findReputationBook(rpc, { chainId, owner, writer });
   await createContract({ account, rpc }, "reputation book", creation);
   await fundOnDevelopmentChain({ address: writer }, rpc);

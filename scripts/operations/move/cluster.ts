@@ -8,8 +8,8 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { WorkloadRole } from "../../../node/src/runtime/ports.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { defaultTransport } from "../../target/transport.ts";
 import { type Etcd, openEtcd } from "../store/etcd.ts";
 
@@ -55,8 +55,8 @@ export async function openCluster(access: ClusterAccess, side: "from" | "to"): P
     throw new UsageError(`--${side} ${url} names no contract: expected a member that serves`);
   }
   const contract = named.toLowerCase() as Address;
-  const rpc = patientEndpoint(rpcUrl, callMsMax);
-  const { getChainId, getCode, readContract } = viemAt(rpc);
+  const rpc = createRetryingEndpoint(rpcUrl, callMsMax);
+  const { getChainId, getCode, readContract } = createViemActions(rpc);
   if ((await getChainId()) !== chainId || (await getCode({ address: contract })) === undefined) {
     const option = side === "to" ? "--to-rpc" : "--rpc";
     throw new UsageError(
@@ -113,7 +113,7 @@ export async function isSameChain(one: Cluster, other: Cluster): Promise<boolean
   if (one.chainId !== other.chainId) return false;
   const [first, second] = await Promise.all(
     [one, other].map(async ({ rpc }) => {
-      const block = await viemAt(rpc)
+      const block = await createViemActions(rpc)
         .getBlock({ blockNumber: 0n })
         .catch(() => null);
       return block?.hash;

@@ -3,7 +3,7 @@ import * as AbiEvent from "ox/AbiEvent";
 import type { Address } from "viem";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { UsageError } from "../../lib/command.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import type { Cluster } from "./cluster.ts";
 import { isClientKey, type KeyInventory } from "./keys.ts";
 
@@ -49,7 +49,7 @@ async function isCreatedBefore(one: Cluster, other: Cluster): Promise<boolean> {
 }
 
 async function findCreationBlockByEvent({ rpc, contract }: Cluster): Promise<bigint> {
-  const [creationLog] = await viemAt(rpc).getLogs({
+  const [creationLog] = await createViemActions(rpc).getLogs({
     address: contract as Address,
     event: ownershipTransferredEvent,
     args: { previousOwner: `0x${"0".repeat(40)}` },
@@ -60,7 +60,7 @@ async function findCreationBlockByEvent({ rpc, contract }: Cluster): Promise<big
 }
 
 async function findCreationBlockByCode({ rpc, contract }: Cluster): Promise<bigint> {
-  const { getBlock, getCode } = viemAt(rpc);
+  const { getBlock, getCode } = createViemActions(rpc);
   let [low, high] = [0n, (await getBlock()).number];
   while (low < high) {
     const blockNumber = (low + high) / 2n;

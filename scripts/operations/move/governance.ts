@@ -7,7 +7,7 @@ import type { Address } from "viem";
 import { clusterStakingAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { readVersion } from "../../contracts/version.ts";
-import { nullIfLacking, viemAt } from "../../lib/viem.ts";
+import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
 import { type Cluster, fetchSource, type Source } from "./cluster.ts";
 
 export type Governance = {
@@ -46,7 +46,7 @@ export async function planGovernance(
   if (staking === undefined || timelock === undefined)
     return { governance: null, missing: new Map() };
   await readVersion(oldCluster.rpc, staking, "ClusterStaking");
-  const { readContract } = viemAt(oldCluster.rpc);
+  const { readContract } = createViemActions(oldCluster.rpc);
   const contract = { address: staking, abi: clusterStakingAbi };
   const staked = await readContract({ ...contract, functionName: "totalStaked" });
   const coolDown = await readContract({ ...contract, functionName: "COOL_DOWN_SECONDS" });
@@ -66,7 +66,7 @@ export async function findOwningTimelock({
   contract,
   owner,
 }: Cluster): Promise<string | null> {
-  const { readContract } = viemAt(rpc);
+  const { readContract } = createViemActions(rpc);
   const membership = { address: contract as Address, abi: membershipAbi };
   const pendingOwner = await readContract({ ...membership, functionName: "pendingOwner" });
   for (const address of [owner as Address, pendingOwner]) {

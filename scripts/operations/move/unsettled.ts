@@ -7,7 +7,7 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { isOpen, type Phase } from "../../../node/src/services/governance/phases.ts";
 import { findJobAddresses } from "../../contracts/jobBook.ts";
 import { readVersion } from "../../contracts/version.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { type Cluster, fetchSource } from "./cluster.ts";
 
 export type Unsettled = {
@@ -34,7 +34,7 @@ export async function findUnsettled(oldCluster: Cluster): Promise<Unsettled> {
 
 /** Asks the chain, because the members may not have seen the newest jobs yet. */
 async function unpaidJobs({ rpc }: Cluster, address: Address): Promise<readonly string[]> {
-  const { getCode, readContract } = viemAt(rpc);
+  const { getCode, readContract } = createViemActions(rpc);
   if ((await getCode({ address })) === undefined) return [];
   await readVersion(rpc, address, "JobBook");
   const book = { address, abi: jobBookAbi };

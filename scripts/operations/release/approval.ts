@@ -76,7 +76,7 @@ export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
   const { calldata } = ownerCall(contract, change, composeHash);
   await outbox.send(`${change} the compose hash`, { to: contract, data: calldata });
   // Wait until the transaction is mined.
-  await outbox.settled(timeoutMs);
+  await outbox.waitUntilMined(timeoutMs);
   if ((await isAllowed(rpc, contract, composeHash)) !== shouldBeAllowed) {
     throw new Error(
       `the transaction is mined, yet allowedComposeHashes answers ${!shouldBeAllowed}`,

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import * as Value from "ox/Value";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { describeError } from "../../lib/failure.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { type Account, fundOnDevelopmentChain } from "../jobs/account.ts";
 import { hasVersion } from "../jobs/book.ts";
 import { settleJob } from "../jobs/settleJob.ts";
@@ -90,7 +90,7 @@ async function findObstacle(
   if (job.isHalved && job.chain !== null && !(await hasVersion(rpc, job.chain.book))) {
     return "its contract shares no reward, and refunds the creator";
   }
-  const cost = settleGas * (await viemAt(rpc).getGasPrice());
+  const cost = settleGas * (await createViemActions(rpc).getGasPrice());
   const earned = BigInt(job.reward) / (job.isHalved ? 2n : 1n);
   if (job.token === null && earned < cost) return "to settle it costs more than it pays";
   if ((await account.balance()) >= cost || (await fundOnDevelopmentChain(account, rpc)))

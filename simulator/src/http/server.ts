@@ -49,7 +49,7 @@ export function createAgentServer(
       const isQuery = request.method === "GET";
       const fields = isQuery ? queryFields(parseQuery(request)) : jsonFields(body);
       sendResult(response, await method(instance, fields));
-      logger.debug({ instance: instance.name, path }, "answered");
+      logger.debug({ instance: instance.name, path }, "responded");
     } catch (error) {
       if (!request.complete) throw error;
       sendRefusal(response, logFailure(error, path));

@@ -96,7 +96,7 @@ function parseEntry(value: unknown, position: number): MeasuredEvent {
     readHexField("digest", digestBytes),
     readHexField("event_payload", payloadBytesMax),
   ];
-  if (digest.length === 0) return fail("digest", "there: only run-time events come without");
+  if (digest.length === 0) return fail("digest", "present: only run-time events may omit it");
   return { imr, eventType, digest, name, payload };
 }
 

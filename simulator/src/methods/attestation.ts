@@ -50,7 +50,7 @@ export function quoteWithLog(
   reportData: Uint8Array,
 ): Pick<QuoteResponse, "quote" | "event_log"> {
   const { agentVersion, eventLog } = instance.app.settings;
-  const isStripped = eventLog === "real" && agentVersion.signs;
+  const isStripped = eventLog === "real" && agentVersion.supportsSigning;
   const { quote, events } = createEvidence(instance, reportData);
   const entries = (isStripped ? strippedEventLog : fullEventLog)(events);
   return { quote: bytesToHex(quote), event_log: JSON.stringify(entries) };

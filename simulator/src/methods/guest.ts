@@ -7,7 +7,7 @@ import { findMethod, type Method, type MethodRow } from "./method.ts";
 import { sign, verify } from "./signing.ts";
 import { getTlsKey } from "./tls.ts";
 
-const supportsSigning = (agent: AgentVersion): boolean => agent.signs;
+const supportsSigning = (agent: AgentVersion): boolean => agent.supportsSigning;
 const reportsVersion = (agent: AgentVersion): boolean => agent.reportsVersion;
 
 const methods: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([

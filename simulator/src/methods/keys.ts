@@ -17,6 +17,6 @@ export function getKey(instance: Instance, fields: Fields): KeyResponse {
 
 function keyAlgorithm(instance: Instance, name: string): KeyAlgorithm {
   if (name === "" || name === "secp256k1" || name === "k256") return "secp256k1";
-  if (name === "ed25519" && instance.app.settings.agentVersion.signs) return "ed25519";
+  if (name === "ed25519" && instance.app.settings.agentVersion.supportsSigning) return "ed25519";
   throw new RefusedRequest("Unsupported algorithm");
 }

@@ -9,7 +9,7 @@ import { bytesToHex } from "@noble/hashes/utils";
 import { PemConverter } from "@peculiar/x509";
 import type { CollateralFault } from "../faults.ts";
 import { fmspc } from "../pki/device.ts";
-import { issueCertificate, issueRevocationList, lastingPeriod } from "../pki/issue.ts";
+import { fullValidityPeriod, issueCertificate, issueRevocationList } from "../pki/issue.ts";
 import type { Party } from "../pki/party.ts";
 import type { Pki } from "../pki/pki.ts";
 import { enclaveIdentity, signedBody, tcbInfo, validityAt } from "./documents.ts";
@@ -33,8 +33,8 @@ export type CollateralHandler = (request: CollateralRequest) => Promise<Reply>;
 
 type CollateralSource = {
   readonly pki: Pki;
-  readonly levelsOf: IntelModel;
-  readonly chains: () => Promise<IssuerChains>;
+  readonly tcbModel: IntelModel;
+  readonly getIssuerChains: () => Promise<IssuerChains>;
 };
 /** PEM certificate chains, each with the issuer first and the root last. */
 type IssuerChains = Readonly<Record<"tcbSigner" | "platform" | "processor", string>>;
@@ -50,11 +50,11 @@ const routes: ReadonlyMap<string, Route> = new Map<string, Route>([
 /**
  * Issues certificates at the first request, so that start-up does not wait for them.
  *
- * @param levelsOf the real model whose TCB levels apply to the simulated devices
+ * @param tcbModel the real model whose TCB levels apply to the simulated devices
  */
 export function createCollateralHandler(
   pki: Pki,
-  levelsOf: IntelModel = defaultModel,
+  tcbModel: IntelModel = defaultModel,
 ): CollateralHandler {
   let cachedChains: Promise<IssuerChains> | null = null;
   const chains = (): Promise<IssuerChains> => {
@@ -68,7 +68,7 @@ export function createCollateralHandler(
     const route = routes.get(path);
     return route === undefined
       ? refusal(404, "not found")
-      : route({ pki, levelsOf, chains }, request);
+      : route({ pki, tcbModel, getIssuerChains: chains }, request);
   };
 }
 
@@ -78,7 +78,7 @@ export function refusal(status: number, reason: string): Reply {
 }
 
 async function pckRevocationList(
-  { pki, chains }: CollateralSource,
+  { pki, getIssuerChains: chains }: CollateralSource,
   request: CollateralRequest,
 ): Promise<Reply> {
   const { query, faults } = request;
@@ -108,7 +108,7 @@ async function rootRevocationList(
 }
 
 async function serveTcbInfo(
-  { pki, levelsOf, chains }: CollateralSource,
+  { pki, tcbModel, getIssuerChains: chains }: CollateralSource,
   request: CollateralRequest,
 ): Promise<Reply> {
   const { query, faults, now } = request;
@@ -117,14 +117,14 @@ async function serveTcbInfo(
     return refusal(400, `invalid fmspc: expected 12 hex digits, got ${requested}`);
   }
   if (requested !== bytesToHex(fmspc)) return refusal(404, `no model ${requested}`);
-  const document = tcbInfo(validityAt(now, faults), faults, levelsOf);
+  const document = tcbInfo(validityAt(now, faults), faults, tcbModel);
   return jsonReply(signedBody("tcbInfo", document, pki.authorities), {
     "TCB-Info-Issuer-Chain": encodeURIComponent((await chains()).tcbSigner),
   });
 }
 
 async function serveEnclaveIdentity(
-  { pki, chains }: CollateralSource,
+  { pki, getIssuerChains: chains }: CollateralSource,
   request: CollateralRequest,
 ): Promise<Reply> {
   const document = enclaveIdentity(validityAt(request.now, request.faults));
@@ -142,7 +142,7 @@ function revocationList(
   const { issueDate, nextUpdate } = validityAt(now, faults);
   const period = faults.includes("expired-collateral")
     ? { thisUpdate: issueDate, nextUpdate }
-    : lastingPeriod;
+    : fullValidityPeriod;
   return issueRevocationList(issuer, {
     ...period,
     number: 1 + revoked.length,

@@ -48,9 +48,9 @@ export function validityAt(now: Date, faults: readonly CollateralFault[]): Valid
 export function tcbInfo(
   validity: Validity,
   faults: readonly CollateralFault[],
-  levelsOf: IntelModel = defaultModel,
+  tcbModel: IntelModel = defaultModel,
 ): string {
-  const published: IntelLevels = intelLevels[levelsOf];
+  const published: IntelLevels = intelLevels[tcbModel];
   const platform = platformLevels(published.platform, faults);
   const model = { fmspc: upperHex(fmspc), pceId: upperHex(pceId) };
   return tcbInfoText(model, { ...published, ...formatValidity(validity), platform });
@@ -90,13 +90,14 @@ function platformLevels(
   published: readonly PlatformLevel[],
   faults: readonly CollateralFault[],
 ): readonly PlatformLevel[] {
-  const [reached] = published;
+  const [currentLevel] = published;
   const isRevoked = faults.includes("tcb-revoked");
-  if (reached === undefined || (!isRevoked && !faults.includes("out-of-date"))) return published;
+  if (currentLevel === undefined || (!isRevoked && !faults.includes("out-of-date")))
+    return published;
   const status = isRevoked ? "Revoked" : "OutOfDate";
   return [
-    { ...reached, pce: pceSvn + 1 },
-    { ...reached, pce: pceSvn, status, advisoryIds },
+    { ...currentLevel, pce: pceSvn + 1 },
+    { ...currentLevel, pce: pceSvn, status, advisoryIds },
   ];
 }
 

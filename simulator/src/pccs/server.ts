@@ -11,7 +11,7 @@ import type { IntelModel } from "./intelLevels.ts";
 export type PccsOptions = {
   readonly pki: Pki;
   /** The real model whose TCB levels apply. */
-  readonly levelsOf: IntelModel;
+  readonly tcbModel: IntelModel;
   /** The faults that are enabled initially. */
   readonly faults: readonly CollateralFault[];
   /** Whether `/faults` is served. */
@@ -22,12 +22,12 @@ export type PccsOptions = {
 const requestTimeoutMs = 30_000;
 
 export function createPccsServer(options: PccsOptions): Server {
-  const { pki, levelsOf, isControlled, logger } = options;
-  const handle = createCollateralHandler(pki, levelsOf);
+  const { pki, tcbModel, isControlled, logger } = options;
+  const handle = createCollateralHandler(pki, tcbModel);
   let { faults } = options;
   const server = createServer({ requestTimeout: requestTimeoutMs }, (request, response) => {
     serve(request, response).catch((error: unknown) => {
-      logger.debug({ err: error }, "connection lost before the PCCS answered");
+      logger.debug({ err: error }, "connection lost before the PCCS responded");
       response.destroy();
     });
   });
@@ -37,7 +37,7 @@ export function createPccsServer(options: PccsOptions): Server {
   async function serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const reply = await replyTo(request).catch(toErrorReply);
     send(response, reply);
-    logger.debug({ path: request.url, status: reply.status }, "PCCS answered");
+    logger.debug({ path: request.url, status: reply.status }, "PCCS responded");
   }
 
   async function replyTo(request: IncomingMessage): Promise<Reply> {
@@ -54,7 +54,7 @@ export function createPccsServer(options: PccsOptions): Server {
     }
     if (request.method === "POST") {
       faults = parseFaults(await readBody(request));
-      logger.info({ faults }, "the PCCS has other faults now");
+      logger.info({ faults }, "the PCCS's faults were changed");
     }
     const body = JSON.stringify(faults);
     return { status: 200, contentType: "application/json", headers: {}, body };

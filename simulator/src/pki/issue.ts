@@ -86,7 +86,7 @@ export type RevocationList = {
 };
 
 /** The validity period of the certificates, for revocation lists that are valid equally long. */
-export const lastingPeriod = { thisUpdate: validFrom, nextUpdate: validUntil };
+export const fullValidityPeriod = { thisUpdate: validFrom, nextUpdate: validUntil };
 
 /** @returns DER */
 export async function issueRevocationList(

@@ -5,7 +5,7 @@ import { getWalletDerivation, proveKey } from "../../../node/src/tee/keyProof.ts
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { createWallet } from "../../../node/src/tee/own/wallet.ts";
 import { run } from "../../../scripts/lib/child.ts";
-import { serves } from "../../../scripts/local/node.ts";
+import { isHealthy } from "../../../scripts/local/node.ts";
 import { getJson } from "../../support/clients.ts";
 import { freePort } from "../../support/processes.ts";
 import type { Arena } from "./kit/arena.ts";
@@ -48,15 +48,15 @@ export async function anotherInstance(arena: Arena): Promise<void> {
   await expect.poll(waitingFor, patience).toMatch(/^a membership token for wallet 0x/);
   const [wallet = ""] = /0x[0-9a-f]{40}/.exec(await waitingFor()) ?? [];
   await chain.mint(wallet);
-  await expect.poll(() => serves(member.url), patience).toBe(true);
+  await expect.poll(() => isHealthy(member.url), patience).toBe(true);
 
   // Without ether, it cannot send a transaction to come back.
   await chain.ask("anvil_setBalance", wallet, "0x0");
   const nonce = await chain.ask<string>("eth_getTransactionCount", wallet, "latest");
   node.signal("SIGKILL");
-  await node.ended;
+  await node.exited;
   node = await member.start();
-  await expect.poll(() => serves(member.url), patience).toBe(true);
+  await expect.poll(() => isHealthy(member.url), patience).toBe(true);
   expect((await member.status())?.node.wallet).toBe(wallet);
   expect(await chain.ask("eth_getTransactionCount", wallet, "latest")).toBe(nonce);
 

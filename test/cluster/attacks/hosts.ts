@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { falsifyResult } from "../../../scripts/local/network/lies.ts";
 import type { Lie } from "../../../scripts/local/network/rpcProxy.ts";
-import { serves } from "../../../scripts/local/node.ts";
+import { isHealthy } from "../../../scripts/local/node.ts";
 import { getJson, increment } from "../../support/clients.ts";
 import type { Arena } from "./kit/arena.ts";
 import type { Serve } from "./kit/falsePccs.ts";
@@ -100,7 +100,7 @@ export async function brokenPccs(arena: Arena): Promise<void> {
     if (at === 0) await arena.cluster.restart(member);
     await expect.poll(() => pccs.asked(), patience).toBeGreaterThan(requestsBefore);
     await increment(arena.url(leader));
-    expect(await serves(arena.url(member))).toBe(false);
+    expect(await isHealthy(arena.url(member))).toBe(false);
   }
   // Covers the bytes that it read from three endless responses, and those in socket buffers.
   expect(sent).toBeLessThan(64 * 1024 * 1024);

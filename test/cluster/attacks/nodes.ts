@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { run } from "../../../scripts/lib/child.ts";
-import { replacedExitCode, serves } from "../../../scripts/local/node.ts";
+import { isHealthy, replacedExitCode } from "../../../scripts/local/node.ts";
 import { getJson, increment, type Status, startLoad } from "../../support/clients.ts";
 import { freePort } from "../../support/processes.ts";
 import type { Arena } from "./kit/arena.ts";
@@ -90,19 +90,19 @@ export async function cloneOfMember(arena: Arena): Promise<void> {
   onTestFinished(() => proxy.behave(original));
   proxy.behave({ kind: "relay", port: peer });
   const cloneUrl = `http://127.0.0.1:${http}`;
-  await expect.poll(() => serves(cloneUrl), patience).toBe(true);
+  await expect.poll(() => isHealthy(cloneUrl), patience).toBe(true);
   const fetchBootKey = async (url: string) => (await getJson<Status>(`${url}/status`)).node.bootKey;
   await expect.poll(fetchValidBootKey, patience).toBe(await fetchBootKey(cloneUrl));
-  await expect.poll(() => serves(node.url), patience).toBe(false);
+  await expect.poll(() => isHealthy(node.url), patience).toBe(false);
   const replaced = () => reports.filter((line) => line.startsWith(`${node.name} was replaced`));
   const known = replaced().length;
   proxy.behave(original);
   await expect.poll(() => replaced().length, patience).toBeGreaterThan(known);
   await cluster.waitUntilServing(60_000);
-  await expect.poll(() => serves(cloneUrl), patience).toBe(false);
+  await expect.poll(() => isHealthy(cloneUrl), patience).toBe(false);
 
   proxy.behave({ kind: "relay", port: peer });
-  expect(await clone.ended).toEqual({ code: replacedExitCode, signal: null });
+  expect(await clone.exited).toEqual({ code: replacedExitCode, signal: null });
   proxy.behave(original);
   await cluster.waitUntilServing(60_000);
   expect(await fetchValidBootKey()).toBe(await fetchBootKey(node.url));
@@ -134,7 +134,7 @@ export async function restartWithAnotherImage(arena: Arena): Promise<void> {
     .poll(async () => (await own()).attestation, patience)
     .toMatch(/^refused: .*compose hash/);
   for (let count = 0; count < 10; count += 1) await increment(arena.url(leader));
-  expect(await serves(arena.url(member))).toBe(false);
+  expect(await isHealthy(arena.url(member))).toBe(false);
 
   await arena.restartWith(member, {});
   await arena.cluster.waitUntilServing(60_000);
@@ -171,7 +171,7 @@ export async function nodeWithAnotherImage(arena: Arena): Promise<void> {
   await expect.poll(ownVerdict, patience).toMatch(/^refused: .*compose hash/);
   const count = async () => (await chain.reader.membership()).members.length;
   await expect.poll(count, patience).toBe(3);
-  await expect.poll(() => serves(arena.url(3)), patience).toBe(false);
+  await expect.poll(() => isHealthy(arena.url(3)), patience).toBe(false);
   await cluster.waitUntilServing(60_000, [0, 1, 2]);
   await arena.goesOn(mandate + 2);
   await cluster.kill(3, "SIGTERM");

@@ -225,7 +225,7 @@ describe("a starting simulator", () => {
     const second = await start(args).ended;
 
     expect(second.code).toBe(1);
-    expect(second.stderr).toContain("another process answers there");
+    expect(second.stderr).toContain("another process is listening there");
     expect((await call(join(socketDir, "node1", "dstack.sock"), "/Version")).status).toBe(200);
   });
 

@@ -320,7 +320,7 @@ test("an endpoint that returns out-of-range numbers is unreachable, and its long
       );
       expect(await catchFault(announce())).toEqual({
         code: "chain.unreachable",
-        reason: `the answer to ${method} cannot be read`,
+        reason: `the response to ${method} cannot be read`,
       });
     }
   }

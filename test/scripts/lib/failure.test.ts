@@ -21,7 +21,7 @@ test("system error codes are translated into readable messages", () => {
     `${absent}: there is no such file or folder`,
   );
   const foreign = Object.assign(new Error("kill EPERM"), { code: "EPERM", syscall: "kill" });
-  expect(describeError(foreign)).toMatch(/^a process is not this user's: /);
+  expect(describeError(foreign)).toMatch(/^a process belongs to another user: /);
   expect(describeError(new Error("as it is"))).toBe("as it is");
   expect(describeError("a text")).toBe("a text");
 });

@@ -7,7 +7,7 @@ import { program } from "./program.ts";
 
 test("an exited process is not running, even before its pid is released", async () => {
   const child = await run(program("", join(temporaryFolder(), "log")));
-  await child.ended;
+  await child.exited;
   expect(isRunning(child.identity)).toBe(false);
 });
 

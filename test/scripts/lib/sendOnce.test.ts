@@ -9,7 +9,7 @@ import {
 import { unreachable } from "../../../node/src/chain/errors.ts";
 import { withRateLimitRetries } from "../../../scripts/lib/patientEndpoint.ts";
 import { sendOnce } from "../../../scripts/lib/sendOnce.ts";
-import { viemAt } from "../../../scripts/lib/viem.ts";
+import { createViemActions } from "../../../scripts/lib/viem.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 
@@ -49,7 +49,8 @@ test.each([
   await fundOnDevelopmentChain(account, rpc);
   await account.send("pay", { to, data: "0x", value: 1n });
 
-  const { getAddresses, getTransactionCount, getBalance, sendTransaction } = viemAt(failing);
+  const { getAddresses, getTransactionCount, getBalance, sendTransaction } =
+    createViemActions(failing);
   const [unlocked = to] = await getAddresses();
   const nonce = await getTransactionCount({ address: unlocked });
   await sendTransaction({ account: unlocked, chain: null, to, value: 2n, nonce });
@@ -75,6 +76,6 @@ test("a rate limit is waited out, and named with a remedy if it lasts", async ()
   };
   expect(await withRateLimitRetries(limited(2), 60_000).call("eth_chainId", [])).toBe("0x1");
   await expect(withRateLimitRetries(limited(1), 0).call("eth_chainId", [])).rejects.toThrow(
-    "rpc 1, eth_chainId: it stays over its rate limit (over rate limit); try again later",
+    "rpc 1, eth_chainId: still rate-limited after retries (over rate limit); try again later",
   );
 });

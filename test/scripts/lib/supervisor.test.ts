@@ -19,7 +19,7 @@ async function supervise({ isUp } = { isUp: true }): Promise<Fixture> {
   const lines: string[] = [];
   const log = join(temporaryFolder(), "part.log");
   const supervisor = createSupervisor({
-    changed: () => undefined,
+    onProcessesChanged: () => undefined,
     report: (line) => lines.push(line),
   });
   if (isUp) supervisor.reportExits();
@@ -53,7 +53,7 @@ test("the restart command of a service is suggested only once the cluster is up"
   const command = program("process.exit(3)", fixture.log);
   const revival = "`heal`";
   await fixture.supervisor.start({ name: "part", command, restartCode, restartCommand: revival });
-  await fixture.supervisor.ended("part");
+  await fixture.supervisor.waitForExit("part");
   const requireRunning = () => fixture.supervisor.requireRunning("part");
   expect(requireRunning).toThrow("fix that, and start again");
   fixture.supervisor.reportExits();

@@ -3,7 +3,7 @@ import { encodeErrorResult, parseAbi } from "viem";
 import { expect, test } from "vitest";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../../node/src/chain/errors.ts";
-import { viemAt, waitForReceipt } from "../../../scripts/lib/viem.ts";
+import { createViemActions, waitForReceipt } from "../../../scripts/lib/viem.ts";
 import { kmsReader } from "../../../scripts/operations/deploy/kms.ts";
 import { hasVersion } from "../../../scripts/operations/jobs/book.ts";
 
@@ -28,20 +28,21 @@ function fakeEndpoint(...responses: unknown[]): Endpoint {
   };
 }
 
-const count = (rpc: Endpoint) => viemAt(rpc).readContract({ address, abi, functionName: "count" });
+const count = (rpc: Endpoint) =>
+  createViemActions(rpc).readContract({ address, abi, functionName: "count" });
 
 test.each([overLimit, reverted, unreachable("no answer in 10 ms")])(
   "the endpoint's own error is thrown without a retry: $message",
   async (error) => {
     await expect(count(fakeEndpoint(error, hash))).rejects.toBe(error);
-    await expect(viemAt(fakeEndpoint(error, "0x1")).getGasPrice()).rejects.toBe(error);
+    await expect(createViemActions(fakeEndpoint(error, "0x1")).getGasPrice()).rejects.toBe(error);
   },
 );
 
 test.each([null, "many", {}])(
   "the response %j is rejected with the method's name",
   async (response) => {
-    await expect(viemAt(fakeEndpoint(response)).getGasPrice()).rejects.toThrow(
+    await expect(createViemActions(fakeEndpoint(response)).getGasPrice()).rejects.toThrow(
       "rpc 1: the answer to eth_gasPrice cannot be read",
     );
     await expect(count(fakeEndpoint(response))).rejects.toThrow(

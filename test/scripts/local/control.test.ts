@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { ChangeError } from "../../../scripts/lib/failure.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
-import { requestChange, requestNotes } from "../../../scripts/local/control/client.ts";
+import { fetchFaultLabels, requestChange } from "../../../scripts/local/control/client.ts";
 import type { FaultRequest } from "../../../scripts/local/control/messages.ts";
 import { type Control, openControl } from "../../../scripts/local/control/server.ts";
 import type { Changes } from "../../../scripts/local/members/changes.ts";
@@ -28,7 +28,7 @@ const refusing: Changes = {
 };
 const noFaults: Faults = {
   execute: () => Promise.reject(new ChangeError("unbreakable")),
-  notes: () => [],
+  listLabels: () => [],
 };
 
 /** A data directory whose cluster runs in this process, or does not run. */
@@ -109,8 +109,8 @@ test("the active faults of each node are returned", async () => {
     { number: 1, text: "clock +1h", hampers: false },
     { number: 2, text: "cut off", hampers: true },
   ];
-  await open(layout, refusing, { ...noFaults, notes: () => notes });
-  expect(await requestNotes(layout)).toEqual(notes);
+  await open(layout, refusing, { ...noFaults, listLabels: () => notes });
+  expect(await fetchFaultLabels(layout)).toEqual(notes);
 });
 
 test("a rejection reaches the client with its original message", async () => {
@@ -185,7 +185,7 @@ test("the error says so if the starter exits before it responds", async () => {
   await new Promise<void>((resolve) => server.listen(controlSocket(socketDir), resolve));
   onTestFinished(() => new Promise<void>((resolve) => server.close(() => resolve())));
   const requested = requestChange(layout, joinRequest, () => undefined);
-  await expect(requested).rejects.toThrow("the starter ended before it answered");
+  await expect(requested).rejects.toThrow("the starter exited before it responded");
 });
 
 test("the error names the start command if no cluster runs", async () => {
@@ -208,6 +208,6 @@ test("the error names the start command if no cluster runs", async () => {
 
   const starting = await createDataDir(true);
   await expect(requestChange(starting, joinRequest, () => undefined)).rejects.toThrow(
-    /takes no requests now \(.*ENOENT.*\): it is starting or stopping/,
+    /is not accepting requests \(.*ENOENT.*\): it is starting or stopping/,
   );
 });

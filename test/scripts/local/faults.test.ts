@@ -1,7 +1,7 @@
 /** How the starter applies faults, on a fake cluster that only records calls. */
 import { expect, test } from "vitest";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
-import { clonedMark, createFaults } from "../../../scripts/local/control/faults.ts";
+import { clonedLabel, createFaults } from "../../../scripts/local/control/faults.ts";
 import type { FaultInjection } from "../../../scripts/local/control/injectors.ts";
 import { nodeUrl } from "../commands/fault/observations.ts";
 
@@ -53,7 +53,11 @@ function createFixture(levers: FaultInjection | null = null): Fixture {
     ended: async () => undefined,
     isRunning: (name: string) => running.has(name),
   };
-  return { faults: createFaults(cluster, { levers, supervisor, report }), done, reported };
+  return {
+    faults: createFaults(cluster, { faultInjection: levers, supervisor, report }),
+    done,
+    reported,
+  };
 }
 
 test.for([
@@ -104,7 +108,7 @@ function recordingInjection(applied: unknown[]): FaultInjection {
       return "pulled";
     },
     clearFaults: async () => void applied.push("let go"),
-    marksOn: (number) => (number === 4 ? [{ text: "clock +1h", hampers: false }] : []),
+    listLabels: (number) => (number === 4 ? [{ text: "clock +1h", hampers: false }] : []),
     clone: () => ({ program: "node", args: [], env: {}, logFile: "" }),
   };
 }
@@ -117,7 +121,7 @@ test("network faults are applied and cleared, only on existing nodes", async () 
   await faults.execute({ kind: "part-fault", act: "let-go" });
   expect(applied).toEqual([partition, "let go"]);
   await expect(faults.execute({ ...partition, numbers: [2] })).rejects.toThrow("node2 is");
-  expect(faults.notes()).toEqual([{ number: 4, text: "clock +1h", hampers: false }]);
+  expect(faults.listLabels()).toEqual([{ number: 4, text: "clock +1h", hampers: false }]);
 });
 
 test.for([
@@ -139,7 +143,7 @@ test("a clone is started only once, listed with its node, and stopped", async ()
   const { faults, done } = createFixture(recordingInjection([]));
   const clone = { kind: "node-fault", act: "clone", number: 1 } as const;
   await faults.execute(clone);
-  expect(faults.notes()).toContainEqual({ number: 1, ...clonedMark });
+  expect(faults.listLabels()).toContainEqual({ number: 1, ...clonedLabel });
   await expect(faults.execute(clone)).rejects.toThrow("node1-clone runs already");
   const end = { ...clone, act: "end-clone" } as const;
   expect(await faults.execute(end)).toBe("node1-clone ended");

@@ -25,7 +25,7 @@ test("the start times out once no node makes progress with its snapshot", async 
   ]);
 
   await expect(waitUntilServing(cluster, [1, 2], waitMs)).rejects.toThrow(
-    /^node[12] does not serve after 0\.001 s: /,
+    /^node[12] is not ready after 0\.001 s: /,
   );
 });
 

@@ -2,7 +2,7 @@
 
 import type { BootKey, Hash } from "../../../node/src/consensus/state/ids.ts";
 import { findMember, type Roster } from "../../../node/src/consensus/state/roster.ts";
-import { type Random, randomOf } from "../../../scripts/lib/random.ts";
+import { createRandom, type Random } from "../../../scripts/lib/random.ts";
 import { emptyLedger, type Ledger } from "../contract/ledger.ts";
 import { fastDigest, fastTree } from "../digest.ts";
 import { letterOf } from "../names.ts";
@@ -52,7 +52,7 @@ export function createWorld(
   recording: boolean,
   allows: (world: World, roster: Roster) => boolean,
 ): World {
-  const random = randomOf(scenario.seed).fork(3);
+  const random = createRandom(scenario.seed).fork(3);
   const queue = createQueue();
   const trace = createTrace(recording, queue.nowMs);
   const { memberCount, siteCount, confirmations, writeMs } = scenario;

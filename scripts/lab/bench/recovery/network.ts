@@ -42,8 +42,8 @@ export async function openPeerNetwork(options: PeerNetworkOptions): Promise<Peer
   const proxy = await startPeerProxy({
     host,
     count: names.length,
-    listensAt,
-    dialler(ports) {
+    getBackendPort: listensAt,
+    findSourceNode(ports) {
       const members = processes().filter(({ name }) => names.includes(name));
       const owner = findSocketOwner(
         ports,
@@ -57,7 +57,7 @@ export async function openPeerNetwork(options: PeerNetworkOptions): Promise<Peer
   function setLinks(isCut: (from: number, to: number) => boolean): void {
     for (const from of names.keys()) {
       for (const to of names.keys()) {
-        if (from !== to) proxy.link(from, to).set({ ...openLink, cut: isCut(from, to) });
+        if (from !== to) proxy.link(from, to).set({ ...openLink, isCut: isCut(from, to) });
       }
     }
   }

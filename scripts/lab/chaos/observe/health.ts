@@ -1,7 +1,7 @@
 /** Checks whether the cluster is healthy: every node serves, and a write is acknowledged. */
 
 import { pollUntil } from "../../../lib/wait.ts";
-import { serves, whyNotServing } from "../../../local/node.ts";
+import { isHealthy, whyNotServing } from "../../../local/node.ts";
 import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import type { Recorder } from "../history.ts";
 
@@ -21,14 +21,14 @@ export function createHealthCheck(
       const { writes } = recorder.counts();
       return pollUntil(async () => {
         if (recorder.counts().writes <= writes) return false;
-        const serving = await Promise.all(nodes.map(({ url }) => serves(url)));
+        const serving = await Promise.all(nodes.map(({ url }) => isHealthy(url)));
         return serving.every((isServing) => isServing);
       }, withinMs);
     },
     async why() {
       const reasonPerNode = await Promise.all(
         nodes.map(async ({ name, url }) =>
-          (await serves(url)) ? null : `${name}: ${await whyNotServing(url)}`,
+          (await isHealthy(url)) ? null : `${name}: ${await whyNotServing(url)}`,
         ),
       );
       const reasons = reasonPerNode.filter((reason) => reason !== null);

@@ -6,7 +6,7 @@
  * previous one have recovered. So at most one member at a time is rolled back, wiped or cloned. The fault model
  * (node/src/consensus/protocol.md, section 1) allows that in clusters of three or more.
  */
-import { type Random, randomOf } from "../../../lib/random.ts";
+import { createRandom, type Random } from "../../../lib/random.ts";
 import type { Fault, TargetKind } from "../faults/fault.ts";
 
 export type PlannedFault = {
@@ -47,7 +47,7 @@ export function drawSchedule(options: ScheduleOptions): readonly PlannedFault[] 
     ({ nodesMin, holdMs: [min] }) =>
       nodesMin <= nodeCount && (each || min <= durationMs * shareMax),
   );
-  const random = randomOf(seed);
+  const random = createRandom(seed);
   const planned: PlannedFault[] = [];
   let remainingFaults: Fault[] = [];
   let atMs = baselineMs;

@@ -33,7 +33,7 @@ export function createChainClient(rpcUrl: string, contract: string) {
   async function sendAsOwner(purpose: string, data: Hex): Promise<void> {
     const outbox = await openOutbox(endpoint);
     await outbox.send(purpose, { to: contract, data });
-    await outbox.settled(patienceMs);
+    await outbox.waitUntilMined(patienceMs);
   }
 
   return {

@@ -52,7 +52,7 @@ beforeAll(async () => {
   const createdBook = encodeCreation(book, salt);
   for (const { data } of [token, votes, createdBook]) {
     await outbox.send("create it", { to: factory, data });
-    await outbox.settled(patienceMs);
+    await outbox.waitUntilMined(patienceMs);
   }
   [governance, jobBook] = [votes.address, createdBook.address];
   await runAsDeveloper("stake", "200000");

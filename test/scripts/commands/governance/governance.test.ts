@@ -42,14 +42,14 @@ beforeAll(async () => {
   const outbox = await openOutbox(rpc, developer);
   for (const { data, address } of governanceCreations(contract, developer, pace)) {
     await outbox.send("create it", { to: factory, data });
-    await outbox.settled(patienceMs);
+    await outbox.waitUntilMined(patienceMs);
     governance = address;
   }
   addresses = await readGovernanceAddresses(rpc, governance);
   const offer = AbiFunction.fromAbi(membershipAbi, "transferOwnership");
   const data = AbiFunction.encodeData(offer, [addresses.timelock]);
   await outbox.send("offer the contract", { to: contract, data });
-  await outbox.settled(patienceMs);
+  await outbox.waitUntilMined(patienceMs);
   // A proposal made in the same second as the tokens would have no voting power, so let a second pass.
   await advanceTime(1);
 });
@@ -320,7 +320,7 @@ test("`carry --wait` queues and executes a passed proposal, and reports a defeat
   const quick = { votingDelay: 1, votingPeriod: 10, delay: 1 };
   const [, { data, address }] = governanceCreations(contract, developer, quick);
   await outbox.send("create it", { to: factory, data });
-  await outbox.settled(patienceMs);
+  await outbox.waitUntilMined(patienceMs);
   const quickArgs = ["--rpc", anvil.url, "--governance", address, "--unlocked", developer, "--yes"];
   const runOnQuickGovernor = (...args: readonly string[]) => main([...args, ...quickArgs]);
   await runOnQuickGovernor("stake", "200000");

@@ -9,7 +9,7 @@ import {
 } from "../../../../scripts/lab/faults/expectation.ts";
 import { findUnmetExpectation } from "../../../../scripts/lab/faults/reaction.ts";
 import { agentlessMark } from "../../../../scripts/lab/observation.ts";
-import { cutOffMark } from "../../../../scripts/local/control/messages.ts";
+import { cutOffLabel } from "../../../../scripts/local/control/messages.ts";
 import {
   down,
   followerStatus,
@@ -96,7 +96,7 @@ test("nodes at the ends of cut links may or may not serve, and the others must",
 test("nothing is expected of the targets, nor of nodes that were cut off or recovering before", () => {
   const trouble = "no active leader is known";
   const recovering = { ...followerStatus(1, 1), role: "recovering" } as const;
-  for (const change of [{ marks: [cutOffMark] }, { status: recovering }]) {
+  for (const change of [{ marks: [cutOffLabel] }, { status: recovering }]) {
     const unhealthy = withNode(healthyObservation, 3, { trouble, ...change });
     expect(expectWithout([1], unhealthy)).toMatchObject({ sides: [[2]], doubtful: [] });
     expect(expectOthersRegardless([1], unhealthy)).toMatchObject({ sides: [[2]], doubtful: [1] });
@@ -130,7 +130,7 @@ test("nodes that lose the leader while the chain is down are expected to refuse 
 });
 
 test("an impaired node is not expected to serve if it is unhealthy or restarts", () => {
-  const marks = [cutOffMark];
+  const marks = [cutOffLabel];
   const cut = withNode(healthyObservation, 2, { trouble: "no active leader is known", marks });
   expect(expectRunningNodes(cut).sides).toEqual([[1, 3]]);
   expect(expectAfterReturn("restart", [1], cut)).toMatchObject({

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { observeStartingState } from "../../../../scripts/lab/faults/startingState.ts";
 import type { Observation } from "../../../../scripts/lab/observation.ts";
-import { cutOffMark } from "../../../../scripts/local/control/messages.ts";
+import { cutOffLabel } from "../../../../scripts/local/control/messages.ts";
 import {
   down,
   followerStatus,
@@ -42,7 +42,7 @@ test.each<readonly [string, Observation]>([
   ["a killed follower", withNode(healthyObservation, 2, down)],
   [
     "a follower that is cut off",
-    withNode(healthyObservation, 2, { ...lagging, marks: [cutOffMark] }),
+    withNode(healthyObservation, 2, { ...lagging, marks: [cutOffLabel] }),
   ],
   [
     "a lone survivor",

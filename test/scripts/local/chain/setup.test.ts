@@ -123,7 +123,7 @@ test("a reclaimed token is no longer assigned to its node", async () => {
   const { contract, nodes } = await run(1, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 1n);
-  await outbox.settled(patienceMs);
+  await outbox.waitUntilMined(patienceMs);
   expect((await createReader(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(0n);
 });
 
@@ -131,7 +131,7 @@ test("a reclaimed token is lent again to the node with its name", async () => {
   const { contract } = await run(2, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);
-  await outbox.settled(patienceMs);
+  await outbox.waitUntilMined(patienceMs);
   const reader = createReader(contract);
   expect(await reader.spareTokens(outbox.from, 3)).toEqual([2n]);
   await run(2, contract);
@@ -143,7 +143,7 @@ test("a node gets a new token with its own name, and not an unused one with anot
   const { contract } = await run(2, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);
-  await outbox.settled(patienceMs);
+  await outbox.waitUntilMined(patienceMs);
   const agents = [{ name: "node3", endpoint: simulator.sockets[2] ?? "" }];
   const { nodes } = await setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: 10_000 });
   expect((await createReader(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(3n);

@@ -19,12 +19,17 @@ type Fixture = {
   dial(at?: number): Promise<{ readonly dialler: Side; readonly listener: () => Side | undefined }>;
 };
 
-/** Node 1 listens behind the proxy. Connections count as node 0's while `dialler` returns 0. */
+/** Node 1 listens behind the proxy. Connections count as node 0's while `findSourceNode` returns 0. */
 async function startFixture(dialler: () => number | null = () => 0): Promise<Fixture> {
   const accepted: Side[] = [];
   const server: Server = createServer((socket) => accepted.push(trackSocket(socket)));
   const port = await listen(server, host);
-  const proxy = await startPeerProxy({ host, count: 2, listensAt: () => port, dialler });
+  const proxy = await startPeerProxy({
+    host,
+    count: 2,
+    getBackendPort: () => port,
+    findSourceNode: dialler,
+  });
   onTestFinished(async () => {
     for (const { socket } of accepted) socket.destroy();
     await proxy.close();

@@ -5,7 +5,7 @@
  * because processes share no promises: they only post tasks to each other. A process that computes or waits for its
  * disk is ahead of the others' time, and its next task waits until they have caught up.
  */
-import { type Random, randomOf } from "../../../../scripts/lib/random.ts";
+import { createRandom, type Random } from "../../../../scripts/lib/random.ts";
 import { createQueue } from "../../queue.ts";
 
 export type Process = {
@@ -26,7 +26,7 @@ const realSetImmediate = setImmediate;
 const tasksPerTurn = 256;
 
 let queue = createQueue();
-let seeded = randomOf(0);
+let seeded = createRandom(0);
 let trace: string[] | null = null;
 let stop: (error?: unknown) => void = () => undefined;
 
@@ -111,7 +111,7 @@ export function runSimulated(
   main: () => Promise<void>,
 ): Promise<void> {
   queue = createQueue();
-  seeded = randomOf(seed);
+  seeded = createRandom(seed);
   trace = lines;
   current = outside;
   outside.busyUntilMs = 0;

@@ -10,7 +10,7 @@ import { crc32 } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { frameMessage } from "../../../../../node/src/http/etcd/messages.ts";
 import { createTlsIdentity } from "../../../../../node/src/transport/identity.ts";
-import { type Random, randomOf } from "../../../../../scripts/lib/random.ts";
+import { createRandom, type Random } from "../../../../../scripts/lib/random.ts";
 import { patience, patienceMs } from "../../../../support/patience.ts";
 import { readWholeNumber, seed } from "../../../../support/seed.ts";
 import { listenLocally } from "../../../../support/servers.ts";
@@ -29,7 +29,7 @@ const seeds = Array.from({ length: 20 * readWholeNumber("FUZZ_RUNS", 1) }, (_, a
 test.each(seeds)(
   "every response that is not cancelled arrives whole, and nothing leaks: seed %i",
   (roundSeed) => {
-    const random = randomOf(roundSeed);
+    const random = createRandom(roundSeed);
     return runPlan(drawPlan(random), random);
   },
   patienceMs,
@@ -58,7 +58,7 @@ test.each(["message", "pieces", "http1"] as const)(
       changes: [],
       calls: [call],
     };
-    return runPlan(plan, randomOf(seed));
+    return runPlan(plan, createRandom(seed));
   },
   patienceMs,
 );
