@@ -35,7 +35,7 @@ function fileProblems(paths: Partial<FilePaths>): readonly string[] {
 const toPem = (key: { export(options: { type: "pkcs8"; format: "pem" }): string | Buffer }) =>
   String(key.export({ type: "pkcs8", format: "pem" }));
 
-test("Intel's root is trusted and any image is accepted by default", () => {
+test("by default, Intel's attestation root is trusted and any OS image is accepted", () => {
   const { attestationRoot, ...others } = loadFiles({});
   // The fingerprint that Intel publishes.
   expect(attestationRoot.x509.fingerprint256.replaceAll(":", "")).toBe(
@@ -44,7 +44,7 @@ test("Intel's root is trusted and any image is accepted by default", () => {
   expect(others).toEqual({ osMeasurements: [], walletSecret: null, certificate: null });
 });
 
-test("a root is read as PEM and as DER", async () => {
+test("an attestation root certificate is read as PEM and as DER", async () => {
   const { root } = await createTestPki();
   for (const content of [root.pem, root.der]) {
     const { attestationRoot } = loadFiles({ attestationRoot: writeTempFile(content) });
@@ -69,11 +69,14 @@ test.each([
   ["a short register", JSON.stringify([{ name: "a", ...registers, rtmr1: "01" }]), "0.rtmr1"],
   ["a missing register", JSON.stringify([{ name: "a", mrTd: registers.mrTd }]), "0.rtmr1"],
   ["an unknown register", JSON.stringify([{ name: "a", ...registers, rtmr3: "" }]), "rtmr3"],
-])("a list of measurements with %s is refused with the position", (_, content, position) => {
-  expect(fileProblems({ osMeasurements: writeTempFile(content) })).toEqual([
-    expect.stringContaining(position),
-  ]);
-});
+])(
+  "a list of measurements with %s is refused, and the error gives the position",
+  (_, content, position) => {
+    expect(fileProblems({ osMeasurements: writeTempFile(content) })).toEqual([
+      expect.stringContaining(position),
+    ]);
+  },
+);
 
 test("a certificate is accepted with its own key, and refused with another key", async () => {
   const own = await createTlsIdentity("node.example");

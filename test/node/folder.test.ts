@@ -13,7 +13,7 @@ test("makeFolder creates missing parents and returns the folders that it created
   expect(existsSync(whole)).toBe(true);
 });
 
-test("a private folder is closed to other users, even if it existed and was open", async () => {
+test("a private folder is made inaccessible to other users, even if it already existed with open permissions", async () => {
   const folder = join(temporaryFolder(), "new");
   const readMode = () => statSync(folder).mode & 0o777;
   expect(await makePrivateFolder(folder)).toEqual([folder]);
@@ -31,7 +31,7 @@ test("makeFolder fails if a file is in the way", async () => {
 });
 
 test.runIf(process.platform === "linux")(
-  "makeFolder fails with a reason where the system allows no folders",
+  "makeFolder fails with a reason in a file system that allows no new folders",
   async () => {
     const reason = await makeFolder("/proc/x/y").catch(describeError);
     expect(reason).toBe("/proc/x: folders cannot be created there; expected a path on a disk");

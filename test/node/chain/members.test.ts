@@ -54,7 +54,7 @@ test("a node reads the contract's version", () => {
   expect(nodeChain(0).contractVersion).toBe(createdBy.contractVersion);
 });
 
-test("a node that restarts during the genesis registers its new boot in place of the old", async () => {
+test("a node that restarts during the genesis registers its new boot key in place of the old one", async () => {
   const restarted = bootKey("cc".repeat(32));
   await nodeChain(0).reregister(restarted, quoteHash);
 
@@ -71,7 +71,7 @@ test("nothing is anchored before the first mandate", async () => {
   });
 });
 
-test("a member cannot replace its boot by registering again", async () => {
+test("a member cannot replace its boot key by registering again", async () => {
   await world.register(1);
   await world.register(2);
   const { view } = await nodeChain(0).read();
@@ -84,7 +84,7 @@ test("a member cannot replace its boot by registering again", async () => {
   });
 });
 
-test("a pending node's standing is waiting, and it may register a new boot", async () => {
+test("a pending node's registration is reported as waiting, and the node may register a new boot key", async () => {
   await world.register(3);
   const restarted = bootKey("dd".repeat(32));
   await nodeChain(3).reregister(restarted, quoteHash);
@@ -111,7 +111,7 @@ test("admitting a member starts a new mandate with the same leader and one more 
   expect(await nodeChain(3).standing()).toMatchObject({ kind: "registered", waiting: false });
 });
 
-test("a quorum's checkpoint signatures make an anchor, and the view shows it", async () => {
+test("a checkpoint signed by a quorum can be anchored, and the anchor appears in the contract's state", async () => {
   const two = [await signCheckpoint(2, checkpoint), await signCheckpoint(0, checkpoint)];
   expect(await catchFault(nodeChain(0).anchor({ checkpoint, signatures: two }))).toMatchObject({
     error: "QuorumNotReached(2, 3)",
@@ -133,7 +133,7 @@ test("an anchor is never replaced by an older one", async () => {
   });
 });
 
-test("a member that asks to leave is departing until the leader removes it", async () => {
+test("a member that asks to leave is listed as departing until the leader removes it", async () => {
   await world.membership.leave(walletAddress(2));
   const { view } = await nodeChain(0).read();
   expect(view).toMatchObject({ mandate: 2, departing: [walletAddress(2)] });
@@ -199,7 +199,7 @@ test("pending nodes are listed in order of their slots", async () => {
   expect(view.pending).toHaveLength(2);
 });
 
-test("a member that signed two roots for one index is revoked when anybody reports both", async () => {
+test("a member that signed two roots for one index is revoked when anybody reports both signatures", async () => {
   const one = await signCheckpoint(3, checkpoint);
   const sameRoot = await signCheckpoint(3, { ...checkpoint, stateHash: hash("b3".repeat(32)) });
   const foreign = await signCheckpoint(1, { ...checkpoint, logRoot: hash("a2".repeat(32)) });

@@ -57,7 +57,7 @@ test("a watcher sees the contract's changes, and survives an outage of the chain
   await own.announceBoot(testBootKey(0), quoteHash);
 });
 
-test("an idle chain costs one call a poll, and gives the same view again", async () => {
+test("polling an idle chain costs one RPC call per poll, and returns the same object each time", async () => {
   const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const proxy = await startTestProxy(world);
   const chain = await world.chain(0, { rpcUrls: [proxy.url] });
@@ -72,7 +72,7 @@ test("an idle chain costs one call a poll, and gives the same view again", async
   expect(new Set(methods)).toEqual(new Set(["eth_getBlockByNumber"]));
 });
 
-test("a refresh reads at once, however long the polls are apart", async () => {
+test("a refresh reads the contract immediately, however long the poll interval is", async () => {
   const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const { views, watched } = watch(await world.chain(0), 3_600_000);
   await eventually(() => views.length).toBe(1);
@@ -102,7 +102,7 @@ test("a refresh during a read causes another read, because the first may have st
   await eventually(() => views.length).toBeGreaterThan(1);
 });
 
-test("4.2 endless refreshes cost no more than polling, and a change is still seen at once", async () => {
+test("4.2 constant refresh requests cost no more than polling, and a change is still seen immediately", async () => {
   const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const initialView = await (await world.chain(0)).read();
   vi.useFakeTimers();
@@ -154,7 +154,7 @@ test("a reorganisation that reverts a registration is detected, even at the same
   expect((await own.blockAt(before.block.number))?.hash).toBe(after.block.hash);
 });
 
-test("a transaction resolves with its block on a chain with a fixed block time", async () => {
+test("sending a transaction waits for its block on a chain with a fixed block time", async () => {
   const world = await startTestWorld({ nodes: 1, genesisSize: 1 }, { blockTime: 1 });
   const own = await world.register(0);
   expect((await own.read()).view.mandate).toBe(1);
@@ -234,7 +234,7 @@ test("a transaction that reverts after its simulation succeeded fails with the c
   });
 });
 
-test("a starting node waits for the chain, and logs that it does", async () => {
+test("a starting node waits for the chain, and logs that it is waiting", async () => {
   const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const port = await freePort();
   const waitReasons: string[] = [];
@@ -256,7 +256,7 @@ test("a starting node waits for the chain, and logs that it does", async () => {
   expect(JSON.stringify([waitReasons, lines])).not.toMatch(/secret|v3/);
 });
 
-test("a node waits for an endpoint that does not know the contract yet, and reports the reason", async () => {
+test("a node waits for an RPC endpoint that has no code at the contract's address yet, and reports the reason", async () => {
   const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const proxy = await startTestProxy(world);
   const nothing = JSON.stringify({ jsonrpc: "2.0", id: 1, result: "0x" });
@@ -278,7 +278,7 @@ test("a node waits for an endpoint that does not know the contract yet, and repo
   expect((await chain.read()).view.mandate).toBe(0);
 });
 
-test("another contract at the address fails the start with chain.wrongContract", async () => {
+test("a different contract at the configured address fails start-up with chain.wrongContract", async () => {
   const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const revertsAlways = "0x5f5ffd";
   const contract = `0x${"34".repeat(20)}`;
@@ -304,7 +304,7 @@ function unreachable(): never {
   throw new Error("the world of this test has no such part");
 }
 
-test("an endpoint that returns out-of-range numbers is unreachable, and its long messages are truncated", async () => {
+test("an RPC endpoint that returns out-of-range numbers counts as unreachable, and its long messages are truncated", async () => {
   const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   await world.register(0);
   const proxy = await startTestProxy(world);

@@ -63,7 +63,7 @@ async function open(rpcQuorum: number, callTimeoutMs = patienceMs) {
   return { chain: await world.chain(0, options), lines, counts };
 }
 
-test("with a quorum of one, a node starts, reads and writes through any working endpoint", async () => {
+test("with an RPC quorum of one, a node starts, reads and writes through any working endpoint", async () => {
   tamper(0, isUnreachable);
   tamper(1, neverResponds);
   const { chain } = await open(1, 2_000);
@@ -72,7 +72,7 @@ test("with a quorum of one, a node starts, reads and writes through any working 
 });
 
 // protocol, "Who says what"
-test("one lying endpoint of three cannot forge a mandate when the quorum is two", async () => {
+test("one lying RPC endpoint out of three cannot forge a mandate when the RPC quorum is two", async () => {
   const { chain, lines, counts } = await open(2);
   await world.anvil.rpc("evm_mine");
   tamper(0, forgesMandate(99n));
@@ -97,7 +97,7 @@ test("an anchor that only one endpoint shows is ignored", async () => {
   await eventually(() => counts.of("chain_disagreements_total")).toBe(1);
 });
 
-test("a lying endpoint is logged once for each lie, and once when it stops", async () => {
+test("a lying RPC endpoint is logged once for each false response, and once when it agrees again", async () => {
   const { chain, lines } = await open(2);
   await world.anvil.rpc("evm_mine");
   tamper(0, forgesMandate(98n));
@@ -174,7 +174,7 @@ test("an endpoint that lags does not take the node back to an older block", asyn
   expect((await chain.read()).block).toEqual(newest.block);
 });
 
-test("a read fails with chain.unreachable and each endpoint's reason when too few respond", async () => {
+test("a read fails with chain.unreachable and each endpoint's reason when too few RPC endpoints respond", async () => {
   const { chain } = await open(2, 500);
   await world.anvil.rpc("evm_mine");
   tamper(0, isUnreachable);
@@ -186,7 +186,7 @@ test("a read fails with chain.unreachable and each endpoint's reason when too fe
   expect(fault.reason).toMatch(/rpc 2 .*no answer in 500 ms/);
 });
 
-test("a block's hash is accepted when a quorum returns it", async () => {
+test("a block's hash is accepted when a quorum of RPC endpoints returns it", async () => {
   const { chain } = await open(2);
   tamper(2, async (call, forward) => {
     const text = await forward();

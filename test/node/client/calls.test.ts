@@ -88,21 +88,21 @@ test("an attempt times out after 6 s without a response", async () => {
   expect(performance.now() - startedMs).toBe(6_000);
 });
 
-test("two silent members do not keep a call from the third", async () => {
+test("two unresponsive members do not prevent a call from reaching the third member", async () => {
   const cluster = stubMembers({ [a]: [silent], [b]: [silent], [c]: [counterResponse] });
   const call = createCounterClient(cluster, { members: [a, b, c] }).call("GET /counter");
   expect(await settleWithFakeTimers(call)).toEqual({ value: 1 });
   expect(cluster.order()).toEqual([a, b, c]);
 });
 
-test("after a call that timed out at a silent member, the next call goes to another", async () => {
+test("after a call timed out at an unresponsive member, the next call goes to another member", async () => {
   const cluster = stubMembers({ [a]: [silent], [b]: [counterResponse] });
   const client = createCounterClient(cluster, { members: [a, b], timeoutMs: 3_000 });
   await expect(settleWithFakeTimers(client.call("GET /counter"))).rejects.toThrow(UnansweredError);
   expect(await settleWithFakeTimers(client.call("GET /counter"))).toEqual({ value: 1 });
 });
 
-test("a member that has just started and lists nobody does not make the client forget the others", async () => {
+test("an empty member list from a member that has just started does not make the client forget the other members", async () => {
   const starting = () => problem(503, "node.starting");
   const cluster = stubMembers({ [a]: [counterResponse, starting], [b]: [counterResponse] });
   let hasRestarted = false;
@@ -146,7 +146,7 @@ test("a Retry-After of a year is honoured", async () => {
   expect(cluster.order()).toEqual([a]);
 });
 
-test("an overloaded response pauses calls to all members", async () => {
+test("an `overloaded` error pauses calls to all members", async () => {
   const overloaded = () => problem(503, "overloaded", {}, { "retry-after": "3" });
   const cluster = stubMembers({ [a]: [overloaded, counterResponse], [b]: [counterResponse] });
   const call = createCounterClient(cluster).call("POST /increment");
@@ -210,7 +210,7 @@ test("a timeout reports whether the command may have been applied, and its idemp
   });
 });
 
-test("the client's default timeout applies to calls without their own", async () => {
+test("the client's default timeout applies to calls without a timeout of their own", async () => {
   const client = createCounterClient(stubMembers({ [a]: [silent] }), { timeoutMs: 2_000 });
   const call = settleWithFakeTimers(client.call("GET /counter"));
   await expect(call).rejects.toThrow("no response in 2000 ms");
@@ -242,7 +242,7 @@ test("a token that expires between two attempts makes the outcome indefinite", a
   expect(sentTokens).toEqual(["first", "second"]);
 });
 
-test("a refusal that precedes the idempotency check keeps an earlier attempt's outcome indefinite", async () => {
+test("an error that is raised before the idempotency check leaves an earlier attempt's outcome indefinite", async () => {
   const noRoute = () => problem(404, "request.unknownPath");
   const member = (respond: () => Response) => ({ [a]: [unreachable], [b]: [respond] });
   const clients = [noRoute, () => problem(409, "flag.changed")].map((respond) =>
@@ -265,7 +265,7 @@ test("a 404 without a problem document makes the client try the next member", as
   expect(cluster.order()).toEqual([a, b, c]);
 });
 
-test("a command does not follow a redirect, and the error names its target", async () => {
+test("a command does not follow a redirect, and the error names the redirect's target", async () => {
   const moved = () => new Response(null, { status: 302, headers: { location: `${c}/login` } });
   const cluster = stubMembers({ [a]: [moved] });
   const client = createCounterClient(cluster);

@@ -61,7 +61,7 @@ test("the relay cannot read a request, and the gateway never sees the client", a
   await expect(refused).rejects.toMatchObject({ status: 400, code: "request.invalid" });
 });
 
-test("padding gives different sealed calls, and their responses, the same length", async () => {
+test("padding gives different encrypted requests the same length, and likewise their responses", async () => {
   const network = createNetwork();
   const lengths = new Set<string>();
   const fetch = async (url: unknown, init?: RequestInit) => {
@@ -95,7 +95,7 @@ function substituteKeys(network: ReturnType<typeof createNetwork>, by: Member | 
     to === by?.url ? text.replace(/"config":"\w+"/g, `"config":"${own}"`) : text;
 }
 
-test("the client seals nothing to a key that only one member reports, or that fails the check", async () => {
+test("the client encrypts nothing to a key that only one member reports, or that fails the key check", async () => {
   const network = createNetwork();
   const [a] = network.members;
   substituteKeys(network, a);
@@ -113,7 +113,7 @@ test("the client seals nothing to a key that only one member reports, or that fa
   expect(relayedRequests()).toEqual([]);
 });
 
-test("members that a relay names cannot confirm its keys", async () => {
+test("members that only the relay lists cannot confirm the keys that the relay provides", async () => {
   const network = createNetwork();
   const [a] = network.members;
   substituteKeys(network, a);
@@ -144,7 +144,7 @@ test("oblivious mode needs two members or a key check", () => {
   createObliviousClient(network, { members: [url], oblivious: { check: () => undefined } });
 });
 
-test("a relay that impersonates another member gets nothing sealed to its own key", async () => {
+test("the client encrypts nothing to the key of a relay that impersonates another member", async () => {
   const network = createNetwork();
   const [a, , c] = network.members;
   network.change = (text, to) =>
@@ -258,7 +258,7 @@ test("the client honours a relay's Retry-After, and uses another relay meanwhile
   expect(all.asked).toHaveLength(3);
 });
 
-test("a gateway that one relay cannot reach is avoided through every relay", async () => {
+test("a gateway that one relay cannot reach is not tried through any other relay", async () => {
   const network = createNetwork();
   const [a, b, c] = network.members;
   // Chooses the first relay, and always the last key: c's.
@@ -279,7 +279,7 @@ test("a gateway that one relay cannot reach is avoided through every relay", asy
   expect(asked.slice(before)).toHaveLength(4);
 });
 
-test("a member that answers that it cannot serve is avoided through every relay", async () => {
+test("a gateway that responds that it cannot serve is not tried again through any relay", async () => {
   const members = startMembers();
   const last = members.at(-1) ?? expect.fail();
   const unavailable = vi
@@ -294,7 +294,7 @@ test("a member that answers that it cannot serve is avoided through every relay"
   expect(unavailable).toHaveBeenCalledOnce();
 });
 
-test("a member that never answers is avoided through every relay", async () => {
+test("a gateway that never responds is not tried again through any relay", async () => {
   const network = createNetwork();
   const silent = network.members.at(-1) ?? expect.fail();
   vi.spyOn(Math, "random").mockReturnValueOnce(0).mockReturnValue(0.99);
@@ -363,7 +363,7 @@ test("a command that times out before a key is known has a definite outcome", as
   await expect(call).rejects.toMatchObject({ name: "UnansweredError", outcome: "definite" });
 });
 
-test("the error names the unreachable members if none is left to confirm a key", async () => {
+test("the error names the unreachable members if no member is left to confirm a key", async () => {
   const network = createNetwork();
   const [a, b, c] = network.members.map(({ url }) => url);
   network.change = (text) => {

@@ -45,7 +45,7 @@ function setUp() {
 test.each([
   ["a key", privateKeyToAccount(key)],
   ["a mnemonic", mnemonicToAccount(`${"test ".repeat(11)}junk`)],
-])("the account of %s signs calls, also several at once", async (_, account) => {
+])("an account of %s can sign calls, including concurrent ones", async (_, account) => {
   const { cluster, client } = setUp();
   const { call } = client.signedBy<typeof notes>(account, cluster.cluster);
   const by = account.address.toLowerCase();

@@ -57,7 +57,7 @@ test("a watch yields the table, then each change, and resumes at the next member
   await changes.return();
 });
 
-test("a resent table yields only the rows that differ", async () => {
+test("a watch that is sent the whole table again yields only the rows that differ", async () => {
   const first = streamResponse(stateEvent(5, { dark, light }));
   const second = streamResponse(stateEvent(90, { dark, light }) + stateEvent(99, { dark: light }), {
     ends: false,
@@ -72,7 +72,7 @@ test("a resent table yields only the rows that differ", async () => {
   await changes.return();
 });
 
-test("rows may contain any characters", async () => {
+test("watched rows may contain any characters", async () => {
   const name = "\u2028 \u2029 \u0085 \r";
   const { next, changes } = startWatch({ [a]: [streamResponse(stateEvent(5, { [name]: dark }))] });
   expect(await next()).toMatchObject({ rows: { [name]: dark } });
@@ -90,7 +90,7 @@ test("parsing a large table takes linear work", async () => {
   await changes.return();
 });
 
-test("an empty table is yielded too", async () => {
+test("a watch yields an empty table too", async () => {
   const { next, changes } = startWatch({ [a]: [streamResponse(stateEvent(1, {}))] });
   expect(await next()).toEqual({ revision: 1, rows: {}, changes: [] });
   await changes.return();
@@ -111,7 +111,7 @@ test("a watch reconnects after 25 s without data", async () => {
   await changes.return();
 });
 
-test("a refusal ends a watch", async () => {
+test("a permission error ends a watch", async () => {
   const denied = () => problem(403, "command.denied");
   const { next } = startWatch({ [a]: [streamResponse(stateEvent(5, {}))], [b]: [denied] });
   await next();

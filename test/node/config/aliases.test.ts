@@ -41,15 +41,18 @@ test.each([
     { corsOrigins: ["http://a:3000", "https://b"] },
   ],
   [{ LOG_LEVEL: "WARNING" }, { logLevel: "warn" }],
-])("%j gives %j", (environment, config) => {
+])("the aliases in %j give the configuration %j", (environment, config) => {
   expect(read(environment).config).toMatchObject(config);
 });
 
-test.each(foreignNames)("%s gets one warning, which does not repeat its value", (name) => {
-  const { warnings } = read({ [name]: "top secret" });
-  expect(warnings).toEqual([expect.stringMatching(`^${name}: ignored`)]);
-  expect(warnings.join()).not.toContain("top secret");
-});
+test.each(foreignNames)(
+  "the ignored variable %s causes one warning, which does not repeat its value",
+  (name) => {
+    const { warnings } = read({ [name]: "top secret" });
+    expect(warnings).toEqual([expect.stringMatching(`^${name}: ignored`)]);
+    expect(warnings.join()).not.toContain("top secret");
+  },
+);
 
 test.each([
   ["Canteen", "BLOCKCHAIN_PROVIDER CONTRACT_ADDRESS MEMORY_MB P2P_PORT WEB_PORT"],
@@ -66,7 +69,7 @@ test.each([
   expect([...variableNames, ...foreignNames]).toEqual(expect.arrayContaining(names.split(" ")));
 });
 
-test("options win over variables, and are checked like them", () => {
+test("command-line options override variables, and are validated in the same way", () => {
   const args = ["--memory", "1500", "--port", "5001", "--web-port=3001", "--debug", "--colour"];
   expect(read({ PEER_PORT: "1", LOG_LEVEL: "info" }, args)).toMatchObject({
     config: { capacityMemoryMb: 1_500, peerPort: 5_001, httpPort: 3_001, logLevel: "debug" },

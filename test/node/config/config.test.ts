@@ -212,7 +212,7 @@ test.each([
   ["IPFS_API_URL", "ftp://user:hunter2@kubo:5001"],
   ["IPFS_API_URL", "http://kubo:5001/hunter2"],
   ["DSTACK_SIMULATOR_ENDPOINT", "ws://user:hunter2@agent"],
-])("the problem with %s does not repeat its value", (name, value) => {
+])("the error message for an invalid %s does not repeat its value", (name, value) => {
   const problems = configProblems({ [name]: value });
   expect(problems).toHaveLength(1);
   expect(problems[0]).toMatch(new RegExp(`^${name}: expected .*is set to is not shown$`));
@@ -260,7 +260,7 @@ test.each<readonly [Readonly<Record<string, string>>, string]>([
   expect(configProblems(environment)).toEqual([problem]);
 });
 
-test("a problem with the chain's variables does not hide one with the TLS variables", () => {
+test("an error in the chain's variables does not hide an error in the TLS variables", () => {
   const names = configProblems({ RPC_QUORUM: "none", TLS_CERT: "/cert.pem" }).map(
     (problem) => problem.split(":")[0],
   );
@@ -303,7 +303,7 @@ test.each([
   ["CHECKPOINT_INTERVAL", "CHECKPOINT_EVERY"],
   ["ANCHOR_INTERVAL_MS", "ANCHOR_EVERY_MS"],
   ["REMOVE_SILENT_MS", "REMOVE_AFTER_MS"],
-])("%s is unknown, and %s is suggested", (name, suggested) => {
+])("the unknown variable %s is refused, and %s is suggested", (name, suggested) => {
   expect(configProblems({ [name]: "1" })).toEqual([
     `${name}: unknown variable; did you mean ${suggested}?`,
   ]);

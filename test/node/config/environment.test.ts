@@ -76,7 +76,7 @@ test("the measured compose file has every variable, with the node's own defaults
   }
 });
 
-test("the measured compose file leaves exactly the allowed variables to the host", () => {
+test("the measured compose file lets the host set exactly the allowed variables", () => {
   const open = Object.keys(container).filter((name) => isHostSettable(container[name] ?? ""));
   expect(open).toEqual(hostSettableVariables);
   expect(findVariableNames(introduction)).toEqual(hostSettableVariables);

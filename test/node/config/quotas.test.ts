@@ -27,11 +27,11 @@ test.each<readonly [string, Partial<Resources>, number]>([
   ["the heap on a large machine", {}, 1_638],
   ["a floor in a small container", { containerBytes: 256 * mebibyte }, 32],
   ["a small heap below the floor", { heapLimitBytes: 50 * mebibyte }, 20],
-])("the memory quota follows %s", (_title, resources, mebibytes) => {
+])("the default memory quota is derived from %s", (_title, resources, mebibytes) => {
   expect(Math.floor(computeQuotas(resources).memoryBytes / mebibyte)).toBe(mebibytes);
 });
 
-test("the disk quota is a quarter of the file system, and unlimited if that has no size", () => {
+test("the default disk quota is a quarter of the file system, and unlimited if the file system reports no size", () => {
   expect(computeQuotas({})).toMatchObject({ diskBytes: 5e9, warnings: [] });
   expect(computeQuotas({ diskBytes: 0 }).diskBytes).toBe(Number.POSITIVE_INFINITY);
 });
@@ -52,7 +52,7 @@ test("configured quotas replace the defaults", () => {
   expect(quotas).toMatchObject({ memoryBytes: 100 * mebibyte, diskBytes: 2 * gibibyte });
 });
 
-test("an unsafe memory quota is refused with the reason, and the size that it names is accepted", () => {
+test("an unsafe memory quota is refused with the reason, and the maximum that the error names is accepted", () => {
   const limited = { containerBytes: 2 * gibibyte };
   expect(() => computeQuotas(limited, { STORE_MEMORY_QUOTA: "452MiB" })).toThrow(
     "STORE_MEMORY_QUOTA: expected at most 451MiB, got 452MiB. With 2048MiB of memory",

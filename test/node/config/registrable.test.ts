@@ -63,12 +63,15 @@ test.each([
   ["http://[::1]:8081", false],
   ["http://cluster_node_1:8081", false],
   [`http://${"a".repeat(250)}`, false],
-])("a node with ENDPOINT=%s starts, and is registered: %s", async (endpoint, isAccepted) => {
-  expect([
-    nodeAccepts({ ...good, endpoint }),
-    await contractAccepts({ ...good, endpoint }),
-  ]).toEqual([isAccepted, isAccepted]);
-});
+])(
+  "the node and the contract both accept or both refuse ENDPOINT=%s (accepted: %s)",
+  async (endpoint, isAccepted) => {
+    expect([
+      nodeAccepts({ ...good, endpoint }),
+      await contractAccepts({ ...good, endpoint }),
+    ]).toEqual([isAccepted, isAccepted]);
+  },
+);
 
 test("the node and the contract accept the same endpoints", async () => {
   const host = fc.string({ unit: fc.constantFrom(..."aZ0.-_~:[]%@é\\"), maxLength: 12 });

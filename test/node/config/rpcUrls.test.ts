@@ -23,7 +23,7 @@ test.each([
   ["https://a/{key}x", 1, `has ${misplaced}`],
   ["https://a/#/{key}", 1, `has ${misplaced}`],
   ["https://a/{KEY}", 1, `has ${misplaced}`],
-])("%s is refused: entry %i %s", (urls, entry, problem) => {
+])("RPC_URLS=%s is refused: entry %i %s", (urls, entry, problem) => {
   const problems = configProblems({ RPC_URLS: urls });
   expect(problems[0]).toBe(`RPC_URLS: entry ${entry} ${problem}`);
   expect(problems.join()).not.toContain("hunter2");
@@ -46,7 +46,7 @@ test.each([
   ["http://127.0.0.1:8545", "http://localhost:8545/"],
   ["http://127.0.0.1:8545", "http://[::1]:8545"],
   ["http://127.0.0.1:80", "http://[::ffff:127.0.0.1]"],
-])("the same host is refused twice, however it is spelled: %s and %s", (one, other) => {
+])("RPC_URLS may not list the same host twice, however it is spelled: %s and %s", (one, other) => {
   expect(configProblems({ RPC_URLS: `https://z,${one},${other}` })).toEqual([
     "RPC_URLS: entry 3 leads to the same host as entry 2; expected a host for each",
   ]);
@@ -69,7 +69,7 @@ test.each([
   ["https://a/{key}", "", "1, got 0"],
   ["https://a/{key}/{key},https://b/{key}", "hunter2,hunter2", "3, got 2"],
   ["https://a", "hunter2", "0, got 1"],
-])("%s needs one key for each placeholder", (RPC_URLS, RPC_KEYS, counts) => {
+])("RPC_URLS=%s needs one API key for each placeholder", (RPC_URLS, RPC_KEYS, counts) => {
   expect(configProblems({ RPC_URLS, RPC_KEYS })).toEqual([
     `RPC_KEYS: expected one for each {key} in RPC_URLS, ${counts}`,
   ]);
@@ -88,7 +88,7 @@ const templates = fc
   .tuple(segments, fc.constantFrom("", "?a={key}", "?a=1&b={key}&c={key}"))
   .map(([path, query]) => `https://user@a.example:1/${path.join("/")}${query}`);
 
-test("keys change nothing in a URL except their placeholders", () => {
+test("API keys change nothing in a URL except their placeholders", () => {
   let acceptedCount = 0;
   fc.assert(
     fc.property(templates, keys, (template, candidateKeys) => {

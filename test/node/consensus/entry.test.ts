@@ -23,7 +23,7 @@ const entries = fc
     makeEntry({ index, term: term(inTerm), timeMs }, body, noHash, sha256),
   );
 
-test("an entry reads back as itself", () => {
+test("an encoded entry decodes to the same entry", () => {
   fc.assert(
     fc.property(entries, (entry) => {
       expect(readEntry(entry.bytes, noHash, sha256)).toEqual(entry);

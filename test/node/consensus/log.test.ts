@@ -95,7 +95,7 @@ test("a log and all its earlier versions match a plain array", () => {
   );
 });
 
-test("a batch holds as many entries as fit, and one at least", () => {
+test("a batch contains as many entries as fit, and at least one", () => {
   const entries = makeEntries([
     [1, command(1, 2, 3)],
     [1, command(4)],

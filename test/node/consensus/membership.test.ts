@@ -31,14 +31,14 @@ const fold = (...bodies: readonly Body[]): OpenMembership =>
 
 // "A member's valid boot key is the one in its latest `rejoin` or cold `term-start` in the log,
 // committed or not;"
-test("the latest rejoin names a member's valid boot", () => {
+test("a member's latest rejoin entry determines its valid boot", () => {
   const membership = fold(start, createRejoin(1, 2), command(1), createRejoin(1, 3));
   expect(validBoot(membership, genesis, b.member)).toBe(makeBoot(1, 3).bootKey);
   expect(validBoot(membership, genesis, a.member)).toBe(a.bootKey);
   expect(membership.namedAt.get(b.member)).toBe(4);
 });
 
-test("a cold start overrides earlier rejoins", () => {
+test("a cold start overrides earlier rejoin entries", () => {
   const cold = makeRoster([makeBoot(0, 2), makeBoot(1, 4), c]);
   const [, beginning = noHash] = withColdStart(makeView(genesis, 1, a), cold, 1).beginnings;
   const membership = fold(start, createRejoin(1, 2), termStart(cold, { cold: true, beginning }));
@@ -49,12 +49,12 @@ test("a cold start overrides earlier rejoins", () => {
 });
 
 // "failing that, the one under which a `term-start` first listed it since it was last admitted;"
-test("a later term-start does not bring an older boot back", () => {
+test("a later term-start entry does not make an older boot valid again", () => {
   const membership = fold(start, createRejoin(1, 2), start);
   expect(validBoot(membership, genesis, b.member)).toBe(makeBoot(1, 2).bootKey);
 });
 
-test("a member that left and was readmitted counts by its new boot", () => {
+test("a member that left and was readmitted is represented by its new boot", () => {
   const without = { ...start, roster: makeRoster([a, b]) };
   const readmitted = { ...start, roster: makeRoster([a, b, makeBoot(2, 2)]) };
   const settled = fold(start, without, { kind: "mark" }, readmitted);
@@ -62,7 +62,7 @@ test("a member that left and was readmitted counts by its new boot", () => {
 });
 
 // "A member that is listed again before its removal is settled keeps the boot that spoke for it."
-test("a removal that the chain reverts does not bring an older boot back", () => {
+test("a removal that the chain reverts does not make an older boot valid again", () => {
   const without = (...boots: readonly Boot[]) => ({ ...start, roster: makeRoster(boots) });
   const started = [
     start,
@@ -90,20 +90,20 @@ test("the contract's roster applies only to a member that the log does not list"
 });
 
 // "A log names a boot key once".
-test("every key that the log named is remembered, even if it is no longer valid", () => {
+test("every boot key that appeared in the log is remembered, even if it is no longer valid", () => {
   const { named } = fold(start, createRejoin(1, 2), createRejoin(1, 3));
   const keys = [a, b, c, makeBoot(1, 2), makeBoot(1, 3)].map(({ bootKey }) => bootKey);
   expect([...named].sort()).toEqual(keys.sort());
 });
 
-test("a committed term-start settles the rosters before it", () => {
+test("a committed term-start entry discards the rosters before it", () => {
   const membership = fold(start, start, start);
   expect(dropReplacedRosters(membership, 0).rosters.map(({ index }) => index)).toEqual([1, 2, 3]);
   expect(dropReplacedRosters(membership, 2).rosters.map(({ index }) => index)).toEqual([2, 3]);
   expect(dropReplacedRosters(membership, 9).rosters.map(({ index }) => index)).toEqual([3]);
 });
 
-test("folding entries in parts gives the same result as folding them at once", () => {
+test("computing the membership from entries in several parts gives the same result as in one pass", () => {
   const body: fc.Arbitrary<Body> = fc.oneof(
     fc.constant(start),
     fc.constant(command(7)),

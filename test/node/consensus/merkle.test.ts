@@ -27,7 +27,7 @@ function computePath(position: { index: number; size: number }, before: number):
   return inclusionPath(position, createSubtreeLookup(frontier, hashAt, tree), tree);
 }
 
-test("the frontier's root equals the RFC 9162 tree head at every size", () => {
+test("the root of the incremental Merkle tree equals the RFC 9162 tree head at every size", () => {
   const entries = hashesUpTo(130);
   let frontier = emptyFrontier;
   for (const [index, entry] of entries.entries()) {
@@ -51,7 +51,7 @@ const positions = fc
     }),
   );
 
-test("the path of any entry kept proves the root, wherever the log begins", () => {
+test("the Merkle path of any retained entry leads to the root, wherever the log was compacted", () => {
   fc.assert(
     fc.property(positions, ({ size, index, before }) => {
       const entries = hashesUpTo(size);
@@ -64,11 +64,11 @@ test("the path of any entry kept proves the root, wherever the log begins", () =
   );
 });
 
-test("an entry before the start of the log has no path", () => {
+test("a compacted entry has no Merkle path", () => {
   expect(() => computePath({ index: 3, size: 9 }, 4)).toThrow("the log begins after entry 4");
 });
 
-test("a path proves no other entry, index or size", () => {
+test("a Merkle path is not valid for another entry, index or tree size", () => {
   fc.assert(
     fc.property(
       positions,

@@ -25,7 +25,7 @@ test("any two quorums share a member", () => {
 
 // The argument of a rejoin: "a quorum without X in an old term and a quorum with X in a newer one
 // always share a member other than X".
-test("a quorum without a member and one with it share another member", () => {
+test("a quorum that excludes a member and a quorum that includes it have another member in common", () => {
   fc.assert(
     fc.property(fc.integer({ min: 2, max: 256 }), (n) => {
       const others = n - 1;
@@ -39,7 +39,7 @@ test("a member that is not on the roster does not count", () => {
   expect(isQuorumOfEach([createRosterWithSlots(0, 1, 2)], members(0, 2, 4))).toBe(true);
 });
 
-test("joint rosters each need a quorum of their own", () => {
+test("each roster of a joint configuration needs its own quorum", () => {
   const joint = [createRosterWithSlots(0, 1, 2), createRosterWithSlots(2, 3, 4)];
   expect(isQuorumOfEach(joint, members(0, 1, 2))).toBe(false);
   expect(isQuorumOfEach(joint, members(0, 2, 3))).toBe(true);
@@ -50,7 +50,7 @@ const reachedBySlot = fc.array(fc.option(fc.integer({ min: 0, max: 20 }), { nil:
   maxLength: 7,
 });
 
-test("the quorum index equals the greatest one that a plain count finds", () => {
+test("the highest index that a quorum has equals the result of a brute-force count", () => {
   fc.assert(
     fc.property(reachedBySlot, reachedBySlot, (first, second) => {
       const reached = new Map(
@@ -71,6 +71,6 @@ test("the quorum index equals the greatest one that a plain count finds", () => 
   );
 });
 
-test("the quorum index of an empty list of rosters is 0", () => {
+test("the highest index that a quorum has is 0 for an empty list of rosters", () => {
   expect(indexHeldByQuorum([], new Map())).toBe(0);
 });

@@ -22,7 +22,7 @@ function linesSoFar(stage: Stage): number {
   return stage.world.trace.lines().length;
 }
 
-test("a normal write", async () => {
+test("the messages of a normal write match the recorded transcript", async () => {
   const stage = setStage(3, quiet, true);
   const from = linesSoFar(stage);
   expect(stage.increment(a, 1)).toBe(1);
@@ -30,7 +30,7 @@ test("a normal write", async () => {
   await expect(transcript(stage, from)).toMatchFileSnapshot("./normal-write.txt");
 });
 
-test("the leader fails and another takes over", async () => {
+test("the messages of a leader failover match the recorded transcript", async () => {
   const stage = setStage(3, quiet, true);
   const from = linesSoFar(stage);
   stage.crash(a);
@@ -40,7 +40,7 @@ test("the leader fails and another takes over", async () => {
   await expect(transcript(stage, from)).toMatchFileSnapshot("./failover.txt");
 });
 
-test("a restarted member rejoins", async () => {
+test("the messages of a restarted member's rejoin match the recorded transcript", async () => {
   const stage = setStage(3, quiet, true);
   const disk = stage.crash(c);
   const from = linesSoFar(stage);
@@ -49,7 +49,7 @@ test("a restarted member rejoins", async () => {
   await expect(transcript(stage, from)).toMatchFileSnapshot("./rejoin.txt");
 });
 
-test("all members restart: a cold start", async () => {
+test("the messages of a cold start, after all members restart, match the recorded transcript", async () => {
   const stage = setStage(3, quiet, true);
   expect(stage.increment(a, 1)).toBe(1);
   const disks = [a, b, c].map((slot) => stage.crash(slot));
@@ -59,7 +59,7 @@ test("all members restart: a cold start", async () => {
   await expect(transcript(stage, from)).toMatchFileSnapshot("./cold-start.txt");
 });
 
-test("a node registers, catches up, and is admitted", async () => {
+test("the messages of a node's registration, catch-up and admission match the recorded transcript", async () => {
   const stage = setStage(3, { ...quiet, siteCount: 4 }, true);
   expect(stage.increment(a, 1)).toBe(1);
   const from = linesSoFar(stage);
@@ -71,7 +71,7 @@ test("a node registers, catches up, and is admitted", async () => {
   await expect(transcript(stage, from)).toMatchFileSnapshot("./admit.txt");
 });
 
-test("a member asks to leave, and is removed", async () => {
+test("the messages of a member's request to leave and its removal match the recorded transcript", async () => {
   const stage = setStage(3, quiet, true);
   const from = linesSoFar(stage);
   stage.mine({ name: "leave of C", call: leave(stage.process(c).boot.member) });
@@ -82,7 +82,7 @@ test("a member asks to leave, and is removed", async () => {
   await expect(transcript(stage, from)).toMatchFileSnapshot("./remove.txt");
 });
 
-test("a checkpoint is taken, and certified", async () => {
+test("the messages of a checkpoint and its certification match the recorded transcript", async () => {
   const stage = setStage(3, { ...quiet, checkpointMs: 500 }, true);
   const certified = () =>
     stage.process(a).replica().certification.certificate?.checkpoint.index ?? 0;

@@ -105,14 +105,17 @@ test.each([
     [86_400n],
     "Delays passed proposals by 1 d 0 h before execution",
   ],
-])("%# a call is described with its effect and its contract", (abi, name, args, description) => {
-  const abiFunction = AbiFunction.fromAbi(
-    Abi.from(abi as never) as readonly unknown[],
-    name,
-  ) as AbiFunction.AbiFunction;
-  const data = AbiFunction.encodeData(abiFunction, args as never);
-  expect(describeCall({ to, value: "0", data })).toBe(`${description}: contract ${to}.`);
-});
+])(
+  "%# a contract call is described with its effect and its contract",
+  (abi, name, args, description) => {
+    const abiFunction = AbiFunction.fromAbi(
+      Abi.from(abi as never) as readonly unknown[],
+      name,
+    ) as AbiFunction.AbiFunction;
+    const data = AbiFunction.encodeData(abiFunction, args as never);
+    expect(describeCall({ to, value: "0", data })).toBe(`${description}: contract ${to}.`);
+  },
+);
 
 test("text from the chain is quoted and escaped", () => {
   const set = AbiFunction.fromAbi(clusterParamsAbi, "set");

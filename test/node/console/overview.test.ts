@@ -84,12 +84,15 @@ test.each([
   [undefined, 2, null, "accepted, root unknown"],
   ["intel", 1, null, "not checked"],
   ["other", 1, "warn", "simulated, not checked"],
-])("under root %s, the quote of node%i is %s: %s", (attestationRoot, number, tone, text) => {
-  const report = reportOf("FLF", { attestationRoot });
-  expect(summarizeAttestation(walletOf(number), report, new Map())).toMatchObject({ tone, text });
-});
+])(
+  "under the attestation root %s, the quote of node%i is shown as %s: %s",
+  (attestationRoot, number, tone, text) => {
+    const report = reportOf("FLF", { attestationRoot });
+    expect(summarizeAttestation(walletOf(number), report, new Map())).toMatchObject({ tone, text });
+  },
+);
 
-test("a worker that was verified by a simulated quote is shown as such", () => {
+test("a worker that was verified by a simulated quote is labelled as simulated", () => {
   const workload = { kind: "device", verified: true, verifiedBy: "app/hash" };
   expect(describeVerifier(workload)).toBe("quote");
   expect(describeVerifier({ ...workload, isSimulated: true })).toMatchObject({

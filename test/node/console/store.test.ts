@@ -28,7 +28,7 @@ function listed(prefix: string, from = prefix || "\0"): readonly string[] {
   );
 }
 
-test("the cluster's own keys are listed only if the prefix names them", () => {
+test("the cluster's internal keys are listed only if the search prefix selects them explicitly", () => {
   expect(listed("")).toEqual(["app", "dstack", "dstack-cluster0", "greeting"]);
   expect(listed("dstack")).toEqual(["dstack", "dstack-cluster0"]);
   expect(listed("dstack-cluster/")).toEqual(["dstack-cluster/a", "dstack-cluster/b"]);
@@ -36,7 +36,7 @@ test("the cluster's own keys are listed only if the prefix names them", () => {
   expect(listed("g")).toEqual(["greeting"]);
 });
 
-test("a page begins where the one before ended", () => {
+test("each page of keys begins where the previous page ended", () => {
   expect(listed("", "app\0")).toEqual(["dstack", "dstack-cluster0", "greeting"]);
   expect(listed("", "dstack\0")).toEqual(["dstack-cluster0", "greeting"]);
   expect(listed("", "dstack-cluster0\0")).toEqual(["greeting"]);

@@ -62,7 +62,7 @@ test("a command is found by its own route and by its alias, but a query is not",
   }
 });
 
-test("input that the schema refuses anyway is not translated", () => {
+test("field names are not translated in input that the schema would refuse anyway", () => {
   const fields = Object.fromEntries(Array.from({ length: 101 }, (_, nth) => [`k${nth}`, 1]));
   expect(() => translateFields(alias, body, { spec: fields })).toThrow("request.invalid");
   expect(translateFields(alias, body, { by_name: fields })).toEqual({ byName: fields });
@@ -76,7 +76,7 @@ test("input that the schema refuses anyway is not translated", () => {
   expect(translateFields(alias, body, { restart: deep })).toHaveProperty("restart");
 });
 
-test("a call's own route accepts snake_case only if the names as sent are invalid", () => {
+test("a call's primary route accepts snake_case names only if the names as sent are invalid", () => {
   const input = { container_spec: { env: { my_path: "a" }, open_ports: [{ host_port: 1 }] } };
   expect(readInAnyCase(body, "body", input)).toEqual({
     data: { containerSpec: { env: { my_path: "a" }, openPorts: [{ hostPort: 1 }] } },

@@ -65,7 +65,7 @@ test("the contract is read twice a second while a change is expected", async () 
   expect(await countReadsDuring(5 * minuteMs)).toBeLessThan(25);
 });
 
-test("a hint triggers a read soon, and repeated hints are rate-limited", async () => {
+test("a hint of a change triggers an early read of the contract, and repeated hints are rate-limited", async () => {
   await countReadsDuring(10 * minuteMs);
   watch.speedUp();
   expect(await countReadsDuring(500)).toBe(1);

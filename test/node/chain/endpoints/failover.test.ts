@@ -23,7 +23,7 @@ const refusal = (code: number, message: string, method = "eth_getBalance") =>
 const overDailyQuota = refusal(-32_005, "daily request count exceeded, request rate limited");
 const rateLimited = refusal(-32_016, "over rate limit");
 
-test("an endpoint that refuses a call because of its own limits is skipped, and is not called first again", async () => {
+test("an RPC endpoint that refuses a call because of its own limits is skipped, and is not tried first for the next call", async () => {
   const [first, second] = [stubEndpoint("first", overDailyQuota), stubEndpoint("second", "0x1")];
   const { call } = failover([first, second]);
   expect(await call("eth_getBalance", [])).toBe("0x1");

@@ -41,7 +41,7 @@ const fetchLogs = () => chain.call("eth_getLogs", [{ fromBlock: "0x0", toBlock: 
 test.each<[string, Tamper]>([
   ["over its daily limit", overDailyLimit],
   ["still indexing transactions", stillIndexing],
-])("with one endpoint %s, transactions are mined and events read", async (_, tamper) => {
+])("transactions are mined and events are read with one RPC endpoint %s", async (_, tamper) => {
   proxies[0]?.tamper(tamper);
   for (const at of [1, 2, 3, 4]) await announce(at);
   expect(chain.funds.problem()).toBeNull();
@@ -67,7 +67,7 @@ test("a contract wallet's signature is valid if a quorum of endpoints confirms i
   for (const code of [reverts, echoes, "0x"]) expect(await signatureWith(code)).toBeNull();
 });
 
-test("a per-second rate limit is waited out when all endpoints have one", async () => {
+test("calls wait and retry when all RPC endpoints have reached a per-second rate limit", async () => {
   for (const proxy of proxies) proxy.tamper(overRateLimit(2));
   expect(await fetchLogs()).not.toEqual([]);
   for (const proxy of proxies) proxy.tamper(overRateLimit(2));

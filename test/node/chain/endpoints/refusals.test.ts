@@ -149,7 +149,7 @@ for (const [from, method, code, message, kind, status = 200] of rows) {
   });
 }
 
-test("an error with revert data counts as the chain's result, whatever its message", () => {
+test("an RPC error with revert data counts as the chain's result, whatever its message", () => {
   const refused = { code: -32_000, message: "daily special", method: "eth_call", status: 200 };
   expect(classifyRefusal({ ...refused, revertData: "0x" })).toBe("answer");
 });

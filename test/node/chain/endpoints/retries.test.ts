@@ -35,7 +35,7 @@ async function respondAsLaggingBackend(
   return JSON.stringify({ jsonrpc: "2.0", id: 1, result });
 }
 
-test("backends one block apart neither fail a read nor return an older block", async () => {
+test("load-balanced RPC backends that are one block apart neither fail a read nor return an older block", async () => {
   const world = await startWorld({ nodes: 1, genesisSize: 1 });
   onTestFinished(() => world.stop());
   const proxy = await startRpcProxy(world.anvil.url);

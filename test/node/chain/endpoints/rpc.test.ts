@@ -48,7 +48,7 @@ test("an endpoint that closes every connection is unreachable", async () => {
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(/eth_chainId: .*ECONNRESET/);
 });
 
-test("endpoints are called through the proxy that the environment names", async () => {
+test("RPC endpoints are called through the HTTP proxy that is set in the environment", async () => {
   const requestLines: string[] = [];
   const proxy = createServer((socket) => {
     socket.on("data", (data) => {
@@ -123,7 +123,7 @@ test("an RPC error keeps its code, message and revert data, even if the data is 
   }
 });
 
-test("error messages contain neither the credentials nor the path, which may hold a key", async () => {
+test("error messages contain neither the URL's credentials nor its path, which may contain an API key", async () => {
   const endpoint = await startRawEndpoint((socket) => socket.destroy());
   const error: unknown = await endpoint.call("eth_chainId", []).catch((reason: unknown) => reason);
   expect(`${endpoint.name} ${String(error)} ${JSON.stringify(error)}`).not.toMatch(/secret|v3|key/);
@@ -135,14 +135,17 @@ test.each([
   ["a page", "404 Not Found", "<html><title>404</title>\n<p>no page", '"404 no page"'],
   ["JSON of its own", "429 Too Many", '{"message":"slow down"}', '"{"message":"slow down"}"'],
   ["nothing", "301 Moved", "", "nothing"],
-])("%s instead of JSON-RPC is reported with the HTTP status", async (_, status, body, reported) => {
-  const head = `HTTP/1.1 ${status}\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n`;
-  const endpoint = await startRawEndpoint((socket) =>
-    socket.on("data", () => socket.end(head + body)),
-  );
-  const expected = `eth_chainId: status ${status.slice(0, 3)}, and no JSON-RPC: ${reported}`;
-  await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(expected);
-});
+])(
+  "a response with %s instead of JSON-RPC is reported with its HTTP status",
+  async (_, status, body, reported) => {
+    const head = `HTTP/1.1 ${status}\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n`;
+    const endpoint = await startRawEndpoint((socket) =>
+      socket.on("data", () => socket.end(head + body)),
+    );
+    const expected = `eth_chainId: status ${status.slice(0, 3)}, and no JSON-RPC: ${reported}`;
+    await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(expected);
+  },
+);
 
 test("a response that repeats the URL or is very long is redacted and truncated in the error", async () => {
   const body = `no /v3/${apiKey} for user:secret ${"and so on ".repeat(1_000)}`;

@@ -24,7 +24,7 @@ const checkpoint = {
 const sign = createCheckpointSigner(contract, wallet);
 const recover = createCheckpointSignerRecoverer(contract);
 
-test("a checkpoint is EIP-712 as other wallets sign it, byte for byte", async () => {
+test("a checkpoint signature equals the EIP-712 signature of other wallets, byte for byte", async () => {
   const typed = checkpointTypedData(contract, checkpoint);
   expect(await sign(checkpoint)).toBe(await account.signTypedData(typed));
 });
@@ -34,7 +34,7 @@ test("a checkpoint's hash can be computed without a wallet", () => {
   expect(`0x${hashed}`).toBe(hashTypedData(checkpointTypedData(contract, checkpoint)));
 });
 
-test("the signer is recovered from the checkpoint that it signed, and from no other", async () => {
+test("a signature recovers its signer only for the checkpoint that was signed", async () => {
   const signature = await sign(checkpoint);
   expect(await recover(checkpoint, signature)).toBe(wallet.address);
 
@@ -64,7 +64,7 @@ test("out-of-range checkpoints recover no signer", async () => {
   }
 });
 
-test("recovering never throws, whatever the text", async () => {
+test("recovering a signer never throws, whatever the signature text is", async () => {
   const hex = fc
     .uint8Array({ minLength: 64, maxLength: 64 })
     .map((bytes) => Buffer.from(bytes).toString("hex"));

@@ -33,13 +33,16 @@ const sign = createVoteSigner(contract, wallet);
 const recover = createVoteRecoverer(contract);
 const groupOrder = 0xfffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141n;
 
-test.each([statement, removal])("a $kind is EIP-712 as other wallets sign it", async (vote) => {
-  const typed = voteTypedData(contract, vote);
-  expect(await sign(vote)).toBe(await account.signTypedData(typed as never));
-  expect(hashTypedData(typed as never)).toMatch(/^0x/);
-});
+test.each([statement, removal])(
+  "the signature of a $kind equals the EIP-712 signature of other wallets",
+  async (vote) => {
+    const typed = voteTypedData(contract, vote);
+    expect(await sign(vote)).toBe(await account.signTypedData(typed as never));
+    expect(hashTypedData(typed as never)).toMatch(/^0x/);
+  },
+);
 
-test("the signer is recovered from the statement that it signed, and from no other", async () => {
+test("a signature recovers its signer only for the vote that was signed", async () => {
   const signature = await sign(statement);
   expect(await recover(statement, signature)).toBe(wallet.address);
 

@@ -3,7 +3,7 @@ import { watchFunds } from "../../../../node/src/chain/wallet/funds.ts";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
-test("a failure is reported until none has occurred for half a minute", async () => {
+test("a wallet failure is reported until no further failure has occurred for half a minute", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const funds = watchFunds({

@@ -50,7 +50,7 @@ test("11.1 a pending node's acks do not count", () => {
   expect(cluster.replica(a).commitIndex).toBe(1);
 });
 
-test("11.1 a pending node makes no promise, and a promise from it would not count", () => {
+test("11.1 a pending node makes no promise (Raft's vote), and a promise from it would not count", () => {
   const learner = registered(d, viewWithPending(d), [a]);
   const afterPrepare = step(learner, receive(a, makePrepare(view)));
   expect(findMessages(afterPrepare.effects, "refusal", a)).toMatchObject([
@@ -73,7 +73,7 @@ test("11.1 a pending node does not vote, and a vote from it does not count", () 
   expect(voted.suspicion.votes.size).toBe(0);
 });
 
-test("11.2 the leader asks to admit a node that holds what was committed one suspicion time ago", () => {
+test("11.2 the leader requests the admission of a node that has all entries that were committed SUSPECT_AFTER_MS ago", () => {
   const cluster = createClusterWithLearner();
   cluster.cut(d);
   cluster.take(a, propose(1));

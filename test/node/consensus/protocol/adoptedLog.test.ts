@@ -78,7 +78,7 @@ const getMessageKind = ({ message }: Send) => message.kind;
 const fetched = (after: readonly Entry[], ...entries: readonly Entry[]) =>
   ({ kind: "fetched", term: term(3), after: lastPosition(after), entries }) as const;
 
-test("4.9 a log with a later last term is greater than a longer log with an earlier one", () => {
+test("4.9 a log with a later last term is more up to date than a longer log with an earlier last term", () => {
   const { effects } = stepAll(gatheringIn3(), [
     receive(b, makePromise(view3, withLog(longer))),
     receive(c, makePromise(view3, withLog(later))),
@@ -87,7 +87,7 @@ test("4.9 a log with a later last term is greater than a longer log with an earl
   expect(sent?.to).toEqual(c);
 });
 
-test("4.9 the longer of two logs with the same last term is greater", () => {
+test("4.9 the longer of two logs with the same last term is more up to date", () => {
   const { effects } = stepAll(gatheringIn3(), [
     receive(c, makePromise(view3, withLog(longer.slice(0, 2)))),
     receive(b, makePromise(view3, withLog(longer))),
@@ -95,7 +95,7 @@ test("4.9 the longer of two logs with the same last term is greater", () => {
   expect(findMessages(effects, "fetch", b)).toHaveLength(1);
 });
 
-test("4.9 the leader fetches from its own commit index on, and keeps the entries apart from its own log", () => {
+test("4.9 a new leader fetches entries from its own commit index on, and stores them separately from its own log", () => {
   const afterPromises = stepAll(gatheringIn3(), [
     receive(b, makePromise(view3, withLog(longer))),
     receive(c, makePromise(view3, withLog(later))),
@@ -114,7 +114,7 @@ test("4.9 the leader fetches from its own commit index on, and keeps the entries
   expect(all.replica.log.sharedEntries.slice(0, 3)).toEqual(later);
 });
 
-test("4.9 the leader retries a fetch from a later index if the holder has compacted the requested entries", () => {
+test("4.9 a new leader retries a fetch from a later index if the other member has compacted the requested entries", () => {
   const afterPromises = stepAll(gatheringIn3(), [
     receive(b, makePromise(view3, { ...withLog(longer), commitIndex: 3 })),
     receive(c, makePromise(view3, withLog(first))),
@@ -134,7 +134,7 @@ test("4.9 the leader retries a fetch from a later index if the holder has compac
   });
 });
 
-test("4.9 nothing is fetched when the leader's own log is the greatest", () => {
+test("4.9 a new leader fetches nothing when its own log is the most up to date", () => {
   const { replica, effects } = stepAll(gatheringIn3(), [
     receive(b, makePromise(view3, withLog(first))),
     receive(c, makePromise(view3, withLog(longer.slice(0, 2)))),
@@ -159,7 +159,7 @@ test.each([
   { when: "its holder cannot be reached", input: { kind: "disconnected", boot: c } as const },
   { when: "its holder does not answer", input: tick(1_001) },
   { when: "what comes is another log", input: receive(c, fetched(first, ...longer.slice(1, 3))) },
-])("4.10 a log is set aside when $when", ({ input }) => {
+])("4.10 a new leader rejects a member's log when $when", ({ input }) => {
   const failed = step(fetching(), input).replica;
   expect(failed.leadership?.stage).toBe("gathering");
   const enough = step(failed, receive(d, makePromise(view3, withLog(first)))).replica;
@@ -167,14 +167,14 @@ test.each([
   expect(enough.log.sharedEntries.slice(0, 3)).toEqual(longer.slice(0, 3));
 });
 
-test("4.10 a promise whose log was set aside no longer counts towards a quorum", () => {
+test("4.10 the promise of a member whose log was rejected no longer counts towards a quorum", () => {
   const failed = step(fetching(), receive(c, { kind: "fetch-failed", term: term(3) })).replica;
   const again = step(failed, receive(c, makePromise(view3, withLog(later)))).replica;
   expect(again.leadership?.stage).toBe("gathering");
   expect(again.log.last).toEqual(lastPosition(longer.slice(0, 3)));
 });
 
-test("4.10 a log that was set aside is retried after four suspicion times", () => {
+test("4.10 fetching a rejected log is retried after four times SUSPECT_AFTER_MS", () => {
   const failed = step(fetching(), { kind: "disconnected", boot: c }).replica;
   expect(
     findEffects(stepAll(failed, [tick(3_900)]).effects, "send").map(getMessageKind),
@@ -190,7 +190,7 @@ const rejoined = [
 ];
 const view2 = makeView(three, 2, a);
 
-test("4.13 the leader's own suffix stays until the promises prove valid", () => {
+test("4.13 a new leader does not truncate its own log until the promises are known to come from valid boots", () => {
   const own = [...rejoined, ...makeEntries([[1, command(9)]], lastPosition(rejoined))];
   const leader = restarted(a2, { entries: own }, view2, [b, c, b2]);
   const stale = stepAll(leader, [
@@ -211,7 +211,7 @@ test("4.13 the leader's own suffix stays until the promises prove valid", () => 
   ]);
 });
 
-test("4.13 a fetched log does not join the leader's own until the promises prove valid", () => {
+test("4.13 a new leader does not append fetched entries until the promises are known to come from valid boots", () => {
   const own = [...initialLog, ...makeEntries([[1, command(9)]], lastPosition(initialLog))];
   const leader = restarted(a2, { entries: own }, view2, [b, c, b2]);
   const more = [...rejoined, ...makeEntries([[1, command(8)]], lastPosition(rejoined))];
@@ -228,7 +228,7 @@ test("4.13 a fetched log does not join the leader's own until the promises prove
   expect(valid.log.sharedEntries.slice(0, 3)).toEqual(more);
 });
 
-test("4.13 fetched entries replace the leader's own from the first real conflict on", () => {
+test("4.13 fetched entries replace the leader's own entries from the first conflicting index on", () => {
   const { replica, effects } = step(fetching(), receive(c, fetched(first, ...later.slice(1))));
   const [write] = findEffects(effects, "persist").flatMap(({ writes }) => writes);
   expect(write).toEqual({ kind: "entries", after: 1, entries: later.slice(1) });

@@ -8,7 +8,7 @@ import { a, a2, b, b2, c, c2 } from "../boots.ts";
 import { findEffects, hashGenesis, makeRoster, makeView, withColdStart } from "../support.ts";
 import { createServingCluster } from "./cluster.ts";
 
-test("10.8 members refuse a cold start from logs that end before the anchor in their own view", () => {
+test("10.8 members refuse a cold start from logs that end before the anchor that they read from the contract", () => {
   const roster = makeRoster([a, b, c]);
   const cluster = createServingCluster([a, b, c]);
   const old = [a, b, c].map((one) => cluster.crash(one));

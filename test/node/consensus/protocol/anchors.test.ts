@@ -65,7 +65,7 @@ function coldStart(view: ContractView, own: Partial<PersistedState>, others: rea
 
 const getStage = ({ replica }: { readonly replica: Replica }) => replica.leadership?.stage;
 
-test("10.8 a log that holds the anchor, at its index and root, is adopted", () => {
+test("10.8 a log that has the anchor's root at the anchor's index is adopted", () => {
   expect(getStage(coldStart(anchored(2), { entries: log }, log))).toBe("starting");
   expect(getStage(coldStart(anchored(4), { entries: log }, log))).toBe("starting");
 });
@@ -84,13 +84,13 @@ test("10.8 a log that ends before the anchor is refused, and the number of missi
   ]);
 });
 
-test("10.8 a log with another root at the anchor's index is refused, however long", () => {
+test("10.8 a log with another root at the anchor's index is refused, however long the log is", () => {
   const refused = coldStart(anchored(2, computeRoot(log.slice(1, 3))), { entries: log }, log);
   expect(getStage(refused)).toBe("gathering");
   expect(findEffects(refused.effects, "note")).toMatchObject([{ event: "rollback-detected" }]);
 });
 
-test("10.8 fetched entries are checked against the anchor together with the leader's own", () => {
+test("10.8 fetched entries are checked against the anchor together with the leader's own entries", () => {
   const fetched = { kind: "fetched", term: term(5), after: origin, entries: log } as const;
   const fetching = coldStart(anchored(3), { entries: log.slice(0, 1) }, log).replica;
   expect(fetching.leadership?.stage).toBe("fetching");
@@ -101,7 +101,7 @@ test("10.8 fetched entries are checked against the anchor together with the lead
   expect(refused).toMatchObject({ leadership: { stage: "gathering" }, log: { last: origin } });
 });
 
-test("10.8 a later promise that brings the missing entries is accepted", () => {
+test("10.8 a refused cold start continues when a member with the missing entries promises later", () => {
   const [short, view] = [log.slice(0, 2), anchored(4)];
   const refused = coldStart(view, { entries: short }, short).replica;
   const more = makePromise(view, { status: "recovering", last: lastPosition(log) });
@@ -144,7 +144,7 @@ test("10.8 an anchor from before the first retained entry is checked by length o
   expect(getStage(coldStart(anchored(4), own, log))).toBe("starting");
 });
 
-test("10.8 a takeover that is not a cold start is not checked against the anchor", () => {
+test("10.8 a leader change that is not a cold start is not checked against the anchor", () => {
   const view = { ...makeView(before, 2, makeBoot(0)), anchor: anchored(4).anchor };
   const leader = restarted(a, { entries: log.slice(0, 1) }, view, [makeBoot(1), makeBoot(2)]);
   const promise = makePromise(view, { last: lastPosition(log.slice(0, 1)) });

@@ -20,7 +20,7 @@ function removals(cluster: Cluster, by = a) {
   return findEffects(cluster.effects(by), "submit-removal").map(({ member }) => member);
 }
 
-test("2.4 an ack counts even if the leader's attestation refuses its boot", () => {
+test("2.4 an ack counts even if the leader has rejected the attestation of the sender", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.crash(c);
   cluster.take(a, refusing(b));
@@ -29,7 +29,7 @@ test("2.4 an ack counts even if the leader's attestation refuses its boot", () =
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
-test("2.4 a follower acknowledges entries even if its attestation refuses the leader's boot", () => {
+test("2.4 a follower acknowledges entries even if it has rejected the leader's attestation", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.crash(c);
   cluster.take(b, refusing(a));
@@ -38,7 +38,7 @@ test("2.4 a follower acknowledges entries even if its attestation refuses the le
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
-test("2.4 promises are sent and counted even between boots that attestation refuses", () => {
+test("2.4 promises are sent and counted even between members that have rejected each other's attestation", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.crash(c);
   cluster.take(a, refusing(b));
@@ -48,7 +48,7 @@ test("2.4 promises are sent and counted even between boots that attestation refu
   expect(cluster.replica(b).leadership).toMatchObject({ term: 2, stage: "active" });
 });
 
-test("2.4 the vote of a member whose boot is refused counts", () => {
+test("2.4 the vote of a member whose attestation was rejected still counts", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.crash(a);
   cluster.take(b, refusing(c));
@@ -60,7 +60,7 @@ test("2.4 the vote of a member whose boot is refused counts", () => {
   expect(cluster.replica(b).suspicion.votes.get(c.member)?.message).toEqual(vote);
 });
 
-test("11.11 a member is not removed because of a refused boot that is no longer its valid one", () => {
+test("11.11 a member is not removed because the attestation of one of its earlier boots was rejected", () => {
   const cluster = createServingCluster([a, b, c]);
   const disk = cluster.crash(c);
   const restarted = makeBoot(2, 2);
@@ -75,7 +75,7 @@ test("11.11 a member is not removed because of a refused boot that is no longer 
   expect(removals(cluster)).toEqual([c.member]);
 });
 
-test("11.11 a boot that is no longer refused causes no removal", () => {
+test("11.11 a member whose attestation is accepted again is not removed", () => {
   const cluster = createServingCluster([a, b, c]);
   for (const one of [a, b]) cluster.take(one, refusing(c));
   for (const one of [a, b]) cluster.take(one, refusing());
@@ -83,7 +83,7 @@ test("11.11 a boot that is no longer refused causes no removal", () => {
   expect(removals(cluster)).toEqual([]);
 });
 
-test("11.9 a refused boot counts as unreachable, so no member that the quorum needs is removed", () => {
+test("11.9 a member whose attestation was rejected counts as unreachable, so no member that the quorum needs is removed", () => {
   const removedBy = (...refused: readonly Boot[]) => {
     const cluster = createServingCluster([a, b, c, d]);
     for (const one of [a, b, c]) cluster.take(one, refusing(...refused));
@@ -94,7 +94,7 @@ test("11.9 a refused boot counts as unreachable, so no member that the quorum ne
   expect(removedBy(d)).toEqual([d.member]);
 });
 
-test("11.9 a leader that refuses the boots of its quorum has lost that quorum", () => {
+test("11.9 a leader that rejects the attestation of the members of its quorum has lost its quorum", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(300);
   cluster.take(a, refusing(b, c));
@@ -103,7 +103,7 @@ test("11.9 a leader that refuses the boots of its quorum has lost that quorum", 
   expect(cluster.replica(a).leadership?.quorumAwakeMs).toBe(lastMs);
 });
 
-test("11.9 a refused boot is never chosen as successor", () => {
+test("11.9 a member whose attestation was rejected is never chosen as the next leader", () => {
   const successorNamedBy = (one: Boot, refused: readonly Boot[]) => {
     const cluster = createServingCluster([a, b, c]);
     cluster.crash(a);
@@ -116,7 +116,7 @@ test("11.9 a refused boot is never chosen as successor", () => {
   expect(successorNamedBy(b, [b])).toEqual([c.member]);
 });
 
-test("11.9 a pending member is not admitted under a refused boot", () => {
+test("11.9 a pending node whose attestation was rejected is not admitted", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.start(d);
   cluster.take(d, { kind: "registered" });
@@ -129,7 +129,7 @@ test("11.9 a pending member is not admitted under a refused boot", () => {
   expect(findEffects(cluster.effects(a), "admit")).toMatchObject([{ member: d.member }]);
 });
 
-test("11.9 a cold start waits for a refused boot as for a silent one", () => {
+test("11.9 a cold start waits for a member whose attestation was rejected, as it does for an unreachable member", () => {
   const cluster = createServingCluster([a, b, c]);
   const disks = [a, b, c].map((one) => [one, cluster.crash(one)] as const);
   const restarted = disks.map(([, disk], slot) => [makeBoot(slot, 2), disk] as const);
@@ -145,7 +145,7 @@ test("11.9 a cold start waits for a refused boot as for a silent one", () => {
   expect(findEffects(cluster.effects(a2), "cold-start")[0]).toMatchObject({ bootKeys });
 });
 
-test("11.10 a leader whose own boot is refused hands over to a member that is not refused", () => {
+test("11.10 a leader whose own attestation is rejected transfers leadership to a member whose attestation is accepted", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(300);
   cluster.take(a, refusing(a, b));
@@ -155,7 +155,7 @@ test("11.10 a leader whose own boot is refused hands over to a member that is no
   ]);
 });
 
-test("11.10 a leader that the others refuse is voted out, and its successor removes it", () => {
+test("11.10 a leader whose attestation the other members reject is voted out, and the next leader removes it", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(300);
   // The others now refuse A's connections, so that nothing from A reaches them.

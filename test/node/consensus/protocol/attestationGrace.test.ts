@@ -42,47 +42,47 @@ const at =
     inputs[ms] ?? [];
 const follower = registered(b, view, []);
 
-test("8.15 a member votes against a first leader that is absent after two suspicion times", () => {
+test("8.15 a member votes against a first leader that is still absent after twice SUSPECT_AFTER_MS", () => {
   expect(firstActionMs(follower, at({}))).toBe(2_100);
 });
 
 test.each([
   ["its own start or attestation", b],
   ["the exchange of quotes with the leader", a],
-])("8.15 the timeout is paused during %s", (_name, boot) => {
+])("8.15 the election timeout is paused during %s", (_name, boot) => {
   expect(firstActionMs(follower, at({ 500: [attesting(boot)], 20500: [attesting()] }))).toBe(
     22_100,
   );
 });
 
-test("8.15 the attestation of another follower does not extend the leader's timeout", () => {
+test("8.15 verifying the attestation of another follower does not extend the election timeout", () => {
   expect(firstActionMs(follower, at({ 0: [attesting(c)] }))).toBe(2_100);
 });
 
-test("8.15 attestation that never ends delays the vote by one minute", () => {
+test("8.15 an attestation check that never ends delays the vote of no confidence by one minute", () => {
   expect(firstActionMs(follower, at({ 0: [attesting(a)] }))).toBe(attestationGraceMs + 2_100);
 });
 
-test("8.15 the timeout restarts with the first channel to the leader's boot, and not with a second", () => {
+test("8.15 the election timeout restarts at the first connection to the leader's boot, but not at a second connection", () => {
   const inputs = at({ 1900: connect(a), 3000: connect(a) });
   expect(firstActionMs(follower, inputs)).toBe(4_000);
 });
 
-test("8.15 a leader that has served gets no grace, even while its next boot is verified", () => {
+test("8.15 a leader that has been active gets no grace period, even while its next boot is being verified", () => {
   const restart = [attesting(a, b), ...connect(makeBoot(0, 2))];
   expect(firstActionMs(follower, at({ 0: [receive(a, makeAppend(view))], 500: restart }))).toBe(
     1_100,
   );
 });
 
-test("8.15 a leader does not hand over to the first member that it hears after a long wait", () => {
+test("8.15 a leader that has waited long for members does not immediately transfer leadership to the first one that connects", () => {
   const leader = registered(a, view, []);
   const reports = (ms: number) => (ms >= 20_000 ? [receive(b, makeReport(1))] : []);
   // The member never promises, so the leader hands over after the usual six suspicion times.
   expect(firstActionMs(leader, reports)).toBe(26_000);
 });
 
-test("8.15 a leader does not hand over while it verifies a member whose promise it may need", () => {
+test("8.15 a leader does not transfer leadership while it verifies a member whose promise it may need", () => {
   const leader = registered(a, view, [b]);
   const verifying = at({ 0: [attesting(c)], 20000: [attesting()] });
   expect(firstActionMs(leader, (ms) => [...verifying(ms), receive(b, makeReport(1))])).toBe(26_000);

@@ -70,7 +70,7 @@ test("2.6 a beginning is the hash of the previous beginning, its mandate, and it
   for (const one of others) expect(hashBeginning(one, sha256)).not.toBe(name);
 });
 
-test("2.6 a log's beginning is that of its last cold term-start, or else of its first term-start", () => {
+test("2.6 a log's beginning comes from its last cold-start entry, or else from its first term-start entry", () => {
   const cold = withColdStart(view, [a2, b2, c2], 3);
   const [, beginning = noHash] = cold.beginnings;
   // The second beginning had no result: the next term continues the log of the genesis.
@@ -88,7 +88,7 @@ test("2.6 a log's beginning is that of its last cold term-start, or else of its 
   expect(membership).toMatchObject({ beginning, newestBeginning: beginning });
 });
 
-test("2.7 a promise whose log has an unknown beginning does not count, however great that log is", () => {
+test("2.7 the promise of a member whose log has an unknown beginning does not count, however up to date the log is", () => {
   const second = makeView(roster, 2, b);
   const leader = syncDisk(registered(b, second, [a, c])).replica;
   const logSummary = { last: lastPosition(other), beginning: madeUp, commitIndex: 2 };
@@ -100,7 +100,7 @@ test("2.7 a promise whose log has an unknown beginning does not count, however g
   expect(findMessages(two.effects, "fetch")).toHaveLength(1);
 });
 
-test("2.7 the leader replaces its own log if that has an unknown beginning", () => {
+test("2.7 a new leader replaces its own log if the log has an unknown beginning", () => {
   const second = makeView(roster, 2, b);
   const leader = syncDisk(restarted(b2, { entries: other }, second, [a, c])).replica;
   const updated = stepAll(leader, [
@@ -117,7 +117,7 @@ test("2.7 the leader replaces its own log if that has an unknown beginning", () 
 const follower = registered(b, view, [a, c]);
 const foreignAppend = makeAppend(view, { beginning: madeUp, entries: other, commitIndex: 2 });
 
-test("5.8 a follower accepts no entries from a leader whose log's beginning is missing in its view", () => {
+test("5.8 a follower accepts no entries from a leader whose log has a beginning that the contract does not list", () => {
   const { replica, effects } = step(follower, receive(a, foreignAppend));
   const refusals = findMessages(effects, "refusal", a);
   expect(refusals).toMatchObject([{ term: 1, reason: "unknown-beginning" }]);
@@ -125,7 +125,7 @@ test("5.8 a follower accepts no entries from a leader whose log's beginning is m
   expect(findEffects(effects, "persist")).toEqual([]);
 });
 
-test("5.8 a follower whose view is behind refreshes it first", () => {
+test("5.8 a follower whose view of the contract is stale refreshes the view before it checks the leader's beginning", () => {
   const cold = withColdStart(view, [a2, b2, c2], 2);
   const beginning = cold.beginnings.at(-1) ?? noHash;
   const append = receive(a2, makeAppend(cold, { beginning, entries: log }));
@@ -179,7 +179,7 @@ function misled(snapshot: boolean): Replica {
 test.each([
   { holds: "entries alone", snapshot: false, reason: "misled" },
   { holds: "a snapshot", snapshot: true, reason: "invariant" },
-])("5.8 a replica that committed entries in a made-up cluster halts: $reason with $holds", (of) => {
+])("5.8 a replica that committed entries in a forged cluster halts: $reason with $holds", (of) => {
   const { effects } = step(misled(of.snapshot), receive(a, makeAppend(view, { entries: log })));
   const [halt] = findEffects(effects, "halt");
   expect(halt).toMatchObject({ reason: of.reason });
@@ -207,7 +207,7 @@ test("10.9 a cold start begins once the chain has confirmed it", () => {
   expect(step(gathered.replica, observeView(cold)).replica.leadership?.stage).toBe("starting");
 });
 
-test("10.9 a member promises in a cold start only once its own view shows it confirmed", () => {
+test("10.9 a member promises in a cold start only once it has itself seen the cold start confirmed on the chain", () => {
   const early = { ...cold, confirmed: false };
   const member = restarted(b2, { entries: log }, early, [a2, c2]);
   const result = step(member, receive(a2, makePrepare(cold)));
@@ -225,7 +225,7 @@ test("10.9 a member does not promise in a genesis that may still be reverted", (
   expect(findMessages(confirmed.effects, "promise")).toHaveLength(1);
 });
 
-test("10.9 a cold start continues only with the log that it follows, or else is requested again", () => {
+test("10.9 a cold start continues only with a log of the beginning that it was requested for, or else is requested again", () => {
   const empty = withColdStart({ ...view, beginnings: [] }, [a2, b2, c2], 2);
   const shown = { ...empty, beginnings: [genesis, ...empty.beginnings] };
   const leader = syncDisk(restarted(a2, { entries: log }, shown, [b2, c2])).replica;

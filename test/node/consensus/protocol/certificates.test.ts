@@ -46,7 +46,7 @@ const ownSignature = (self: Boot, of: Checkpoint = checkpoint) => {
 const getCertificate = ({ certification }: Replica) => certification.certificate;
 const member = registered(b, view, [a, c]);
 
-test("12.7 the signatures of a quorum form the certificate, in slot order", () => {
+test("12.7 the checkpoint signatures of a quorum form a certificate, in slot order", () => {
   const alone = stepAll(member, [ownSignature(b)]).replica;
   expect(getCertificate(alone)).toBeNull();
   expect(getCertificate(step(alone, receiveSignature(a)).replica)).toEqual({
@@ -103,7 +103,7 @@ test("12.7 a newer certificate replaces an older one, but not the reverse", () =
   expect(getCertificate(late)?.checkpoint.index).toBe(9);
 });
 
-test("12.7 a member that lacks a certificate repeats its own signature", () => {
+test("12.7 a member that lacks a certificate resends its own checkpoint signature", () => {
   const alone = stepAll(member, [ownSignature(b)]).replica;
   expect(findMessages(step(alone, tick(999)).effects, "checkpoint-signature")).toEqual([]);
   const again = step(alone, tick(1_000));
@@ -120,7 +120,7 @@ test("12.7 a member that lacks a certificate repeats its own signature", () => {
   expect(findMessages(step(certified, tick(5_000)).effects, "checkpoint-signature")).toEqual([]);
 });
 
-test("12.7 a member that has a certificate replies with its own signature", () => {
+test("12.7 a member that has a certificate replies to a signature request with its own signature", () => {
   const certified = stepAll(member, [ownSignature(b), receiveSignature(a)]).replica;
   const result = step(certified, receiveSignature(c, checkpoint, true));
   expect(findMessages(result.effects, "checkpoint-signature", c)).toEqual([
@@ -131,7 +131,7 @@ test("12.7 a member that has a certificate replies with its own signature", () =
   ).toEqual([]);
 });
 
-test("12.7 a boot that becomes reachable is sent the newest signature", () => {
+test("12.7 a node that becomes reachable is sent the latest checkpoint signature", () => {
   const alone = stepAll(member, [ownSignature(b)]).replica;
   expect(findMessages(stepAll(alone, connect(d)).effects, "checkpoint-signature", d)).toHaveLength(
     1,
@@ -204,7 +204,7 @@ test("12.10 the leader reports a member that signed two roots for one index", ()
   expect(reports(b, c, forked)).toEqual([]);
 });
 
-test("12.10 the first other member reports the leader if it signed two roots", () => {
+test("12.10 a leader that signed two roots for one index is reported by the first of the other members", () => {
   expect(reports(b, a, forked)).toHaveLength(1);
   expect(reports(c, a, forked)).toEqual([]);
 });

@@ -23,7 +23,7 @@ const countMarks = (cluster: Cluster) =>
   getEntryKinds(cluster).filter((kind) => kind === "mark").length;
 const hashed = (index: number) => ({ kind: "state-hashed", index, stateHash }) as const;
 
-test("12.1 a mark is due after CHECKPOINT_EVERY entries", () => {
+test("12.1 the leader appends a checkpoint mark after CHECKPOINT_EVERY entries", () => {
   const cluster = createServingCluster([a, b, c], { checkpointEvery: 3 });
   cluster.take(a, propose(1));
   cluster.pass(300);
@@ -33,7 +33,7 @@ test("12.1 a mark is due after CHECKPOINT_EVERY entries", () => {
   expect(getEntryKinds(cluster)).toEqual(["term-start", "command", "command", "mark"]);
 });
 
-test("12.1 under load, marks are a quarter second apart", () => {
+test("12.1 under load, checkpoint marks are at least a quarter of a second apart", () => {
   const cluster = createServingCluster([a, b, c], { checkpointEvery: 3 });
   const marksAt = [];
   for (let nowMs = 100; nowMs <= 2_000; nowMs += 100) {
@@ -46,7 +46,7 @@ test("12.1 under load, marks are a quarter second apart", () => {
   expect(marksAt).toEqual([300, 600, 900, 1_200, 1_500, 1_800]);
 });
 
-test("12.1 a mark is due when CHECKPOINT_MS has passed since the first entry after the last", () => {
+test("12.1 the leader appends a checkpoint mark CHECKPOINT_MS after the first entry that follows the last checkpoint", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(5_000);
   expect(countMarks(cluster)).toBe(1);
@@ -61,7 +61,7 @@ test("12.1 a mark is due when CHECKPOINT_MS has passed since the first entry aft
   expect(countMarks(cluster)).toBe(2);
 });
 
-test("12.1 no mark is appended while there are no new entries", () => {
+test("12.1 no checkpoint mark is appended while there are no new entries", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(5_000);
   cluster.take(a, hashed(2));
@@ -72,14 +72,14 @@ test("12.1 no mark is appended while there are no new entries", () => {
   expect(getEntryKinds(cluster)).toEqual(kinds);
 });
 
-test("12.1 only the active leader appends marks", () => {
+test("12.1 only the active leader appends checkpoint marks", () => {
   const cluster = createServingCluster([a, b, c], { checkpointEvery: 1 });
   cluster.cut(a);
   cluster.pass(500);
   expect(cluster.replica(b).log.last.index).toBe(1);
 });
 
-test("12.1 a leader whose term-start is not committed appends no mark", () => {
+test("12.1 a leader whose term-start entry is not committed appends no checkpoint mark", () => {
   const second = makeView(roster, 2, a);
   const cluster = createServingCluster([a, b, c], { checkpointEvery: 1 });
   cluster.cut(b, c);
@@ -108,7 +108,7 @@ const getLastCheckpoint = (cluster: Cluster): Checkpoint => {
 const getLastMarkIndex = (cluster: Cluster): number =>
   cluster.replica(a).log.sharedEntries.findLast(({ body }) => body.kind === "mark")?.index ?? 0;
 
-test("12.2 once the leader knows its state as of the mark, it appends the checkpoint", () => {
+test("12.2 the leader appends the checkpoint entry once it has hashed its state at the mark's index", () => {
   const cluster = marked();
   cluster.take(a, propose(2));
   cluster.deliver();
@@ -125,7 +125,7 @@ test("12.2 once the leader knows its state as of the mark, it appends the checkp
   });
 });
 
-test("12.2 marks and checkpoints are sent together with the next commands", () => {
+test("12.2 mark and checkpoint entries are replicated together with the next commands", () => {
   const cluster = marked();
   const sentWith = (...payloads: readonly number[]) =>
     findMessages(cluster.take(a, propose(...payloads)), "append", b).map(({ entries }) =>
@@ -138,7 +138,7 @@ test("12.2 marks and checkpoints are sent together with the next commands", () =
   expect(sentWith(3)).toEqual([["command", "mark"]]);
 });
 
-test("12.2 a mark is covered by only one checkpoint", () => {
+test("12.2 only one checkpoint entry is appended for each mark entry", () => {
   const cluster = marked();
   cluster.take(a, hashed(3));
   cluster.pass(100);
@@ -148,7 +148,7 @@ test("12.2 a mark is covered by only one checkpoint", () => {
   expect(cluster.replica(a).log.last).toEqual(last);
 });
 
-test("12.2 a leader covers a mark of its predecessor", () => {
+test("12.2 a leader appends the checkpoint for a mark entry of the previous leader", () => {
   const cluster = marked();
   cluster.take(b, hashed(3));
   cluster.show(makeView(roster, 2, b));
@@ -160,7 +160,7 @@ test("12.2 a leader covers a mark of its predecessor", () => {
 });
 
 test.each([2, 3, 5, 8])(
-  "12.3 the log's root is the RFC 9162 tree head up to the mark, after %i entries",
+  "12.3 a checkpoint's log root is the RFC 9162 tree head up to its mark entry, after %i entries",
   (every) => {
     const cluster = createServingCluster([a, b, c], { checkpointEvery: every });
     for (const round of [1, 2]) {

@@ -44,26 +44,29 @@ test.each([
   { name: "neither reaches the lower slot", byB: [c], byC: [c], successor: c },
   { name: "only its own member reaches the lower slot", byB: [b, c], byC: [c], successor: c },
   { name: "neither reaches its own endpoint", byB: [c], byC: [b], successor: c },
-])("8.16 a majority elects a successor that it reaches: $name", ({ byB, byC, successor }) => {
-  const cluster = createServingCluster([a, b, c]);
-  cluster.take(b, probed(a, ...byB));
-  cluster.take(c, probed(a, ...byC));
-  expect(elected(run(cluster))).toEqual([successor.member]);
-});
+])(
+  "8.16 a majority that cannot reach the leader's client endpoint elects a member whose endpoint it can reach: $name",
+  ({ byB, byC, successor }) => {
+    const cluster = createServingCluster([a, b, c]);
+    cluster.take(b, probed(a, ...byB));
+    cluster.take(c, probed(a, ...byC));
+    expect(elected(run(cluster))).toEqual([successor.member]);
+  },
+);
 
-test("8.16 nobody votes if no other member's endpoint responds either", () => {
+test("8.16 no member votes against the leader if no other member's client endpoint responds either", () => {
   const cluster = createServingCluster([a, b, c]);
   for (const voter of [b, c]) cluster.take(voter, probed(a));
   expect(findEffects(run(cluster), "sign-vote")).toEqual([]);
 });
 
-test("8.16 members that each reach only themselves elect nobody", () => {
+test("8.16 no leader is elected if each member can reach only its own client endpoint", () => {
   const cluster = createServingCluster([a, b, c]);
   for (const voter of [b, c]) cluster.take(voter, probed(a, voter));
   expect(elected(run(cluster))).toEqual([]);
 });
 
-test("8.16 a minority sends nothing to the chain, and withdraws when the endpoint responds", () => {
+test("8.16 a minority that cannot reach the leader's client endpoint sends no transaction, and withdraws its vote when the endpoint responds", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(b, probed(a, b, c));
   const effects = run(cluster);
@@ -79,7 +82,7 @@ test("8.16 a minority sends nothing to the chain, and withdraws when the endpoin
   expect(cluster.replica(c).suspicion.votes.size).toBe(0);
 });
 
-test("8.16 a probe result about a former leader does not count against the current one", () => {
+test("8.16 a failed probe of a former leader's client endpoint does not count against the current leader", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(b, probed(c, b));
   expect(findEffects(run(cluster), "sign-vote")).toEqual([]);

@@ -32,7 +32,7 @@ const roster = makeRoster([a, b, c]);
 const recovering = (entries: readonly Entry[] = []) =>
   ({ status: "recovering", last: lastPosition(entries) }) as const;
 
-test("10.1 a member reports its progress four times per suspicion time", () => {
+test("10.1 a member reports its progress four times per SUSPECT_AFTER_MS", () => {
   const member = registered(b, makeView(roster, 1, a), [a, c]);
   const first = step(member, tick(250));
   const expectedReport = makeReport(1, { promisedTerm: term(0) });
@@ -42,7 +42,7 @@ test("10.1 a member reports its progress four times per suspicion time", () => {
   expect(findMessages(step(first.replica, tick(500)).effects, "report")).toHaveLength(2);
 });
 
-test("10.1 a report promises nothing", () => {
+test("10.1 a progress report does not change the receiver's promised term", () => {
   const member = registered(b, makeView(roster, 1, a), [a, c]);
   const result = step(member, receive(a, makeReport(5)));
   expect(result.replica.promised).toBeNull();
@@ -70,7 +70,7 @@ function getColdStartRequests(
   return findEffects(stepAll(leader, inputs).effects, "cold-start");
 }
 
-test("10.2 the leader requests a cold start when too few members are normal or silent", () => {
+test("10.2 the leader requests a cold start when the members that are normal or silent are fewer than a quorum", () => {
   const five = [a, b, c, d, makeBoot(4)];
   const getRequests = (...reports: Reports) =>
     getColdStartRequests(reports, { coldStart: "majority" }, five);
@@ -85,7 +85,7 @@ test("10.2 the leader requests a cold start when too few members are normal or s
   expect(getColdStartRequests([[b, makeReport(1)]], { coldStart: "majority" })).toEqual([]);
 });
 
-test("10.2 only `majority` gives up on silent members, and only after a wait", () => {
+test("10.2 only COLD_START=majority proceeds without silent members, and only after a wait", () => {
   const getRequests = (coldStart: "all" | "majority", waitedMs: number) =>
     getColdStartRequests([[b, makeReport(1)]], { coldStart }, [a, b, c], waitedMs);
   expect(getRequests("majority", 5_999)).toEqual([]);
@@ -93,7 +93,7 @@ test("10.2 only `majority` gives up on silent members, and only after a wait", (
   expect(getRequests("all", 6_000)).toEqual([]);
 });
 
-test("10.2 `majority` counts the wait from the most recent first channel, as other members may still connect", () => {
+test("10.2 COLD_START=majority restarts its wait whenever a member connects for the first time, because more may follow", () => {
   const getRequests = (waitedMs: number) =>
     getColdStartRequests(
       [[b, makeReport(1)]],
@@ -114,7 +114,7 @@ test("10.2 a lagging member that has not seen the mandate does not trigger a col
   expect(getColdStartRequests([[b2, recoveringReport]], majority)).toHaveLength(1);
 });
 
-test("10.2 the leader of a cold start hands over if a named boot is gone and a quorum is normal", () => {
+test("10.2 the leader of a cold start transfers leadership if a boot that the cold start lists is gone and a quorum is in normal status", () => {
   const before = makeView(roster, 1, b);
   const entries = makeEntries([[1, termStart(roster)]]);
   const last = lastPosition(entries);
@@ -144,7 +144,7 @@ test("10.2 a member that is not the leader requests no cold start", () => {
   for (const one of [b2, c2]) expect(findEffects(cluster.effects(one), "cold-start")).toEqual([]);
 });
 
-test("10.2 a boot that the log has replaced does not count as normal, whatever it reports", () => {
+test("10.2 a boot that the log has replaced does not count as being in normal status, whatever it reports", () => {
   const cluster = createServingCluster([a, b]);
   cluster.take(a, receive(b2, { kind: "rejoin-request", term: term(1) }));
   expect(cluster.replica(a).membership.valid.get(b.member)).toBe(b2.bootKey);
@@ -156,7 +156,7 @@ test("10.2 a boot that the log has replaced does not count as normal, whatever i
   ]);
 });
 
-test("10.2 boots are checked against the promised log, not against extra entries on the leader's disk", () => {
+test("10.2 boots are checked against the log that the promises select, not against extra entries on the leader's disk", () => {
   const initialLog = makeEntries([[1, termStart([a, b, c])]]);
   const rejoined = [
     ...initialLog,
@@ -196,7 +196,7 @@ test("10.2 an earlier roster that is still needed also counts for a cold start",
   ]);
 });
 
-test("10.3 a cold start of all names every member's boot, in slot order, and waits for each", () => {
+test("10.3 with COLD_START=all, a cold start lists every member's boot key in slot order, and waits for each member", () => {
   const two = [[c2, makeReport(1, recovering())]] as const;
   expect(getColdStartRequests(two)).toEqual([]);
   expect(getColdStartRequests([...two, [b2, makeReport(1, recovering())]])).toMatchObject([
@@ -204,7 +204,7 @@ test("10.3 a cold start of all names every member's boot, in slot order, and wai
   ]);
 });
 
-test("10.3 a cold start of a majority names the boots that responded, and a zero key for silent members", () => {
+test("10.3 with COLD_START=majority, a cold start lists the boot keys of the members that responded, and a zero key for silent members", () => {
   const two = [[c2, makeReport(1, recovering())]] as const;
   expect(getColdStartRequests(two, { coldStart: "majority" })).toMatchObject([
     { kind: "cold-start", mandate: 1, bootKeys: [a2.bootKey, noBoot, c2.bootKey] },

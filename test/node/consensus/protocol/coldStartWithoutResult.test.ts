@@ -18,7 +18,7 @@ import {
 import { createServingCluster } from "./cluster.ts";
 import { runWithContract } from "./fakeContract.ts";
 
-test("3.2 members sign checkpoints again after a cold start that had no result", () => {
+test("3.2 members sign checkpoints again after a cold start that was never completed", () => {
   const cluster = createServingCluster([a, b, c]);
   // B restarts. A second copy of the leader reaches only B. It requests a cold start from the contract, and crashes.
   cluster.cut(a);

@@ -48,7 +48,7 @@ const recovering = (entries: readonly Entry[] = []) =>
 const named = makeRoster([a2, b2, c2]);
 const cold = withColdStart(makeView(roster, 4, a), named, 5);
 
-test("10.4 a recovering boot that the cold start names may promise", () => {
+test("10.4 a recovering boot that the cold start lists may promise (Raft's vote)", () => {
   const { effects } = step(
     restarted(b2, { entries: log }, cold, [a2]),
     receive(a2, makePrepare(cold)),
@@ -56,13 +56,13 @@ test("10.4 a recovering boot that the cold start names may promise", () => {
   expect(findMessages(effects, "promise", a2)).toEqual([makePromise(cold, recovering(log))]);
 });
 
-test("10.4 any boot of a member that only an earlier roster lists may promise", () => {
+test("10.4 in a cold start, any boot of a member that only an earlier roster lists may promise", () => {
   const without = { ...cold, roster: makeRoster([a2, b2]) };
   const { effects } = step(restarted(c2, {}, without, [a2]), receive(a2, makePrepare(without)));
   expect(findMessages(effects, "promise", a2)).toHaveLength(1);
 });
 
-test("10.4 a boot that the cold start does not name may not promise for a named member", () => {
+test("10.4 a boot may not promise if the cold start lists another boot of the same member", () => {
   const fresh = step(restarted(b3, {}, cold, [a2]), receive(a2, makePrepare(cold)));
   expect(findMessages(fresh.effects, "refusal", a2)).toMatchObject([{ reason: "recovering" }]);
 });
@@ -81,7 +81,7 @@ function gathering(changes: Partial<Setup> = {}, entries = log.slice(0, 2), view
 const promiseWith = (entries: readonly Entry[], view = cold) =>
   makePromise(view, recovering(entries));
 
-test("10.5 a cold start needs promises from all members, and adopts the greatest log", () => {
+test("10.5 a cold start needs promises from all members, and adopts the most up-to-date log", () => {
   const two = step(gathering(), receive(b2, promiseWith(log.slice(0, 1)))).replica;
   expect(two.leadership?.stage).toBe("gathering");
   const three = stepAll(two, [
@@ -94,14 +94,14 @@ test("10.5 a cold start needs promises from all members, and adopts the greatest
   expect(three.log.sharedEntries[3]?.body).toMatchObject({ roster: named, cold: true, beginning });
 });
 
-test("10.5 a cold start of a majority needs a quorum's promises", () => {
+test("10.5 with COLD_START=majority, a cold start needs the promises of a quorum", () => {
   const own = gathering({ coldStart: "majority" });
   expect(own.leadership?.stage).toBe("gathering");
   const two = step(own, receive(b2, promiseWith(log.slice(0, 1)))).replica;
   expect(two.leadership?.stage).toBe("starting");
 });
 
-test("10.5 promises of boots that a cold start does not name do not count", () => {
+test("10.5 promises of boots that a cold start does not list do not count", () => {
   const own = gathering({ coldStart: "majority" });
   const other = step(
     own,
@@ -119,7 +119,7 @@ const smaller: ContractView = {
   ...withColdStart(makeView(roster, 4, a), [a2, b2], 5),
 };
 
-test("10.5 a cold start needs all members of an earlier roster that is still needed, with any boot", () => {
+test("10.5 a cold start needs promises from all members of an earlier roster that is still in force, from any of their boots", () => {
   const own = gathering({}, leaving, smaller);
   const both = step(own, receive(b2, promiseWith(leaving, smaller))).replica;
   expect(both.leadership?.stage).toBe("gathering");
@@ -127,7 +127,7 @@ test("10.5 a cold start needs all members of an earlier roster that is still nee
   expect(all.leadership?.stage).toBe("starting");
 });
 
-test("10.6 a cold term-start is committed once all members hold it", () => {
+test("10.6 the term-start entry of a cold start is committed once all members have it", () => {
   const started = stepAll(gathering({}, log), [
     receive(b2, promiseWith(log)),
     receive(c2, promiseWith(log)),
@@ -144,7 +144,7 @@ test("10.6 a cold term-start is committed once all members hold it", () => {
   });
 });
 
-test("10.6 a cold term-start of a majority is committed once a quorum holds it", () => {
+test("10.6 with COLD_START=majority, the term-start entry of a cold start is committed once a quorum has it", () => {
   const started = step(gathering({ coldStart: "majority" }, log), receive(b2, promiseWith(log)));
   const leader = syncDisk(started.replica).replica;
   expect(leader.commitIndex).toBe(0);
@@ -152,7 +152,7 @@ test("10.6 a cold term-start of a majority is committed once a quorum holds it",
   expect(step(leader, receive(b2, ack)).replica.commitIndex).toBe(4);
 });
 
-test("10.6 a cold term-start must also reach all members of an earlier roster that is still needed", () => {
+test("10.6 the term-start entry of a cold start must also reach all members of an earlier roster that is still in force", () => {
   const started = stepAll(gathering({}, leaving, smaller), [
     receive(b2, promiseWith(leaving, smaller)),
     receive(c2, promiseWith(leaving, smaller)),
@@ -176,7 +176,7 @@ function restartedCluster() {
   return cluster;
 }
 
-test("10.7 the named boots are normal once the cold term-start is committed, not before", () => {
+test("10.7 the boots that a cold start lists finish recovering when its term-start entry is committed, not before", () => {
   const cluster = restartedCluster();
   const statuses = () => new Set([a2, b2, c2].map((one) => cluster.replica(one).status));
   cluster.show(second, a2, b2);
@@ -187,7 +187,7 @@ test("10.7 the named boots are normal once the cold term-start is committed, not
   expect(statuses()).toEqual(new Set(["normal"]));
 });
 
-test("10.7 a boot that holds the cold term-start is not normal before it is committed", () => {
+test("10.7 a boot that has the term-start entry of a cold start stays recovering until the entry is committed", () => {
   const cluster = restartedCluster();
   cluster.show(second);
   const { last } = cluster.replica(a2).log;
@@ -201,7 +201,7 @@ test("10.7 a boot that holds the cold term-start is not normal before it is comm
   expect(cluster.replica(b2).status).toBe("normal");
 });
 
-test("10.7 a boot is not normal just because the entry that named its previous boot is committed", () => {
+test("10.7 a boot does not finish recovering just because the entry that listed its previous boot is committed", () => {
   const [first] = log;
   if (first === undefined) throw new Error("expected an entry");
   const membership = closedMembership(membershipAfter(noMembership, [first]));
@@ -220,7 +220,7 @@ test("10.7 a boot is not normal just because the entry that named its previous b
   expect(statuses).toEqual(["recovering", "normal"]);
 });
 
-test("10.7 the next leader requests a new cold start after one has failed midway", () => {
+test("10.7 the next leader requests a new cold start after a cold start has failed midway", () => {
   const cluster = restartedCluster();
   cluster.show(second);
   const getLeadership = () => cluster.replica(a2).leadership;
@@ -238,7 +238,7 @@ test("10.7 the next leader requests a new cold start after one has failed midway
   ]);
 });
 
-test("10.10 a named boot's terms are cold until it knows the cold term-start to be committed", () => {
+test("10.10 a boot that a cold start lists leads by the cold-start rules until it knows that the term-start entry is committed", () => {
   const cluster = restartedCluster();
   const refuse = (promisedTerm: number) => {
     const inTerm = cluster.replica(a2).leadership?.term ?? term(0);
@@ -259,7 +259,7 @@ test("10.10 a named boot's terms are cold until it knows the cold term-start to 
   expect(cluster.replica(a2).leadership).toMatchObject({ term: 21, cold: false, stage: "active" });
 });
 
-test("10.10 the terms of a boot that the cold start does not name are not cold", () => {
+test("10.10 a boot that the cold start does not list does not lead by the cold-start rules", () => {
   expect(restarted(makeBoot(0, 3), { entries: log }, cold).leadership).toMatchObject({
     cold: false,
   });

@@ -69,7 +69,7 @@ test("10.11 one damaged disk of three delays nothing and loses nothing", () => {
   expect(cluster.crash(a2).damage).toBeUndefined();
 });
 
-test("10.11 with COLD_START=majority, a damaged disk and a silent member wait for that member", () => {
+test("10.11 with COLD_START=majority, one damaged disk and one silent member, the cold start waits for the silent member", () => {
   const { cluster, written, ofA, ofB, ofC } = afterOutage({ coldStart: "majority" });
   cluster.start(a2, damaged(ofA, idOfA));
   cluster.start(c2, ofC);
@@ -83,7 +83,7 @@ test("10.11 with COLD_START=majority, a damaged disk and a silent member wait fo
   expect(getLogHashes(cluster, c2)).toContain(written);
 });
 
-test("10.11 a cluster of one waits until an operator accepts the loss", () => {
+test("10.11 a cluster of one with a damaged disk waits until an operator accepts the data loss", () => {
   const cluster = createServingCluster([a]);
   const alone = makeView(makeRoster([a]), 1, a);
   cluster.start(a2, damaged(cluster.crash(a), idOfA));
@@ -94,7 +94,7 @@ test("10.11 a cluster of one waits until an operator accepts the loss", () => {
   expect(cluster.crash(a3).damage).toBeUndefined();
 });
 
-test("3.10 a member with a damaged disk rejoins by itself, and keeps its mark until then", () => {
+test("3.10 a member with a damaged disk rejoins automatically, and its disk stays marked as damaged until then", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.cut(c);
   cluster.start(b2, damaged(cluster.crash(b), idOfB));

@@ -16,7 +16,7 @@ import { runWithContract } from "./fakeContract.ts";
 
 const roster = makeRoster([a, b, c]);
 
-test("3.9 a boot whose disk holds a later term accepts nothing from an earlier term", () => {
+test("3.9 a boot whose disk records a later term accepts nothing from an earlier term", () => {
   const cluster = createServingCluster([a, b, c]);
   // B leads, and commits a write with C. A has not heard of it.
   cluster.cut(a);
@@ -44,7 +44,7 @@ test("3.9 a boot whose disk holds a later term accepts nothing from an earlier t
   expect(held).toContain(last.hash);
 });
 
-test("3.9 a write acknowledged while a cold start gathers promises survives it", () => {
+test("3.9 a write that is acknowledged while a cold start collects promises survives the cold start", () => {
   const before = makeView(roster, 1, a);
   const cluster = createServingCluster([a, b, c]);
 

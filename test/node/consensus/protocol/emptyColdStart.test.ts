@@ -10,7 +10,7 @@ import { createCluster } from "./cluster.ts";
 
 const genesis = makeView(makeRoster([a, b, c]), 1, a);
 
-test("11.4 no member is removed until the remaining ones hold the committed entries", () => {
+test("11.4 no member is removed until the remaining members have the committed entries", () => {
   const cluster = createCluster([a, b, c]);
   cluster.cut(c);
   cluster.show({ ...genesis, departing: [b.member] });

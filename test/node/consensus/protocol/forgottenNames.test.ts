@@ -59,7 +59,7 @@ function createClusterWithForgottenBoot(): Cluster {
   return cluster;
 }
 
-test("7.4 a boot whose key was forgotten rejoins like any other, but not through an old request", () => {
+test("7.4 a boot whose key the log no longer remembers can rejoin normally, but not through an old request", () => {
   const cluster = createClusterWithForgottenBoot();
   const { membership, log, commitIndex } = cluster.replica(a);
   expect(membership.named).not.toContain(b.bootKey);
@@ -75,7 +75,7 @@ test("7.4 a boot whose key was forgotten rejoins like any other, but not through
   expect(cluster.replica(a).membership.valid.get(b.member)).toBe(b.bootKey);
 });
 
-test("7.5 a boot that registered, and whose name was forgotten, does not count for its own rejoin", () => {
+test("7.5 a registered boot whose key the log no longer remembers does not count towards committing its own rejoin", () => {
   const cluster = createClusterWithForgottenBoot();
   // The old process is the only other one that can be reached. It does not know what its successors promised.
   cluster.cut(c);

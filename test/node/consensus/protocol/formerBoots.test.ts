@@ -51,7 +51,7 @@ function requestColdStartWithOldBoots() {
   return { cluster, second };
 }
 
-test("10.7 old boots do not become normal through a cold term-start that only they and its leader hold", () => {
+test("10.7 replaced boots do not become valid again through a cold start's term-start entry that only they and its leader have", () => {
   const { cluster, second } = requestColdStartWithOldBoots();
 
   cluster.cut(a2, b);
@@ -80,7 +80,7 @@ test("10.7 old boots do not become normal through a cold term-start that only th
   expect(cluster.replica(c).leadership?.stage).not.toBe("active");
 });
 
-test("4.12 the promise of an old boot does not count while the entry that restores it is uncommitted", () => {
+test("4.12 the promise of a replaced boot does not count while the entry that makes it valid again is uncommitted", () => {
   const { cluster, second } = requestColdStartWithOldBoots();
 
   // All promise. The cold term-start reaches nobody, and C is cut off.

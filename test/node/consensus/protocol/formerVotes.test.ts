@@ -29,7 +29,7 @@ function pass(cluster: Cluster, voters: Set<MemberId>, ms: number, live: readonl
   }
 }
 
-test("8.9 members that are cut off one after the other do not depose a leader on the chain", () => {
+test("8.9 members that are partitioned one after the other do not depose a leader through on-chain votes", () => {
   const cluster = createServingCluster([a, b, c]);
   const voters = new Set<MemberId>();
   pass(cluster, voters, 1_000, [a, b, c]);
@@ -45,7 +45,7 @@ test("8.9 members that are cut off one after the other do not depose a leader on
   expect([...voters]).toEqual([c.member]);
 });
 
-test("8.9 a boot withdraws its previous boot's vote when it hears the leader, and repeats that only once", () => {
+test("8.9 a restarted member withdraws its previous boot's vote when it hears from the leader, and repeats the withdrawal only once", () => {
   const cluster = createServingCluster([a, b, c]);
   const disk = cluster.crash(b);
   cluster.cut(b2);

@@ -28,7 +28,7 @@ const roster = makeRoster([a, b, c]);
 const view = makeView(roster, 1, a);
 const handOvers = (cluster: Cluster, by: Boot) => findEffects(cluster.effects(by), "hand-over");
 
-test("8.10 a leader that has lost its quorum hands over, after the others had time to vote", () => {
+test("8.10 a leader that has lost its quorum transfers leadership, after the other members have had time to vote", () => {
   const cluster = createServingCluster([a, b, c, d]);
   cluster.pass(500);
   cluster.cut(c);
@@ -41,14 +41,14 @@ test("8.10 a leader that has lost its quorum hands over, after the others had ti
   expect(handOvers(cluster, a)).toEqual([{ kind: "hand-over", mandate: 1, successor: d.member }]);
 });
 
-test("8.10 a leader that hears no other member does not hand over", () => {
+test("8.10 a leader that hears from no other member does not transfer leadership", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.pass(10_000);
   expect(handOvers(cluster, a)).toEqual([]);
 });
 
-test("8.10 a leader hands over if it lacks a quorum of an earlier roster that its term-start needs", () => {
+test("8.10 a leader transfers leadership if it lacks a quorum of an earlier roster that its term-start entry needs", () => {
   const cluster = createServingCluster([a, b, c, d]);
   const shrunk = makeView(roster, 2, a, makeRoster([a, b, c, d]));
   cluster.crash(c);
@@ -86,7 +86,7 @@ test("8.10 the leader of a cold start steps down if any member that it needs is 
   });
 });
 
-test("8.11 the holder of a promised log that could not be fetched becomes the successor, whatever its status", () => {
+test("8.11 a new leader that cannot fetch the most up-to-date log transfers leadership to the member that has it, whatever its status", () => {
   const five = makeRoster([a, b, c, d, makeBoot(4)]);
   const short = makeEntries([[1, termStart(five)]]);
   const long = [...short, ...makeEntries([[1, command(1)]], lastPosition(short))];
@@ -111,7 +111,7 @@ test("8.11 the holder of a promised log that could not be fetched becomes the su
   ]);
 });
 
-test("8.13 a leader hands over to the requested member, if that member is able to lead", () => {
+test("8.13 a leader transfers leadership to the requested member, if that member is able to lead", () => {
   const cluster = createServingCluster([a, b, c, d]);
   cluster.pass(500);
   const requestStepDown = (successor: Boot) => {

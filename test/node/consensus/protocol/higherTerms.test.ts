@@ -46,7 +46,7 @@ test("2.5 a restarted leader continues to lead, in a new term of the same mandat
   expect(cluster.replica(b).following).toMatchObject({ term: 2, mandate: 1, active: true });
 });
 
-test("3.9 the promise on a disk binds every later boot, whatever the contract shows", () => {
+test("3.9 the promised term on a disk binds every later boot, whatever the contract shows", () => {
   const promised = { term: term(5), leaderBootKey: c.bootKey };
   const again = restarted(makeBoot(1, 2), { promised }, view, [a]);
   const { replica, effects } = step(again, receive(a, makeAppend(view)));
@@ -54,7 +54,7 @@ test("3.9 the promise on a disk binds every later boot, whatever the contract sh
   expect(replica.promised).toEqual(promised);
 });
 
-test("4.1 a leader takes a term above all terms in its promises and its log", () => {
+test("4.1 a new leader chooses a term above its promised term and all terms in its log", () => {
   const promised = { term: term(5), leaderBootKey: a.bootKey };
   expect(restarted(a2, { promised }, view).leadership?.term).toBe(6);
   const entries = makeEntries([[8, termStart(roster)]]);
@@ -68,7 +68,7 @@ test.each([
     said: refusal({ reason: "other-boot-promised", promisedTerm: term(1) }),
     next: 2,
   },
-])("4.7 a leader that is refused, because $why, takes a term above that", ({ said, next }) => {
+])("4.7 a leader that is refused because $why moves to a higher term", ({ said, next }) => {
   const refused = step(registered(a, view, [b, c]), receive(b, said)).replica;
   expect(findMessages(step(refused, tick(99)).effects, "prepare")).toEqual([]);
   const { replica, effects } = step(refused, tick(100));
@@ -86,7 +86,7 @@ test.each([
   expect(step(refused, tick(1_000)).replica.leadership?.term).toBe(1);
 });
 
-test("4.7 a leader also takes a higher term for a pending node, which could otherwise never follow", () => {
+test("4.7 a leader also moves to a higher term for a pending node, which could otherwise never follow it", () => {
   const refused = step(registered(a, view, [b, c, d]), receive(d, refusal())).replica;
   expect(step(refused, tick(100)).replica.leadership?.term).toBe(8);
 });
@@ -104,7 +104,7 @@ function createClusterWithHigherPromise(): Cluster {
   return cluster;
 }
 
-test("4.7 a leader with a quorum waits ten suspicion times before it takes a higher term for one member", () => {
+test("4.7 a leader with a quorum waits ten times SUSPECT_AFTER_MS before it moves to a higher term for one member", () => {
   const cluster = createClusterWithHigherPromise();
   const others: readonly Boot[] = [a, b, c];
   cluster.pass(9_600);
@@ -137,7 +137,7 @@ test.each([
   { says: "an earlier one", shown: view },
   { says: "another roster", shown: makeView(makeRoster([a, b, d]), 2, a) },
 ])(
-  "4.7 a leader whose mandate was reverted for $says also leads for ten more suspicion times",
+  "4.7 a leader whose mandate the chain reverted for $says keeps leading for ten times SUSPECT_AFTER_MS",
   ({ shown }) => {
     const cluster = createClusterWithRevertedMandate(shown);
     cluster.pass(9_900);

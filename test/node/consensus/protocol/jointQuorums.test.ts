@@ -42,7 +42,7 @@ function gathering(self: Boot, view: ReturnType<typeof makeView>, held: number, 
 
 const getStage = (replica: ReturnType<typeof gathering>) => replica.leadership?.stage;
 
-test("4.14 promises need a quorum of the last committed term-start's roster too", () => {
+test("4.14 a new leader also needs promises from a quorum of the last committed roster", () => {
   const view = makeView(after, 2, c, before);
   const all = stepAll(gathering(c, view, 1, 1), [
     receive(d, makePromise(view, short)),
@@ -52,7 +52,7 @@ test("4.14 promises need a quorum of the last committed term-start's roster too"
   expect(getStage(step(all, receive(b, makePromise(view, short))).replica)).toBe("starting");
 });
 
-test("4.14 acks of the term-start need a quorum of the last committed term-start's roster too", () => {
+test("4.14 a term-start entry also needs acks from a quorum of the last committed roster", () => {
   const view = makeView(after, 2, c, before);
   const started = stepAll(gathering(c, view, 1, 1), [
     receive(d, makePromise(view, short)),
@@ -70,7 +70,7 @@ test("4.14 acks of the term-start need a quorum of the last committed term-start
   expect(getStage(both)).toBe("active");
 });
 
-test("4.14 the new roster's own quorum is needed as well", () => {
+test("4.14 a new leader needs a quorum of the new roster as well as of the old roster", () => {
   const view = makeView(after, 2, c, before);
   const old = stepAll(gathering(c, view, 1, 1), [
     receive(a, makePromise(view, short)),
@@ -105,7 +105,7 @@ test("4.14 a later roster in the adopted log needs a quorum, even if it is not k
   expect(step(acked.replica, receive(d, makeAck(3, at))).replica.commitIndex).toBe(3);
 });
 
-test("4.14 a roster in a fetched log needs a quorum", () => {
+test("4.14 a new leader needs a quorum of a roster that it finds in a fetched log", () => {
   const view = makeView(before, 3, a);
   const enough = stepAll(gathering(a, view, 1, 1), [
     receive(c, makePromise(view, long)),
@@ -115,7 +115,7 @@ test("4.14 a roster in a fetched log needs a quorum", () => {
   expect(getStage(step(enough, receive(d, makePromise(view, short))).replica)).toBe("starting");
 });
 
-test("4.14 the roster before a committed term-start needs no quorum", () => {
+test("4.14 a new leader needs no quorum of a roster that a committed term-start entry has replaced", () => {
   const view = makeView(after, 3, c, before);
   const known = step(gathering(c, view, 2, 2), receive(d, makePromise(view, long))).replica;
   expect(getStage(known)).toBe("starting");
@@ -177,7 +177,10 @@ test("4.15 an empty log is not adopted for a genesis that the chain may revert",
 test.each([
   { of: "as many members as the genesis had", genesisSize: 3, stage: "starting" },
   { of: "another number", genesisSize: 4, stage: "gathering" },
-])("4.15 a cold start of $of and no log is $stage", ({ genesisSize, stage }) => {
-  const cold = withColdStart({ ...makeView(before, 4, a), beginnings: [] }, before, 5);
-  expect(getStage(gatherEmptyPromises({ ...cold, genesisSize }))).toBe(stage);
-});
+])(
+  "4.15 a cold start of $of without a log leaves the leader in the stage $stage",
+  ({ genesisSize, stage }) => {
+    const cold = withColdStart({ ...makeView(before, 4, a), beginnings: [] }, before, 5);
+    expect(getStage(gatherEmptyPromises({ ...cold, genesisSize }))).toBe(stage);
+  },
+);

@@ -57,7 +57,7 @@ function withKeptProcess() {
 }
 
 test.for([a, b])(
-  "10.12 a log from before a committed cold start does not win the next one",
+  "10.12 a log from before a committed cold start is not adopted by the next cold start",
   (named) => {
     const { cluster, truth: realView, written } = withKeptProcess();
     // The power fails. B and C come back with their disks, A with that of A1.
@@ -76,7 +76,7 @@ test.for([a, b])(
   },
 );
 
-test("10.12 a process kept from before a cold start does not win an ordinary takeover", () => {
+test("10.12 the log of a process that kept running through a cold start is not adopted at an ordinary leader change", () => {
   const { cluster, truth: realView, written } = withKeptProcess();
   cluster.crash(a2);
   cluster.mend(a);
@@ -105,7 +105,7 @@ test("10.12 a beginning is superseded only once the log shows that the cold star
   expect(closedMembership(after(coldStart(2), coldStart(3))).superseded).toEqual([first, second]);
 });
 
-test("10.12 a log with many superseded beginnings keeps the oldest and the newest", () => {
+test("10.12 a log with many superseded beginnings remembers the oldest and the newest of them", () => {
   const entries = makeEntries(Array.from({ length: 100 }, (_, at) => coldStart(at + 1)));
   const { superseded = [] } = closedMembership(membershipAfter(noMembership, entries));
 
@@ -113,7 +113,7 @@ test("10.12 a log with many superseded beginnings keeps the oldest and the newes
   expect([superseded[0], superseded.at(-1)]).toEqual([first, beginningAt(99)]);
 });
 
-test("10.12 a superseded log loses only to a log with the beginning that superseded it", () => {
+test("10.12 a superseded log ranks below only a log with the beginning that superseded it", () => {
   const endingIn = (number: number) => ({ index: 5, term: term(number), hash: first });
   const old = { last: endingIn(9), beginning: first };
   const unrelated = { last: endingIn(8), beginning: third };

@@ -31,7 +31,7 @@ test.each([
   { holding: "logs alone", snapshots: false },
   { holding: "snapshots", snapshots: true },
 ])(
-  "10.5 members holding $holding keep it in a cold start to which one member brings a made-up log",
+  "10.5 members that have $holding keep it in a cold start to which one member brings a forged log",
   (of) => {
     const realView = makeView(makeRoster([a, b, c]), 1, a);
     const cluster = createServingCluster([a, b, c]);
@@ -75,7 +75,7 @@ test.each([
   },
 );
 
-test("10.5 a pending node cannot bring a made-up log into a cold start", () => {
+test("10.5 a pending node cannot bring a forged log into a cold start", () => {
   const realView = {
     ...makeView(makeRoster([a, b, c]), 1, a),
     pending: [{ slot: 3, id: d.member, bootKey: d.bootKey }],
@@ -101,7 +101,7 @@ test("10.5 a pending node cannot bring a made-up log into a cold start", () => {
   expect(held).toContain(last.hash);
 });
 
-test("4.12 a promise with the log of another cluster does not count", () => {
+test("4.12 the promise of a member that has the log of another cluster does not count", () => {
   const cluster = createCluster([a, b, c]);
   const roster = makeRoster([a, b, c]);
   // A and C commit a write. B has not received anything yet.
@@ -161,7 +161,7 @@ function restartOnCopy(cluster: Cluster, realView: ContractView) {
   return runUntilServing(cluster, realView, [a3, b2, c2]);
 }
 
-test("10.5 a disk from when the cluster was smaller does not win a cold start", () => {
+test("10.5 a cold start does not adopt the log on a disk from when the cluster was smaller", () => {
   const { cluster, genesis, truth: realView, copied, last } = grownFromOne();
 
   // A second copy of A, cut off from the others, is told: "term 2 is a cold start of you alone".
@@ -179,7 +179,7 @@ test("10.5 a disk from when the cluster was smaller does not win a cold start", 
 
 // A view that shows a cold start must prove it by its newest beginning. Here that is the true genesis; in the last test
 // the made-up contract has a beginning of its own.
-test("10.9 a made-up cold start cannot continue a log of the real genesis", () => {
+test("10.9 a forged cold start cannot continue a log of the real genesis", () => {
   const { cluster, genesis, truth: realView, copied, last } = grownFromOne();
 
   // A second copy of A, cut off from the others, is told: "mandate 2 is a cold start of you alone".

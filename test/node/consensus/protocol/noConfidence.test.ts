@@ -58,7 +58,7 @@ const createSuspectingMember = (self: Boot): Replica =>
 
 const signed = (vote: ReturnType<typeof makeVote>) => ({ kind: "vote-signed", vote }) as const;
 
-test("8.4 a suspecting member signs a vote, and sends it to its peers", () => {
+test("8.4 a member that suspects the leader signs a vote of no confidence, and sends it to its peers", () => {
   const suspecting = stepAll(registered(b, view, [a, c, d]), [tick(2_001)]);
   const [signRequest] = findEffects(suspecting.effects, "sign-vote");
   expect(signRequest).toMatchObject({ mandate: 1, successor: b.member });
@@ -74,13 +74,13 @@ test("8.4 recovering members vote too", () => {
   expect(findEffects(effects, "sign-vote")).toHaveLength(1);
 });
 
-test("8.4 a vote is repeated while the suspicion lasts", () => {
+test("8.4 a vote of no confidence is resent while the member suspects the leader", () => {
   const voted = step(createSuspectingMember(b), signed(makeVote(1, b, deadline))).replica;
   expect(findMessages(stepAll(voted, [tick(2_400)]).effects, "no-confidence")).toEqual([]);
   expect(findMessages(stepAll(voted, [tick(2_501)]).effects, "no-confidence", c)).toHaveLength(1);
 });
 
-test("8.4 a vote that is no longer repeated expires", () => {
+test("8.4 a vote of no confidence that is no longer resent expires", () => {
   const vote = receive(c, makeVote(1, b, deadline));
   const told = stepAll(registered(b, view, [a, c, d, e]), [tick(100), vote]).replica;
   const votesAfter = (...inputs: readonly Input[]) => [
@@ -95,7 +95,7 @@ test("8.4 a vote that is no longer repeated expires", () => {
   expect([...later.suspicion.votes.keys()]).toEqual([b.member]);
 });
 
-test("8.5 the successor is never the leader or a revoked member", () => {
+test("8.5 the proposed successor is never the current leader or a revoked member", () => {
   const reports: readonly PeerReport[] = [
     [a, { last: at(9, 9) }],
     [c, { last: at(8, 8) }],
@@ -116,7 +116,7 @@ test("8.5 the successor must have been heard from recently", () => {
   expect(successorWhenHeard(1_500)).toBe(b.member);
 });
 
-test("8.5 a member that is heard but does not respond is the last choice as successor", () => {
+test("8.5 a member that sends messages but does not respond to any is the last choice as successor", () => {
   const better = receive(c, makeReport(1, { last: at(9, 9) }));
   const told = (answers: boolean) => ({ kind: "answers", boot: c, answers }) as const;
   const successorAfter = (...inputs: readonly Input[]) => {
@@ -137,7 +137,7 @@ test("8.5 a member that stays is preferred as successor to a departing one", () 
   expect(getSuccessor(b, reports, { departing })).toBe(d.member);
 });
 
-test("8.5 a normal boot is preferred as successor to a recovering one", () => {
+test("8.5 a member in normal status is preferred as successor to a recovering member", () => {
   const reports: readonly PeerReport[] = [
     [c, { status: "recovering", last: at(9, 9) }],
     [d, { last: at(1, 1) }],
@@ -145,7 +145,7 @@ test("8.5 a normal boot is preferred as successor to a recovering one", () => {
   expect(getSuccessor(b, reports)).toBe(d.member);
 });
 
-test("8.5 the member with the greatest log is preferred as successor, by last term first", () => {
+test("8.5 the member with the most up-to-date log is preferred as successor, comparing last terms first", () => {
   const reports: readonly PeerReport[] = [
     [c, { last: at(1, 9) }],
     [d, { last: at(2, 3) }],
@@ -163,7 +163,7 @@ test("8.5 the lowest slot breaks a tie between successors", () => {
   expect(getSuccessor(c, [[b, {}]])).toBe(b.member);
 });
 
-test("8.6 deadlines are rounded to the minute, so that votes signed separately still add up", () => {
+test("8.6 vote deadlines are rounded to the minute, so that votes signed separately can still be combined", () => {
   const deadlineAt = (ms: number) => {
     const member = registered(b, view, [a, c]);
     return findEffects(stepAll(member, [tick(ms)]).effects, "sign-vote")[0]?.deadline ?? 0;
@@ -174,7 +174,7 @@ test("8.6 deadlines are rounded to the minute, so that votes signed separately s
   expect(new Set([3_000, 4_000, 5_000].map(deadlineAt))).toEqual(new Set([first]));
 });
 
-test("8.6 a member adopts a peer's deadline for the same successor if it is late enough", () => {
+test("8.6 a member adopts the deadline of a peer's vote for the same successor if the deadline is late enough", () => {
   const after = (vote: ReturnType<typeof makeVote>) => {
     const member = registered(b, view, [a, c]);
     return stepAll(member, [tick(1_000), receive(c, vote), tick(2_001)]);
@@ -210,7 +210,7 @@ function agreedAt(self: Boot, voters: readonly Boot[]) {
 const submissions = (effects: ReturnType<typeof agreedAt>["effects"]) =>
   findEffects(effects, "submit-no-confidence");
 
-test("8.7 a member that holds a quorum of votes for one successor and deadline submits them", () => {
+test("8.7 a member that has a quorum of votes for one successor and deadline submits them to the contract", () => {
   const { effects } = agreedAt(b, [d, c]);
   expect(submissions(effects)).toEqual([
     {
@@ -223,7 +223,7 @@ test("8.7 a member that holds a quorum of votes for one successor and deadline s
   ]);
 });
 
-test("8.7 votes for different successors or deadlines do not add up", () => {
+test("8.7 votes for different successors or deadlines are not combined", () => {
   const submittedWith = (...others: readonly ReturnType<typeof makeVote>[]) => {
     const heard = [c, d].map((from, at) => receive(from, others[at] ?? makeVote(1, b, deadline)));
     return submissions(
@@ -237,7 +237,7 @@ test("8.7 votes for different successors or deadlines do not add up", () => {
   expect(submittedWith(another, another)).toEqual([]);
 });
 
-test("8.7 votes from revoked members, from non-members or for another mandate do not add up", () => {
+test("8.7 votes from revoked members, from non-members or for another mandate are not counted", () => {
   const revoking = stepAll(createSuspectingMember(b), [
     { kind: "view", view: { ...view, revoked: [c.member] } },
     receive(c, makeVote(1, b, deadline)),
@@ -252,15 +252,18 @@ test.each([
   { self: b, others: [c, d], turnMs: 0 },
   { self: c, others: [b, d], turnMs: 200 },
   { self: d, others: [b, c], turnMs: 400 },
-])("8.7 members submit in slot order, this one after $turnMs ms", ({ self, others, turnMs }) => {
-  const agreed = agreedAt(self, others);
-  const submitsAfter = (ms: number) =>
-    ms === 0 ? agreed.effects : stepAll(agreed.replica, [tick(2_001 + ms)]).effects;
-  const times = [0, 199, 200, 399, 400].filter((ms) => submissions(submitsAfter(ms)).length > 0);
-  expect(times[0]).toBe(turnMs);
-});
+])(
+  "8.7 members submit the votes in slot order, with a delay of $turnMs ms for this slot",
+  ({ self, others, turnMs }) => {
+    const agreed = agreedAt(self, others);
+    const submitsAfter = (ms: number) =>
+      ms === 0 ? agreed.effects : stepAll(agreed.replica, [tick(2_001 + ms)]).effects;
+    const times = [0, 199, 200, 399, 400].filter((ms) => submissions(submitsAfter(ms)).length > 0);
+    expect(times[0]).toBe(turnMs);
+  },
+);
 
-test("8.8 without a certificate for VOTE_FALLBACK_MS, a member votes on the chain", () => {
+test("8.8 a member votes on the chain if no quorum of signed votes has formed within VOTE_FALLBACK_MS", () => {
   const voted = step(createSuspectingMember(b), signed(makeVote(1, c, deadline))).replica;
   const castAt = (ms: number) => findEffects(stepAll(voted, [tick(ms)]).effects, "cast-vote");
   expect(castAt(4_000)).toEqual([]);

@@ -11,7 +11,7 @@ import { runWithContract } from "./fakeContract.ts";
 test.each([
   { says: "a leader whose transactions are mined", paying: [a2, b2, c2] },
   { says: "a leader whose transactions fail", paying: [b2, c2] },
-])("8.3 a cluster comes back from a power cut under $says", ({ paying }) => {
+])("8.3 a cluster recovers from a power cut under $says", ({ paying }) => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(1_000);
   const disks = [a, b, c].map((one) => cluster.crash(one));

@@ -46,7 +46,7 @@ const createChunk = (view: ContractView): Message => ({
   bytes: Uint8Array.of(1),
 });
 
-test("4.1 a leader makes its own promise durable, then sends prepare to every connected boot", () => {
+test("4.1 a new leader makes its own promise durable, then sends a prepare message to every connected node", () => {
   const before = stepAll(registered(a, viewIn(1, b), [b, c, b2, d]), [
     { kind: "disconnected", boot: d },
   ]);
@@ -62,12 +62,12 @@ test("4.1 a leader makes its own promise durable, then sends prepare to every co
   ]);
 });
 
-test("4.1 a boot that becomes reachable later is sent prepare then", () => {
+test("4.1 a node that becomes reachable later is sent the prepare message when it connects", () => {
   const gathering = registered(a, viewIn(2, a), [b]);
   expect(findMessages(stepAll(gathering, connect(c)).effects, "prepare", c)).toHaveLength(1);
 });
 
-test("4.2 a replica whose view confirms the leader promises", () => {
+test("4.2 a replica promises (Raft's vote) if its view of the contract shows the sender as leader", () => {
   const { replica, effects } = step(
     registered(b, viewIn(2, a), [a, c]),
     receive(a, makePrepare(viewIn(2, a))),
@@ -80,7 +80,7 @@ test.each([
   { says: "another leader", view: viewIn(2, c) },
   { says: "another roster", view: makeView(makeRoster([a, b, c, d]), 2, a) },
   { says: "a later term", view: viewIn(3, a) },
-])("4.2 a replica whose view shows $says refuses", ({ view }) => {
+])("4.2 a replica refuses to promise if its view of the contract shows $says", ({ view }) => {
   const { replica, effects } = step(
     registered(b, view, [a]),
     receive(a, makePrepare(viewIn(2, a))),
@@ -91,7 +91,7 @@ test.each([
   expect(replica.promised).toBeNull();
 });
 
-test("4.2 a replica whose view is behind refreshes it, and then handles the held message", () => {
+test("4.2 a replica whose view of the contract is stale refreshes the view, and then handles the buffered message", () => {
   const waiting = step(registered(b, viewIn(1, c), [a]), receive(a, makePrepare(viewIn(2, a))));
   expect(findEffects(waiting.effects, "refresh-view")).toHaveLength(1);
   expect(findEffects(waiting.effects, "send")).toEqual([]);
@@ -100,7 +100,7 @@ test("4.2 a replica whose view is behind refreshes it, and then handles the held
   expect(findMessages(seen.effects, "promise", a)).toHaveLength(1);
 });
 
-test("4.2 entries of a mandate that the view does not show yet are held until it does", () => {
+test("4.2 entries of a mandate that the replica has not yet seen on the contract are buffered until it sees the mandate", () => {
   const append = makeAppend(viewIn(3, a), { entries });
   const waiting = step(registered(b, viewIn(2, c), [a]), receive(a, append));
   expect(waiting.replica.log.last.index).toBe(0);
@@ -114,14 +114,14 @@ function boundTo5(view: ContractView) {
   return step(bound.replica, observeView(view)).replica;
 }
 
-test("4.3 a replica that promised a higher term refuses", () => {
+test("4.3 a replica that promised a higher term refuses a prepare message", () => {
   const { effects } = step(boundTo5(viewIn(4, c)), receive(c, makePrepare(viewIn(4, c))));
   const refusal = { kind: "refusal", term: 4, reason: "higher-term-promised", promisedTerm: 5 };
   expect(findMessages(effects, "refusal", c)).toEqual([refusal]);
   expect(findMessages(effects, "promise")).toEqual([]);
 });
 
-test("4.3 a replica that promised this term to another boot refuses", () => {
+test("4.3 a replica that promised this term to another boot refuses a prepare message", () => {
   const { effects } = step(
     boundTo5(viewIn(5, a)),
     receive(makeBoot(0, 2), makePrepare(viewIn(5, a))),
@@ -130,7 +130,7 @@ test("4.3 a replica that promised this term to another boot refuses", () => {
   expect(findMessages(effects, "promise")).toEqual([]);
 });
 
-test("4.3 a repeated prepare from the promised boot gets the promise again", () => {
+test("4.3 a repeated prepare message from the same boot gets the promise again", () => {
   const { effects } = step(boundTo5(viewIn(5, a)), receive(a, makePrepare(viewIn(5, a))));
   expect(findMessages(effects, "promise", a)).toHaveLength(1);
 });
@@ -175,7 +175,7 @@ test.each(createLeaderMessages(viewIn(5, a)))(
 test.each([
   { says: "append", message: makeAppend(viewIn(3, a), { entries }) },
   { says: "snapshot", message: createChunk(viewIn(3, a)) },
-])("4.5 accepting an $says binds like a promise, durably", ({ message }) => {
+])("4.5 accepting an $says durably records the leader's term, as a promise does", ({ message }) => {
   const { replica, effects } = step(registered(b, viewIn(3, a), [a]), receive(a, message));
   const [first, second] = findEffects(effects, "persist").flatMap(({ writes }) => writes);
   const promised = { term: 3, leaderBootKey: a.bootKey };
@@ -187,7 +187,7 @@ test.each([
   ]);
 });
 
-test("4.6 a leader that follows a higher term steps down, and declines its waiting reads", () => {
+test("4.6 a leader steps down when it follows a leader of a higher term, and rejects its pending reads", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, { kind: "read", tickets: [7] });

@@ -50,7 +50,7 @@ test("9.1 a read uses the commit index from when it arrived", () => {
   expect(getServedReads(cluster)).toEqual([{ tickets: [1], index: 2 }]);
 });
 
-test("9.1 acks that do not count confirm nothing", () => {
+test("9.1 acks that do not count towards a quorum do not confirm a read", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(a, { kind: "connected", boot: b2 });
   cluster.cut(b, c);
@@ -75,7 +75,7 @@ test("9.1 a deposed leader serves no reads", () => {
   expect(findEffects(cluster.effects(a), "declined")).toEqual([{ kind: "declined", tickets: [1] }]);
 });
 
-test("9.2 reads that arrive during a round share the next one", () => {
+test("9.2 reads that arrive during a heartbeat round share the next round", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, read(1));
@@ -93,7 +93,7 @@ test("9.2 reads that arrive during a round share the next one", () => {
   ]);
 });
 
-test("9.2 acks from before a read do not confirm it", () => {
+test("9.2 acks from before a read do not confirm the read", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(500);
   cluster.cut(b, c);
@@ -102,13 +102,13 @@ test("9.2 acks from before a read do not confirm it", () => {
   expect(getServedReads(cluster)).toEqual([]);
 });
 
-test("9.2 a sole member confirms itself", () => {
+test("9.2 the only member of a cluster confirms its own reads", () => {
   const cluster = createServingCluster([a]);
   cluster.take(a, read(1));
   expect(getServedReads(cluster)).toEqual([{ tickets: [1], index: 1 }]);
 });
 
-test("9.3 a follower's confirmation is enough where it and the leader are a quorum", () => {
+test("9.3 a follower's read needs no heartbeat round if the follower and the leader form a quorum", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1));
   cluster.deliver();
@@ -117,11 +117,11 @@ test("9.3 a follower's confirmation is enough where it and the leader are a quor
   expect(confirmedReadIndex(cluster.replica(a), b, confirmed)).toEqual({ index: 2, term: 1 });
 });
 
-test("9.3 a follower's confirmation is not enough among four members", () => {
+test("9.3 a follower's read needs a heartbeat round in a cluster of four", () => {
   expect(confirmedReadIndex(createServingCluster([a, b, c, d]).replica(a), b, term(1))).toBeNull();
 });
 
-test("9.3 a follower's confirmation counts only from a valid boot, in the leader's term, and at an active leader", () => {
+test("9.3 a follower's confirmation of the leader counts only from a valid boot, in the leader's term, and at an active leader", () => {
   const cluster = createServingCluster([a, b, c]);
   const leader = cluster.replica(a);
   expect(confirmedReadIndex(leader, b, undefined)).toBeNull();
@@ -132,7 +132,7 @@ test("9.3 a follower's confirmation counts only from a valid boot, in the leader
   expect(confirmedReadIndex(cluster.replica(c), b, term(1))).toBeNull();
 });
 
-test("9.3 a follower confirms nothing while it recovers, or after it has promised a later term", () => {
+test("9.3 a follower does not confirm the leader while it recovers, or after it has promised a later term", () => {
   const cluster = createServingCluster([a, b, c]);
   const follower = cluster.replica(c);
   expect(termToConfirm(follower, a)).toBe(1);

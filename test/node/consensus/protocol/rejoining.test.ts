@@ -39,7 +39,7 @@ test("7.1 a recovering boot accepts entries", () => {
   expect(findMessages(effects, "ack", a)).toMatchObject([{ status: "recovering", matchIndex: 2 }]);
 });
 
-test("7.1 a recovering boot accepts entries from any leader that the promise on its disk allows", () => {
+test("7.1 a recovering boot accepts entries from any leader that the promised term on its disk allows", () => {
   const promised = { term: term(5), leaderBootKey: a.bootKey };
   for (const [inTerm, leader, isAccepted] of [
     [4, a, false],
@@ -54,7 +54,7 @@ test("7.1 a recovering boot accepts entries from any leader that the promise on 
   }
 });
 
-test("7.2 a recovering boot does not promise", () => {
+test("7.2 a recovering boot makes no promise (Raft's vote)", () => {
   const blank = restarted(b2, { entries }, view, [a]);
   const { replica, effects } = step(blank, receive(a, makePrepare(view)));
   expect(findMessages(effects, "promise")).toEqual([]);
@@ -101,13 +101,13 @@ test("7.3 a leader that is not active gets no rejoin request", () => {
   expect(findMessages(effects, "rejoin-request")).toEqual([]);
 });
 
-test("7.3 the leader logs the key of the channel that the request came on", () => {
+test("7.3 the leader's rejoin entry contains the boot key of the connection that the request came on", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(a, receive(b2, request));
   expect(cluster.replica(a).log.sharedEntries.at(-1)?.body).toEqual(createRejoin(b2));
 });
 
-test("7.3 a leader that restarted logs its own key once it is active", () => {
+test("7.3 a leader that restarted appends a rejoin entry for its own boot key once it is active", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.start(a2, cluster.crash(a));
   cluster.show(makeView(roster, 2, a));
@@ -117,7 +117,7 @@ test("7.3 a leader that restarted logs its own key once it is active", () => {
   expect(cluster.replica(a2).status).toBe("normal");
 });
 
-test("7.4 the leader ignores a key that the log has named before", () => {
+test("7.4 the leader ignores a rejoin request for a boot key that has appeared in the log before", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(a, receive(b2, request));
   const { last } = cluster.replica(a).log;
@@ -131,7 +131,7 @@ test("7.4 the leader ignores rejoin requests from non-members and for another te
   expect(cluster.replica(a).log.last.index).toBe(1);
 });
 
-test("7.5 a rejoin is committed by a quorum without that boot", () => {
+test("7.5 a rejoin entry is committed by a quorum that excludes the rejoining boot", () => {
   const cluster = createServingCluster([a, b, c]);
   const disk = cluster.crash(c);
   cluster.cut(b);
@@ -146,7 +146,7 @@ test("7.5 a rejoin is committed by a quorum without that boot", () => {
   expect(cluster.replica(c2).status).toBe("normal");
 });
 
-test("7.5 a boot reports being normal only after its leader has sent the commit index", () => {
+test("7.5 a rejoining boot reports normal status only after the leader has sent the commit index", () => {
   const logged = [...entries, ...makeEntries([[4, createRejoin(b2)]], lastPosition(entries))];
   const append = makeAppend(view, { entries: logged, commitIndex: 2 });
   const holding = step(restarted(b2, {}, view, [a]), receive(a, append));
@@ -159,12 +159,12 @@ test("7.5 a boot reports being normal only after its leader has sent the commit 
   expect(findMessages(updated.effects, "ack")).toMatchObject([{ status: "normal" }]);
 });
 
-test("7.5 a boot is not normal before it holds the entry, however far the commit index is", () => {
+test("7.5 a boot stays recovering until it has its rejoin entry, however high the commit index is", () => {
   const early = makeAppend(view, { entries, commitIndex: 9 });
   expect(step(restarted(b2, {}, view, [a]), receive(a, early)).replica.status).toBe("recovering");
 });
 
-test("7.5 a boot is not normal if a later rejoin has replaced its own", () => {
+test("7.5 a boot stays recovering if a later rejoin entry has replaced its own rejoin entry", () => {
   const both = makeEntries(
     [
       [4, createRejoin(b2)],
@@ -179,7 +179,7 @@ test("7.5 a boot is not normal if a later rejoin has replaced its own", () => {
   expect([3, 4].map(statusAt)).toEqual(["recovering", "recovering"]);
 });
 
-test("7.6 a boot halts when its replacement is committed", () => {
+test("7.6 a boot halts when the rejoin entry that replaces it is committed", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.cut(c);
   cluster.start(c2);
@@ -190,7 +190,7 @@ test("7.6 a boot halts when its replacement is committed", () => {
   expect(findEffects(cluster.effects(c), "halt")).toMatchObject([{ reason: "replaced" }]);
 });
 
-test("7.6 an uncommitted rejoin of another boot halts no boot", () => {
+test("7.6 an uncommitted rejoin entry of another boot does not halt the current boot", () => {
   const logged = [...entries, ...makeEntries([[4, createRejoin(c2)]], lastPosition(entries))];
   const haltsAt = (commitIndex: number) => {
     const append = makeAppend(view, { entries: logged, commitIndex });

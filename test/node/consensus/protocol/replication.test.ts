@@ -64,7 +64,7 @@ test("5.1 an append past the end of the log is rejected with the last index as a
   expect(findMessages(effects, "ack")).toEqual([]);
 });
 
-test("5.1 a position matches by its hash, not by its index and term", () => {
+test("5.1 log positions are matched by hash, not by index and term", () => {
   const previous = { ...lastPosition(upTo(2)), hash: hash("ab".repeat(32)) };
   const held = createFollower(2, 1);
   const { replica, effects } = step(held, receive(a, makeAppend(view, { previous })));
@@ -72,7 +72,7 @@ test("5.1 a position matches by its hash, not by its index and term", () => {
   expect(replica.log).toEqual(held.log);
 });
 
-test("5.1 the leader backs up to the hint of a reject, and ignores an ack with another hash", () => {
+test("5.1 the leader resends from the hint of a rejected append, and ignores an ack with a different hash", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, propose(1), propose(2));
@@ -109,7 +109,7 @@ test("5.2 the leader sends entries before they are on its own disk, and counts i
   expect(cluster.replica(a).commitIndex).toBe(3);
 });
 
-test("5.2 a quorum without the leader's disk commits as well", () => {
+test("5.2 a quorum of followers commits an entry even if the leader has not written it yet", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.holdDisk(a);
   cluster.take(a, propose(1));
@@ -130,7 +130,7 @@ function startingIn2(): Replica {
   return syncDisk(step(syncDisk(followed).replica, receive(b, promise)).replica).replica;
 }
 
-test("5.3 entries of an earlier term are committed only along with one of the leader's own", () => {
+test("5.3 entries of an earlier term are committed only together with an entry of the leader's own term", () => {
   const leader = startingIn2();
   expect(leader.log.last).toMatchObject({ index: 4, term: 2 });
   const held = stepAll(leader, [
@@ -156,7 +156,7 @@ test("5.4 the ack of a boot that is recovering does not count", () => {
   expect(step(leader, receive(b, recovering)).replica.commitIndex).toBe(0);
 });
 
-test("5.4 the ack of a boot that the log does not name does not count", () => {
+test("5.4 the ack of a boot whose key is not in the log does not count", () => {
   const leader = stepAll(startingIn2(), [{ kind: "connected", boot: makeBoot(1, 2) }]).replica;
   const ack = makeAck(2, leader.log.last);
   expect(step(leader, receive(makeBoot(1, 2), ack)).replica.commitIndex).toBe(0);
@@ -181,7 +181,7 @@ test("5.4 the ack of a boot that the log has replaced does not count", () => {
   expect(step(leader, receive(b, makeAck(2, leader.log.last))).replica.commitIndex).toBe(0);
 });
 
-test("5.4 a leader counts itself only if its boot is valid and normal", () => {
+test("5.4 a leader counts itself towards a quorum only if its boot is valid and not recovering", () => {
   const second = makeView(roster, 2, a);
   const again = restarted(a2, { entries }, second, [b, c]);
   const promise = makePromise(second, { last: lastPosition(entries) });
@@ -193,7 +193,7 @@ test("5.4 a leader counts itself only if its boot is valid and normal", () => {
   expect(step(one, receive(c, makeAck(2, leader.log.last))).replica.commitIndex).toBe(4);
 });
 
-test("5.5 entries that the leader has too are never dropped", () => {
+test("5.5 a follower never truncates entries that the leader also has", () => {
   const { replica, effects } = step(
     createFollower(3),
     receive(a, makeAppend(view, { entries: upTo(2) })),
@@ -203,7 +203,7 @@ test("5.5 entries that the leader has too are never dropped", () => {
   expect(findMessages(effects, "ack")).toMatchObject([{ matchIndex: 2 }]);
 });
 
-test("5.5 a real conflict truncates the log from there", () => {
+test("5.5 a conflicting entry truncates the follower's log from its index on", () => {
   const other = makeEntries([[1, command(9)]], lastPosition(upTo(1)));
   const append = { previous: lastPosition(upTo(1)), entries: other };
   const { replica, effects } = step(createFollower(3), receive(a, makeAppend(view, append)));
@@ -235,7 +235,7 @@ test.each([
   },
 );
 
-test("5.6 a leader whose log differs at a committed index halts the replica", () => {
+test("5.6 a follower halts if the leader's log differs at a committed index", () => {
   const previous = { ...lastPosition(upTo(2)), hash: hash("ab".repeat(32)) };
   const { effects } = step(createFollower(3, 2), receive(a, makeAppend(view, { previous })));
   expect(findEffects(effects, "halt")).toMatchObject([{ reason: "invariant" }]);

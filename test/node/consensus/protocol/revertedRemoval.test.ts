@@ -12,7 +12,7 @@ import { createServingCluster, exchangePromises } from "./cluster.ts";
 
 const genesis = makeRoster([a, b, c, d, e]);
 
-test("3.3 removals that the chain reverts bring no old boot back", () => {
+test("3.3 removals that the chain reverts do not make a replaced boot valid again", () => {
   const cluster = createServingCluster([a, b, c, d, e]);
   // The hosts of D and E keep the old processes running, and start new ones, which rejoin.
   cluster.cut(d, e);

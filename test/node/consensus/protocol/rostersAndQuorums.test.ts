@@ -50,7 +50,7 @@ test("2.1 a member's other fields stay out of the roster and its hash", () => {
   expect(roster).toEqual(createRoster([memberAt(0)], sha256));
 });
 
-test("2.2 four members need three promises, not two", () => {
+test("2.2 a cluster of four needs three promises, not two", () => {
   const cluster = createCluster([a, b, c, d]);
   cluster.cut(c, d);
   cluster.show(view);
@@ -62,7 +62,7 @@ test("2.2 four members need three promises, not two", () => {
   expect(cluster.replica(a).leadership?.stage).toBe("active");
 });
 
-test("2.2 four members need three copies of an entry, not two", () => {
+test("2.2 a cluster of four needs three copies of an entry, not two", () => {
   const cluster = createServingCluster([a, b, c, d]);
   cluster.cut(c, d);
   cluster.take(a, propose(1));
@@ -74,7 +74,7 @@ test("2.2 four members need three copies of an entry, not two", () => {
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
-test("2.2 four members need three votes, not two", () => {
+test("2.2 a cluster of four needs three votes, not two", () => {
   const member = registered(b, view, [a, c, d]);
   const deadline = 1_700_000_060;
   const suspecting = stepAll(member, [tick(2_001), receive(c, makeVote(1, c, deadline))]);
@@ -86,7 +86,7 @@ test("2.2 four members need three votes, not two", () => {
   expect(submitted?.signatures.map(({ member: id }) => id)).toEqual([b, c, d].map((m) => m.member));
 });
 
-test("2.2 four members need three signatures for a certificate, not two", () => {
+test("2.2 a cluster of four needs three signatures for a certificate, not two", () => {
   const checkpoint = {
     beginning: hashGenesis(four),
     index: 1,
@@ -102,7 +102,7 @@ test("2.2 four members need three signatures for a certificate, not two", () => 
   expect(three.certification.certificate?.signatures).toHaveLength(3);
 });
 
-test("2.3 an ack counts for the boot of the channel that it came on, not for its member", () => {
+test("2.3 an ack counts only for the boot whose connection it came on, not for other boots of the same member", () => {
   const cluster = createServingCluster([a, b, c]);
   const impostor = makeBoot(1, 2);
   cluster.take(a, { kind: "connected", boot: impostor }, propose(1));
@@ -113,7 +113,7 @@ test("2.3 an ack counts for the boot of the channel that it came on, not for its
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
-test("2.3 a boot that restarted is another boot of the same member", () => {
+test("2.3 a restarted node is a new boot of the same member", () => {
   const cluster = createServingCluster([a, b, c]);
   const again = makeBoot(1, 2);
   cluster.start(again, cluster.crash(b));

@@ -22,17 +22,17 @@ test("the traces in protocol.md match the recorded transcripts", () => {
   expect(documented).toEqual(recorded);
 });
 
-test("the rules are numbered, each once", () => {
+test("the rules in protocol.md have unique numbers", () => {
   expect(rules.length).toBeGreaterThan(0);
   expect(new Set(rules).size).toBe(rules.length);
 });
 
-test("every rule has a test whose name begins with it", () => {
+test("every rule in protocol.md has a test whose title begins with the rule's number", () => {
   const cited = new Set([...own, ...elsewhere].flatMap(findCitedRules));
   expect(rules.filter((rule) => !cited.has(rule))).toEqual([]);
 });
 
-test("no test of the core names a rule that does not exist", () => {
+test("no consensus test cites a rule that protocol.md does not have", () => {
   const unknown = own.flatMap((file) =>
     findCitedRules(file)
       .filter((rule) => !rules.includes(rule))

@@ -62,7 +62,7 @@ const receiveAppend = (
 const getCheckpointsToSign = (effects: readonly Effect[]) =>
   findEffects(effects, "sign-checkpoint").map(({ checkpoint }) => checkpoint);
 
-test("12.4 a replica that finds another root halts, and reports both", () => {
+test("12.4 a replica whose log root differs from a checkpoint's halts, and reports both roots", () => {
   const wrong = hash("bad0".repeat(16));
   const { right, entries } = createLogWithCheckpoint(wrong);
   const early = step(follower, receiveAppend(entries, 3));
@@ -109,7 +109,7 @@ test("12.5 each checkpoint is signed, whatever time the leader's host reports", 
   expect(signedUnderLoad(0)).toEqual(signed);
 });
 
-test("12.5 a member sends its signature to its peers", () => {
+test("12.5 a member sends its checkpoint signature to its peers", () => {
   const { said: logged, entries } = createLogWithCheckpoint(null);
   const committed = step(follower, receiveAppend(entries, 4)).replica;
   const signed = { checkpoint: logged, signature: "0x0b" };
@@ -119,13 +119,13 @@ test("12.5 a member sends its signature to its peers", () => {
   expect(findMessages(effects, "checkpoint-signature", c)).toEqual([signatureMessage]);
 });
 
-test("12.5 a node that is not a member signs nothing", () => {
+test("12.5 a node that is not a member signs no checkpoint", () => {
   const { entries } = createLogWithCheckpoint(null);
   const learner = registered(d, view, [a]);
   expect(getCheckpointsToSign(step(learner, receiveAppend(entries, 4)).effects)).toEqual([]);
 });
 
-test("12.6 a member signs only once the contract's term is confirmed", () => {
+test("12.6 a member signs a checkpoint only once the mandate is confirmed on the chain", () => {
   const { said: logged, entries } = createLogWithCheckpoint(null);
   const unsure = registered(b, { ...view, confirmed: false }, [a, c]);
   const committed = step(unsure, receiveAppend(entries, 4));
@@ -140,18 +140,21 @@ const twice = withColdStart(once, roster, 1);
 test.each([
   { of: "an earlier", shown: once, signed: view },
   { of: "a later", shown: once, signed: twice },
-])("12.6 a member does not sign for $of beginning than the contract's newest", (cold) => {
-  const { said: logged, entries } = createLogWithCheckpoint(null, newestBeginning(cold.signed));
-  const other = registered(b, cold.shown, [a, c]);
-  const committed = step(other, receiveAppend(entries, 4));
-  expect(getCheckpointsToSign(committed.effects)).toEqual([]);
-  expect(getCheckpointsToSign(step(committed.replica, tick(250)).effects)).toEqual([]);
-  const right = stepAll(committed.replica, [observeView(cold.signed), tick(250)]);
-  const beginning = nameOfLog(logged.beginning, hashGenesis(roster), sha256);
-  expect(getCheckpointsToSign(right.effects)).toEqual([{ ...logged, beginning }]);
-});
+])(
+  "12.6 a member does not sign a checkpoint for $of beginning than the contract's newest",
+  (cold) => {
+    const { said: logged, entries } = createLogWithCheckpoint(null, newestBeginning(cold.signed));
+    const other = registered(b, cold.shown, [a, c]);
+    const committed = step(other, receiveAppend(entries, 4));
+    expect(getCheckpointsToSign(committed.effects)).toEqual([]);
+    expect(getCheckpointsToSign(step(committed.replica, tick(250)).effects)).toEqual([]);
+    const right = stepAll(committed.replica, [observeView(cold.signed), tick(250)]);
+    const beginning = nameOfLog(logged.beginning, hashGenesis(roster), sha256);
+    expect(getCheckpointsToSign(right.effects)).toEqual([{ ...logged, beginning }]);
+  },
+);
 
-test("12.8 the path of each entry up to the mark leads to the root that is signed", () => {
+test("12.8 the Merkle path of each entry up to the checkpoint's index leads to the signed root", () => {
   const { said: logged, entries } = createLogWithCheckpoint(null);
   const size = logged.index;
   const hashAt = (index: number) => entries[index - 1]?.hash ?? hash("00".repeat(32));

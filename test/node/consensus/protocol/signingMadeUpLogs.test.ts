@@ -71,15 +71,18 @@ const findEquivocations = ({ signed, madeUp }: ReturnType<typeof signedInBoth>) 
 test.each([
   { own: [c2], who: "alone" },
   { own: [b2, c2], who: "with another" },
-] as const)("12.5 signatures over a made-up log $who convict no member", ({ own }) => {
-  const both = signedInBoth(own, 2);
-  expect(both.madeUp.length).toBeGreaterThan(0);
-  expect(both.madeUp.some(({ beginning }) => both.truth.beginnings.includes(beginning))).toBe(
-    false,
-  );
-  expect(findEquivocations(both)).toEqual([]);
-});
+] as const)(
+  "12.5 signatures over a forged log $who are not evidence of equivocation by any member",
+  ({ own }) => {
+    const both = signedInBoth(own, 2);
+    expect(both.madeUp.length).toBeGreaterThan(0);
+    expect(both.madeUp.some(({ beginning }) => both.truth.beginnings.includes(beginning))).toBe(
+      false,
+    );
+    expect(findEquivocations(both)).toEqual([]);
+  },
+);
 
-test("12.11 for a contract of version 1, a member that is alone signs nothing of a made-up log", () => {
+test("12.11 with a contract of version 1, a member that is alone signs no checkpoint of a forged log", () => {
   expect(signedInBoth([c2], 1).madeUp).toEqual([]);
 });

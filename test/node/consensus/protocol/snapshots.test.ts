@@ -48,7 +48,7 @@ test("6.1 a snapshot replaces the entries up to its index, except for a tail", (
   ]);
 });
 
-test("6.1 the retained tail has fewer entries if they are large", () => {
+test("6.1 fewer entries are retained after a snapshot if the entries are large", () => {
   const cluster = createServingCluster([a, b, c], { retainedEntries: 100 });
   const payload = new Uint8Array(30 * 1_024 * 1_024);
   const commands = [1, 2, 3, 4].map((ticket) => ({ ticket, payload }));
@@ -81,7 +81,7 @@ test("6.1 a snapshot never covers uncommitted entries, and never replaces a newe
   expect(cluster.replica(a).snapshot?.at.index).toBe(2);
 });
 
-test("6.1 a follower that lags a little gets entries of the tail", () => {
+test("6.1 a follower that lags a little gets retained entries instead of a snapshot", () => {
   const cluster = createServingCluster([a, b, c], { retainedEntries: 3 });
   cluster.cut(c);
   cluster.take(a, propose(1, 2, 3));
@@ -93,7 +93,7 @@ test("6.1 a follower that lags a little gets entries of the tail", () => {
   expect(cluster.replica(c).snapshot).toBeNull();
 });
 
-test("6.2 a follower whose next entry is gone gets one snapshot to its end, then the tail", () => {
+test("6.2 a follower whose next entry was compacted gets one complete snapshot, and then the later entries", () => {
   const cluster = createServingCluster([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
   cluster.take(a, propose(1, 2));
@@ -225,7 +225,7 @@ test.each([
   { entryMiB: 64, keptAfter: 2 },
   { entryMiB: 65, keptAfter: 4 },
 ])(
-  "6.2 a leader keeps at most 128 MiB of log for a follower in transfer: two entries of $entryMiB MiB",
+  "6.2 a leader retains at most 128 MiB of log for a follower that is receiving a snapshot: two entries of $entryMiB MiB",
   ({ entryMiB, keptAfter }) => {
     const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
     cluster.cut(c);
@@ -380,7 +380,7 @@ test("6.4 a snapshot is installed and confirmed only when its files have arrived
   expect(findMessages(done, "ack", a)).toMatchObject([{ matchIndex: 3 }]);
 });
 
-test("6.4 files that did not arrive are fetched again at the next offer", () => {
+test("6.4 snapshot files that did not arrive are fetched again when the snapshot is next offered", () => {
   const { cluster, chunk, report } = offerFiles();
   expect([...report(false), ...report(true)]).toEqual([]);
   expect(findEffects(cluster.take(c, receive(a, chunk)), "fetch-files")).toHaveLength(1);
@@ -394,7 +394,7 @@ test("6.4 a snapshot is not installed if its leader was replaced while the files
   expect(findEffects(report(true), "restore")).toEqual([]);
 });
 
-test("6.5 a snapshot replaces one of the same index", () => {
+test("6.5 a snapshot replaces an earlier snapshot of the same index", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1));
   cluster.deliver();

@@ -17,14 +17,14 @@ function withStalled(...stalled: readonly Boot[]): Cluster {
   return cluster;
 }
 
-test("8.17 a leader whose disk is stalled hands over once, and the others continue", () => {
+test("8.17 a leader whose disk is stalled transfers leadership once, and the other members continue", () => {
   const cluster = withStalled(a);
   const view = runWithContract(cluster, first, 60_000, () => all);
   expect(view).toMatchObject({ leader: b.member, mandate: 2 });
   expect(cluster.replica(b).leadership?.stage).toBe("active");
 });
 
-test("8.17 a leader whose disk is slow, but completes its writes, stays", () => {
+test("8.17 a leader whose disk is slow, but completes its writes, remains leader", () => {
   const cluster = withStalled(a);
   for (let count = 0; count < 5; count += 1) {
     expect(runWithContract(cluster, first, 4_000, () => all)).toEqual(first);
@@ -34,7 +34,7 @@ test("8.17 a leader whose disk is slow, but completes its writes, stays", () => 
   }
 });
 
-test("8.17 a leader whose disk is stalled stays if the others are not a quorum without it", () => {
+test("8.17 a leader whose disk is stalled remains leader if the other members are not a quorum without it", () => {
   const cluster = withStalled(a, c);
   expect(runWithContract(cluster, first, 60_000, () => all)).toEqual(first);
   cluster.releaseDisk(a);
@@ -42,7 +42,7 @@ test("8.17 a leader whose disk is stalled stays if the others are not a quorum w
   expect(cluster.replica(a).commitIndex).toBe(cluster.replica(a).log.last.index);
 });
 
-test("8.18 while all disks are stalled, nobody votes or hands over", () => {
+test("8.18 while all disks are stalled, no member votes or transfers leadership", () => {
   const cluster = withStalled(...all);
   // Votes from before the disks counted as stalled are withdrawn in this time.
   runWithContract(cluster, first, 60_000, () => all);

@@ -70,7 +70,7 @@ test("3.1 a snapshot is not acknowledged before it is durable", () => {
   expect(getMatchIndex()).toBe(3);
 });
 
-test("3.1 a restart remembers promise, log and snapshot, and nothing else", () => {
+test("3.1 only the promised term, the log and the snapshot survive a restart", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1, 2));
   cluster.deliver();
@@ -97,14 +97,17 @@ const bodies: readonly Body[] = [
   { kind: "checkpoint", checkpoint },
 ];
 
-test.each(bodies)("3.2 the hash of a $kind covers the hash before it and its bytes", (body) => {
-  const previous = hash("5a".repeat(32));
-  const draft = { index: 7, term: term(3), timeMs: 1_000 };
-  const entry = makeEntry(draft, body, previous, sha256);
-  const both = Buffer.concat([Buffer.from(previous, "hex"), entry.bytes]);
-  expect(entry.hash).toBe(createHash("sha256").update(both).digest("hex"));
-  expect(readEntry(entry.bytes, previous, sha256)).toEqual(entry);
-});
+test.each(bodies)(
+  "3.2 the hash of a $kind entry covers the previous entry's hash and its own bytes",
+  (body) => {
+    const previous = hash("5a".repeat(32));
+    const draft = { index: 7, term: term(3), timeMs: 1_000 };
+    const entry = makeEntry(draft, body, previous, sha256);
+    const both = Buffer.concat([Buffer.from(previous, "hex"), entry.bytes]);
+    expect(entry.hash).toBe(createHash("sha256").update(both).digest("hex"));
+    expect(readEntry(entry.bytes, previous, sha256)).toEqual(entry);
+  },
+);
 
 test("3.2 the bytes that are hashed are the bytes that are sent and stored", () => {
   const cluster = createServingCluster([a, b, c]);
@@ -117,7 +120,7 @@ test("3.2 the bytes that are hashed are the bytes that are sent and stored", () 
   expect(own?.hash).toBe(sha256(sent?.previous.hash ?? noHash, own?.bytes ?? new Uint8Array()));
 });
 
-test("3.6 a snapshot carries the valid boots, and the tree over the entries that it replaces", () => {
+test("3.6 a snapshot includes the valid boots, and the Merkle tree of the entries that it replaces", () => {
   const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
   const again = makeBoot(1, 2);
   cluster.start(again, cluster.crash(b));
@@ -136,7 +139,7 @@ test("3.6 a snapshot carries the valid boots, and the tree over the entries that
   expect(fresh.membership.rosters.map(({ roster: { hash: of } }) => of)).toEqual([roster.hash]);
 });
 
-test("3.6 a snapshot's membership is that at the snapshot's last index", () => {
+test("3.6 a snapshot contains the membership as of its last index", () => {
   const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
   cluster.take(a, propose(1));
   cluster.deliver();

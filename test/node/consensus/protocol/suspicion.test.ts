@@ -43,7 +43,7 @@ test("8.14 the cluster-wide timeout overrides SUSPECT_AFTER_MS", () => {
   expect(countVotesAt(patient, 5_001)).toBe(1);
 });
 
-test("8.1 other messages from the leader do not reset the timeout", () => {
+test("8.1 messages from the leader other than appends do not reset the election timeout", () => {
   const updated = stepAll(following, [tick(900), receive(a, makeReport(1))]).replica;
   const more = stepAll(updated, [receive(c, makeReport(1))]).replica;
   expect(countVotesAt(more, 1_001)).toBe(1);
@@ -65,7 +65,7 @@ test("8.1 a member suspects a leader whose term-start is not committed within th
   expect(countVotesAt(active, 1_501)).toBe(0);
 });
 
-test("8.1 a leader does not suspect itself, and a non-member suspects nobody", () => {
+test("8.1 a leader does not suspect itself, and a non-member never suspects the leader", () => {
   const leader = stepAll(registered(a, view, [b, c]), [
     tick(59_900),
     receive(b, makeReport(1)),
@@ -76,7 +76,7 @@ test("8.1 a leader does not suspect itself, and a non-member suspects nobody", (
   expect(countVotesAt(updated, 60_000)).toBe(0);
 });
 
-test("8.1 members lose confidence in a leader that can send but not receive", () => {
+test("8.1 members vote against a leader that can send but not receive", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(1_000);
   cluster.cut(a);
@@ -98,7 +98,7 @@ function afterIdleTerms(count: number): Replica {
   return stepAll(following, [...views, makeView(roster, count + 2, c)].map(observeView)).replica;
 }
 
-test("8.2 each term that never became active doubles the timeout for the next, up to 32 times", () => {
+test("8.2 each term without an active leader doubles the next election timeout, up to a factor of 32", () => {
   const timeoutFactors = [0, 1, 2, 3, 5, 6, 9].map((count) => {
     const waiting = afterIdleTerms(count);
     return [1, 2, 4, 8, 16, 32, 64]
@@ -108,7 +108,7 @@ test("8.2 each term that never became active doubles the timeout for the next, u
   expect(timeoutFactors).toEqual([1, 2, 4, 8, 32, 32, 32]);
 });
 
-test("8.2 a term that became active ends the doubling", () => {
+test("8.2 a term with an active leader resets the doubled election timeout", () => {
   const third = makeView(roster, 5, a);
   const active = stepAll(afterIdleTerms(2), [
     observeView(third),
@@ -127,7 +127,7 @@ test("8.2 the timeout for an active leader is not doubled", () => {
   expect(countVotesAt(active, 1_001)).toBe(1);
 });
 
-test("8.3 a leader that responds while too few members are normal is not suspected", () => {
+test("8.3 a responsive leader is not suspected while too few members have finished recovering", () => {
   const recoveringReport = makeReport(2, { status: "recovering" });
   const waiting = stepAll(idleSince(0), [
     tick(900),
@@ -160,7 +160,7 @@ test("8.3 a leader that waits for the chain to confirm its term is not suspected
   expect(votesWhileWaiting(200, false)).toBe(false);
 });
 
-test("8.3 the wait for restarted members starts at the active leader's last sign of life", () => {
+test("8.3 the wait for restarted members starts at the last message from the active leader", () => {
   const five = [a, b, c, d, makeBoot(4)] as const;
   const cluster = createServingCluster(five);
   cluster.pass(60_000);
@@ -174,7 +174,7 @@ test("8.3 the wait for restarted members starts at the active leader's last sign
   expect(votes).toEqual([]);
 });
 
-test("8.3 a leader that does not respond is suspected even while too few members are normal", () => {
+test("8.3 an unresponsive leader is suspected even while too few members have finished recovering", () => {
   const recoveringReport = makeReport(2, { status: "recovering" });
   const silent = stepAll(idleSince(0), [
     receive(c, recoveringReport),
@@ -191,7 +191,7 @@ function voted(): Replica {
   return step(suspecting, { kind: "vote-signed", vote }).replica;
 }
 
-test("8.9 a member that hears the leader again withdraws its vote from its peers", () => {
+test("8.9 a member that hears from the leader again tells its peers that it withdraws its vote", () => {
   const { replica, effects } = stepAll(voted(), [receive(a, makeAppend(view)), tick(1_100)]);
   const withdrawal = { kind: "confidence", mandate: 1 };
   expect(findMessages(effects, "confidence", a)).toEqual([withdrawal]);
@@ -240,7 +240,7 @@ test("8.12 a leader that was paused does not treat its members as silent", () =>
   expect(cluster.effects(a).map(({ kind }) => kind)).toContain("hand-over");
 });
 
-test("8.1 a new leader that is not heard at all is reported as silent, and one that is heard as not serving", () => {
+test("8.1 the logged reason for suspecting a new leader distinguishes a silent leader from one that responds but does not serve", () => {
   const causes = (replica: Replica) =>
     findEffects(stepAll(replica, [tick(1_501)]).effects, "note").map(
       ({ detail: { cause } }) => cause,

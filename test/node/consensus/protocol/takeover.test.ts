@@ -35,7 +35,7 @@ const withLog = (entries: readonly Entry[]): { last: Position } => ({
 const getBodies = ({ log }: Replica) =>
   log.sharedEntries.slice(0, log.last.index).map(({ body }) => body);
 
-test("4.8 promises from a quorum are enough, including the leader's own", () => {
+test("4.8 a new leader needs promises (Raft's votes) from a quorum, including its own", () => {
   const view = makeView(three, 1, a);
   const own = syncDisk(registered(a, view, [b, c])).replica;
   expect(own.leadership?.stage).toBe("gathering");
@@ -100,7 +100,7 @@ const rejoined = [
 ];
 const view2 = makeView(three, 2, a);
 
-test("4.12 a promise of a boot that the greatest log has replaced does not count", () => {
+test("4.12 the promise of a boot that the most up-to-date log has replaced does not count", () => {
   const append = makeAppend(makeView(three, 1, c), { entries: rejoined });
   const followed = stepAll(registered(a, makeView(three, 1, c), [b, c]), [
     receive(c, append),

@@ -35,7 +35,7 @@ type InTerm = readonly [term: number, body: Body];
 const fold = (...bodies: readonly InTerm[]): OpenMembership =>
   membershipAfter(noMembership, makeEntries(bodies));
 
-test("3.3 a member's latest rejoin names its valid boot, committed or not", () => {
+test("3.3 a member's latest rejoin entry determines its valid boot, whether or not it is committed", () => {
   const membership = fold(
     [1, createTermStart([a, b, c])],
     [1, createRejoin(b2)],
@@ -45,7 +45,7 @@ test("3.3 a member's latest rejoin names its valid boot, committed or not", () =
   expect(validBoot(membership, genesis, a.member)).toBe(a.bootKey);
 });
 
-test("3.3 a cold term-start replaces all valid boots", () => {
+test("3.3 the term-start entry of a cold start replaces all valid boots", () => {
   const again = [makeBoot(0, 2), b, c];
   const membership = fold(
     [1, createTermStart([a, b, c])],
@@ -56,7 +56,7 @@ test("3.3 a cold term-start replaces all valid boots", () => {
   expect(valid).toEqual(again.map(({ bootKey }) => bootKey));
 });
 
-test("3.3 a later term-start that is not cold brings no older boot back", () => {
+test("3.3 a later term-start entry that is not a cold start does not make an older boot valid again", () => {
   const membership = fold(
     [1, createTermStart([a, b, c])],
     [1, createRejoin(b2)],
@@ -65,7 +65,7 @@ test("3.3 a later term-start that is not cold brings no older boot back", () => 
   expect(validBoot(membership, genesis, b.member)).toBe(b2.bootKey);
 });
 
-test("3.3 a readmitted member counts by the boot of its new admission", () => {
+test("3.3 a readmitted member's valid boot is the one from its new admission", () => {
   const membership = fold(
     [1, createTermStart([a, b, c])],
     [2, createTermStart([a, b])],
@@ -75,14 +75,14 @@ test("3.3 a readmitted member counts by the boot of its new admission", () => {
   expect(validBoot(membership, genesis, c.member)).toBe(makeBoot(2, 2).bootKey);
 });
 
-test("3.3 the contract's roster decides only for a member that no term-start lists", () => {
+test("3.3 the contract's roster determines the valid boot only of a member that no term-start entry lists", () => {
   const membership = fold([1, createTermStart([a, b, c])]);
   const grown = makeRoster([makeBoot(0, 9), b, c, d]);
   expect(validBoot(membership, grown, d.member)).toBe(d.bootKey);
   expect(validBoot(membership, grown, a.member)).toBe(a.bootKey);
 });
 
-test("3.4 every boot key that the log named is remembered, even if it is no longer valid", () => {
+test("3.4 every boot key that appeared in the log is remembered, even if it is no longer valid", () => {
   const again = [makeBoot(0, 2), makeBoot(1, 4), makeBoot(2, 2)];
   const bodies = [
     createTermStart([a, b, c]),
@@ -94,7 +94,7 @@ test("3.4 every boot key that the log named is remembered, even if it is no long
   expect(named).toEqual(new Set([a, b, c, b2, b3, ...again].map(({ bootKey }) => bootKey)));
 });
 
-test("3.5 all rosters from the last committed term-start on are still needed", () => {
+test("3.5 all rosters from the last committed term-start entry on are still needed for quorums", () => {
   const membership = fold(
     [1, createTermStart([a, b, c])],
     [2, createTermStart([a, b])],
@@ -128,7 +128,7 @@ test("3.5 a removed member keeps its valid boot until the removal is committed",
   expect(validBoot(dropReplacedRosters(membership, 3), contract, c.member)).toBeUndefined();
 });
 
-test("3.5 a member keeps its valid boot through two uncommitted changes in a row", () => {
+test("3.5 a member keeps its valid boot through two uncommitted membership changes in a row", () => {
   const membership = fold(
     [1, createTermStart([a, b, c])],
     [2, createTermStart([a, b])],
@@ -147,13 +147,13 @@ const [start, second] = makeEntries([
 ]);
 const entries = [start, second].filter((entry) => entry !== undefined);
 
-test("3.7 a boot that registered is normal as soon as the roster lists it", () => {
+test("3.7 a boot that registered on the contract has normal status as soon as the roster lists it", () => {
   const listing = registered(b, makeView(makeRoster([a, c]), 3, a), [a]);
   expect(listing.status).toBe("recovering");
   expect(step(listing, observeView(view)).replica.status).toBe("normal");
 });
 
-test("3.7 a boot that registered is not normal while the roster lists another boot for its member", () => {
+test("3.7 a boot that registered on the contract stays recovering while the roster lists another boot for its member", () => {
   const other = makeView(makeRoster([a, b2, c]), 4, a);
   expect(registered(b, other, [a]).status).toBe("recovering");
 });
@@ -173,11 +173,11 @@ test("3.7 a registered boot must rejoin if its log names another boot for its me
   expect(findMessages(retried.effects, "rejoin-request", a)).toHaveLength(1);
 });
 
-test("3.7 a boot that did not register does not become normal by being listed", () => {
+test("3.7 a boot that did not register on the contract stays recovering even if the roster lists it", () => {
   expect(restarted(b, {}, view).status).toBe("recovering");
 });
 
-test("3.8 a boot that did not register is recovering until the entry that names it is known to be committed", () => {
+test("3.8 a boot that did not register on the contract stays recovering until the entry that lists it is known to be committed", () => {
   const blank = restarted(b, {}, view, [a]);
   const holding = step(
     blank,
