@@ -39,21 +39,27 @@ export const noExternalSystems: ExternalSystems = {
 
 type BuiltIn = {
   /** The services that this service depends on. */
-  readonly needs?: readonly string[];
+  readonly dependencies?: readonly string[];
   /**
    * Whether clients may write the service's keys. The keys of all other services stay guarded even while those services
    * are disabled.
    */
-  readonly isOpen?: true;
+  readonly isClientWritable?: true;
   load(external: ExternalSystems): Promise<AnyService>;
 };
 
 const builtIn: Readonly<Record<string, BuiltIn>> = {
-  counter: { isOpen: true, load: async () => (await import("./counter/index.ts")).counter },
-  flags: { isOpen: true, load: async () => (await import("./flags/index.ts")).flags },
+  counter: {
+    isClientWritable: true,
+    load: async () => (await import("./counter/index.ts")).counter,
+  },
+  flags: { isClientWritable: true, load: async () => (await import("./flags/index.ts")).flags },
   events: { load: async () => (await import("./events/index.ts")).events },
-  workers: { needs: ["events"], load: async () => (await import("./workers/index.ts")).workers },
-  jobs: { needs: ["workers"], load: async () => (await import("./jobs/index.ts")).jobs },
+  workers: {
+    dependencies: ["events"],
+    load: async () => (await import("./workers/index.ts")).workers,
+  },
+  jobs: { dependencies: ["workers"], load: async () => (await import("./jobs/index.ts")).jobs },
   content: {
     async load({ ipfsApiUrl }) {
       const { content, contentIn: createContentService } = await import("./content/index.ts");
@@ -71,15 +77,15 @@ const builtIn: Readonly<Record<string, BuiltIn>> = {
     },
   },
   governance: {
-    needs: ["events"],
+    dependencies: ["events"],
     load: async () => (await import("./governance/index.ts")).governance,
   },
   reputation: {
-    needs: ["workers"],
+    dependencies: ["workers"],
     load: async ({ reputationBook }) =>
-      (await import("./reputation/index.ts")).reputationTo(reputationBook),
+      (await import("./reputation/index.ts")).createReputationService(reputationBook),
   },
-  privacy: { load: async () => (await import("./privacy/index.ts")).obliviousRequests() },
+  privacy: { load: async () => (await import("./privacy/index.ts")).createPrivacyService() },
   benchmark: { load: async () => (await import("./benchmark/index.ts")).benchmark },
 };
 
@@ -95,9 +101,11 @@ export function validateDisabledServices(
   if (external.databaseUrl !== null && disabled.includes("events")) {
     return "the mirror needs events: expected DATABASE_URL to be unset as well";
   }
-  const unmetDependencies = Object.entries(builtIn).flatMap(([name, { needs = [] }]) =>
-    needs.flatMap((need) =>
-      disabled.includes(need) && !disabled.includes(name) ? `${name} needs ${need}` : [],
+  const unmetDependencies = Object.entries(builtIn).flatMap(([name, { dependencies = [] }]) =>
+    dependencies.flatMap((dependency) =>
+      disabled.includes(dependency) && !disabled.includes(name)
+        ? `${name} needs ${dependency}`
+        : [],
     ),
   );
   return unmetDependencies.length === 0
@@ -116,13 +124,13 @@ export async function loadBuiltIn(
     if (!disabled.includes(name)) services.push(await load(external));
   }
   if (external.databaseUrl !== null) {
-    services.push((await import("./mirror/index.ts")).mirrorIn(external.databaseUrl));
+    services.push((await import("./mirror/index.ts")).createMirrorService(external.databaseUrl));
   }
   if (disabled.length === 0) return services;
   if (!disabled.includes("events")) (await import("./events/handlers.ts")).keepEventsFor(disabled);
   return [
     ...services,
-    createDisabledKeysGuard(disabled.filter((name) => builtIn[name]?.isOpen !== true)),
+    createDisabledKeysGuard(disabled.filter((name) => builtIn[name]?.isClientWritable !== true)),
   ];
 }
 

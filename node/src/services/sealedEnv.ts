@@ -12,7 +12,10 @@ import { type Domain, sortedJson } from "./typedCall.ts";
 /** Keyed by name. */
 export type Env = Readonly<Record<string, string>>;
 
-/** @param command the command that seals them */
+/**
+ * The schema of sealed variables.
+ * @param command the CLI command that seals them, for the error message
+ */
 export function sealedSchema(command: string) {
   const expected = `expected variables as \`${command}\` seals them, in hex: plain ones would be for everybody to read`;
   return z

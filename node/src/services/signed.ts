@@ -53,12 +53,12 @@ type SignedCallContext = Signed & { readonly nonces: WritableRows<number> };
 /** Refuses the call unless its signature is valid and its nonce is new. @returns the address that signed it */
 export function authenticateCall(context: SignedCallContext): string {
   const by = requireSignature(context);
-  const { nonces: last, refuse } = context;
+  const { nonces: lastNonces, refuse } = context;
   const { nonce } = context.body;
-  const lastNonce = last.get(by) ?? -1;
+  const lastNonce = lastNonces.get(by) ?? -1;
   const detail = `expected a nonce above ${lastNonce}, the last one of ${by}; got ${nonce}`;
   if (nonce <= lastNonce) refuse(409, "nonce.used", { detail, last: lastNonce });
-  last.set(by, nonce);
+  lastNonces.set(by, nonce);
   return by;
 }
 
@@ -126,7 +126,7 @@ export function signerAddress(signer: Signer): string {
   return Address.fromPublicKey(publicKey).toLowerCase();
 }
 
-/** null if the text is not a valid signature. */
+/** Returns null if the text is not a valid signature. */
 export function recoverSigner(typedData: TypedData.encode.Value, text: string): string | null {
   return recoverHashSigner(TypedData.getSignPayload(typedData), text);
 }

@@ -10,7 +10,7 @@ import { createLogDecoder, eventsByTopic } from "../../../node/src/services/even
 import { createLogCache, fetchHeader, readLogs } from "../../../node/src/services/events/logs.ts";
 import type { Log } from "../../../node/src/services/events/seals.ts";
 import type { ReadPosition } from "../../../node/src/services/events/tables.ts";
-import { proposerMark } from "../../../node/src/services/governance/proposals.ts";
+import { proposerSuffix } from "../../../node/src/services/governance/proposals.ts";
 import { type Phase, phases } from "./phases.ts";
 import { type Address, type GovernanceContext, readChainTime, readView } from "./readView.ts";
 
@@ -124,7 +124,7 @@ function parseProposal(args: unknown): Proposal {
   const { voteStart: startsAt, voteEnd: endsAt } = rest;
   const proposer = rest.proposer.toLowerCase();
   const descriptionHash = Hash.keccak256(Hex.fromString(rest.description));
-  const description = rest.description.replace(proposerMark(proposer), "");
+  const description = rest.description.replace(proposerSuffix(proposer), "");
   return { id, proposer, description, descriptionHash, calls, startsAt, endsAt };
 }
 

@@ -8,7 +8,7 @@ import {
   clusterParamsAbi,
   clusterStakingAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
-import { proposerMark } from "../../../node/src/services/governance/proposals.ts";
+import { proposerSuffix } from "../../../node/src/services/governance/proposals.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
@@ -59,7 +59,7 @@ export async function planProposal(
 
   const assignments = Object.entries(request.values).map((each) => each.join(" = "));
   const reason = request.why || [...assignments, ...findSignatures(request.call)].join(", ");
-  const description = reason + proposerMark(proposer);
+  const description = reason + proposerSuffix(proposer);
   const actions = [
     calls.map(({ to }) => to),
     calls.map(({ value }) => value),

@@ -2,7 +2,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
 import { afterEach, expect, test } from "vitest";
 import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
-import { reputationTo } from "../../../node/src/services/reputation/index.ts";
+import { createReputationService } from "../../../node/src/services/reputation/index.ts";
 import { ann, annsAddress, bob, bobsAddress, createMarket, creator } from "./jobs/market.ts";
 
 const address = `0x${"b1".repeat(20)}`;
@@ -15,7 +15,7 @@ afterEach(() => {
 });
 
 function setUp() {
-  const service = reputationTo({ address, rpcUrls });
+  const service = createReputationService({ address, rpcUrls });
   const market = createMarket(service);
   const { cluster, say, create } = market;
 
@@ -90,7 +90,7 @@ test("a write started for another book is abandoned, and blocks nothing", async 
   const { register, create, attempt, cluster, written } = setUp();
   register(ann);
   await attempt(ann, create(), 95);
-  const behind = reputationTo(null).reports.get("behind");
+  const behind = createReputationService(null).reports.get("behind");
   const input = { book: `0x${"0b".repeat(20)}`, worker: annsAddress };
   for (const _ of [1, 2]) {
     cluster.report({ report: "behind", schema: behind?.schema as never }, input, ["0xa1"]);

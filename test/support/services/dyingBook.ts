@@ -5,12 +5,12 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AnyService } from "../../../node/src/framework/anyService.ts";
-import { reputationTo } from "../../../node/src/services/reputation/index.ts";
+import { createReputationService } from "../../../node/src/services/reputation/index.ts";
 
 const { DATA_DIR: folder = "", REPUTATION_BOOK: address = "", REPUTATION_RPC_URLS } = process.env;
 const book = { address, rpcUrls: REPUTATION_RPC_URLS?.split(",") };
 
-export const reputation = reputationTo(address === "" ? null : book);
+export const reputation = createReputationService(address === "" ? null : book);
 
 type Effects = AnyService["effects"];
 const effects = reputation.effects as Map<string, NonNullable<ReturnType<Effects["get"]>>>;

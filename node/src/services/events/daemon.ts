@@ -4,7 +4,7 @@ import { getErrorMessage } from "../../errors.ts";
 import type { At, Report } from "../../framework/service.ts";
 import { type FollowedSource, type Head, readSource } from "./follow.ts";
 import { createLogCache, fetchHeader, type LogCache } from "./logs.ts";
-import type { Gone, tables } from "./quorum.ts";
+import type { ReorgReport, tables } from "./quorum.ts";
 import type { LogReport } from "./seals.ts";
 import type { Block } from "./tables.ts";
 
@@ -12,22 +12,22 @@ type MemberContext = At<typeof tables>;
 type Tables = Parameters<Parameters<MemberContext["read"]>[0]>[0];
 export type Reports = {
   /** Asks the cluster to start following the membership contract. */
-  readonly begun: Report<null>;
+  readonly startFollowing: Report<null>;
   /** Reports the blocks and logs that this member has observed after a source's cursor. */
-  readonly seen: Report<LogReport>;
+  readonly logsObserved: Report<LogReport>;
   /** Reports that a chain reorganization has replaced confirmed blocks. */
-  readonly gone: Report<Gone>;
+  readonly reorgObserved: Report<ReorgReport>;
 };
 
 /** The source whose cursor also gives the chain's time. */
-export const membership = "membership";
+export const membershipSource = "membership";
 
 /**
  * The minimum and maximum poll interval. RPC providers meter calls, so the interval grows while there are no events.
  */
-const pollInterval = { leastMs: 1_000, mostMs: 10_000, growth: 1.5 } as const;
+const pollInterval = { minMs: 1_000, maxMs: 10_000, growth: 1.5 } as const;
 /** Poll faster while the pending events exceed one report, so that spam cannot delay important events. */
-const catchUp = { pauseMs: 100, forMs: 3_000 } as const;
+const catchUp = { pauseMs: 100, durationMs: 3_000 } as const;
 /** The maximum poll interval if only the membership contract is followed. */
 const membershipOnlyPauseMsMax = 30_000;
 /** Many problems are transient, such as a change of leader. A problem is logged once it has lasted this many polls. */
@@ -36,7 +36,7 @@ const warnAfterPolls = 4;
  * The minimum and maximum interval, in seconds of chain time, at which members report their position if there are no
  * events.
  */
-const idleSeconds = { least: 30, most: 3_600 } as const;
+const idleSeconds = { min: 30, max: 3_600 } as const;
 /** A report that had no effect is repeated after this time, because the membership may have changed since. */
 const repeatAfterMs = 30_000;
 
@@ -44,25 +44,25 @@ export async function followChain(context: MemberContext, reports: Reports): Pro
   const pollState = createPollState();
   let problemCounts = new Map<string, number>();
   let catchUpUntilMs = 0;
-  for (let pauseMs: number = pollInterval.leastMs; ; ) {
+  for (let pauseMs: number = pollInterval.minMs; ; ) {
     const [pendingReports, followed] = [
       summarizePendingReports(context),
       listFollowedAddresses(context),
     ];
     const { hasActivity, isBehind, problems } = await pollAllSources(context, reports, pollState);
-    if (isBehind) catchUpUntilMs = performance.now() + catchUp.forMs;
+    if (isBehind) catchUpUntilMs = performance.now() + catchUp.durationMs;
     problemCounts = new Map(
       problems.map((reason) => [reason, (problemCounts.get(reason) ?? 0) + 1]),
     );
     for (const [reason, polls] of problemCounts) {
       if (polls === warnAfterPolls) {
-        context.warn({ reason }, "this member cannot follow the chain as others do");
+        context.warn({ reason }, "this member cannot follow the chain's events");
       }
     }
     const followsOnlyMembership = context.read((state) => state.sources.size) <= 1;
-    const pauseMsMax = followsOnlyMembership ? membershipOnlyPauseMsMax : pollInterval.mostMs;
+    const pauseMsMax = followsOnlyMembership ? membershipOnlyPauseMsMax : pollInterval.maxMs;
     pauseMs = hasActivity
-      ? pollInterval.leastMs
+      ? pollInterval.minMs
       : Math.min(pauseMs * pollInterval.growth, pauseMsMax);
     if (performance.now() < catchUpUntilMs) {
       await pause(catchUp.pauseMs, undefined, { signal: context.signal });
@@ -70,8 +70,8 @@ export async function followChain(context: MemberContext, reports: Reports): Pro
     }
     let remainingMs = pauseMs;
     do {
-      await pause(pollInterval.leastMs, undefined, { signal: context.signal });
-      remainingMs -= pollInterval.leastMs;
+      await pause(pollInterval.minMs, undefined, { signal: context.signal });
+      remainingMs -= pollInterval.minMs;
     } while (
       remainingMs > 0 &&
       ["", pendingReports].includes(summarizePendingReports(context)) &&
@@ -92,11 +92,11 @@ type PollState = {
   readonly polls: Map<string, { readonly key: string; readonly atMs: number }>;
   /** The chain heads that earlier polls saw, oldest first. */
   readonly heads: { readonly head: Block; readonly atMs: number }[];
-  readonly logs: LogCache;
+  readonly logCache: LogCache;
 };
 
 export function createPollState(): PollState {
-  return { polls: new Map(), heads: [], logs: createLogCache() };
+  return { polls: new Map(), heads: [], logCache: createLogCache() };
 }
 
 /**
@@ -118,8 +118,8 @@ function findSettledBlock({ heads }: PollState, head: Block, nowMs: number): Blo
  * read.
  */
 function summarizePendingReports({ read, member }: MemberContext): string {
-  const pendingReports = read(({ told, chainCursors }) =>
-    [...told.entries()].filter(([id, { version }]) => {
+  const pendingReports = read(({ told: lastReports, chainCursors }) =>
+    [...lastReports.entries()].filter(([id, { version }]) => {
       const [source = "", reporter] = id.split("/");
       return reporter !== member && chainCursors.get(source)?.version === version;
     }),
@@ -147,8 +147,9 @@ export async function pollAllSources(
       (state) => state.chainWanted.get() === true || state.sources.size > 0,
     );
     if (!isChainNeeded) return { hasActivity, isBehind, problems };
-    const membershipAddress = context.read((state) => state.sources.get(membership)?.address);
-    if (membershipAddress !== context.chain.contract) await context.report(reports.begun, null);
+    const membershipAddress = context.read((state) => state.sources.get(membershipSource)?.address);
+    if (membershipAddress !== context.chain.contract)
+      await context.report(reports.startFollowing, null);
     const pendingReports = summarizePendingReports(context);
     const head = await fetchHeader(context.rpc, "latest");
     if (head === null) return { hasActivity, isBehind, problems };
@@ -163,13 +164,19 @@ export async function pollAllSources(
       const lastPoll = polls.get(source);
       if (lastPoll?.key === poll.key && poll.atMs - lastPoll.atMs < repeatAfterMs) continue;
       try {
-        const observation = await pollSource(context, source, { head, settled }, pollState.logs);
-        if (observation !== null && "seen" in observation)
-          await context.report(reports.seen, observation.seen);
-        if (observation !== null && "gone" in observation)
-          await context.report(reports.gone, observation.gone);
+        const observation = await pollSource(
+          context,
+          source,
+          { head, settled },
+          pollState.logCache,
+        );
+        if (observation !== null && "logReport" in observation)
+          await context.report(reports.logsObserved, observation.logReport);
+        if (observation !== null && "reorgReport" in observation)
+          await context.report(reports.reorgObserved, observation.reorgReport);
         hasActivity ||=
-          observation !== null && !("seen" in observation && observation.seen.logs.length === 0);
+          observation !== null &&
+          !("logReport" in observation && observation.logReport.logs.length === 0);
         isBehind ||= hasMoreEvents(observation, head.block - context.chain.confirmations + 1);
         polls.set(source, poll);
       } catch (error) {
@@ -188,8 +195,8 @@ function hasMoreEvents(
   observation: Awaited<ReturnType<typeof readSource>>,
   lastConfirmedBlock: number,
 ): boolean {
-  if (observation === null || !("seen" in observation)) return false;
-  const { blocks, logs } = observation.seen;
+  if (observation === null || !("logReport" in observation)) return false;
+  const { blocks, logs } = observation.logReport;
   const newest = blocks.at(-1);
   return (
     newest?.upTo !== undefined ||
@@ -212,14 +219,14 @@ async function pollSource(
 
 /** @returns null if the source is no longer followed */
 export function readFollowedSource(
-  { sources, chainCursors, marks, alarms, told }: Tables,
+  { sources, chainCursors, marks: confirmedBlocks, alarms, told: lastReports }: Tables,
   source: string,
   member: string,
 ): FollowedSource | null {
   const [followed, cursor] = [sources.get(source), chainCursors.get(source)];
   if (followed === undefined || cursor === undefined) return null;
-  const { least, most } = idleSeconds;
-  const memberReports = [...told.entries(`${source}/`)].map(([, report]) => report);
+  const { min, max } = idleSeconds;
+  const memberReports = [...lastReports.entries(`${source}/`)].map(([, report]) => report);
   const current = memberReports.filter((report) => report.version === cursor.version);
   return {
     source,
@@ -228,10 +235,14 @@ export function readFollowedSource(
     address: followed.address,
     events: followed.events,
     startBlock: followed.startBlock,
-    marks: [...marks.entries(`${source}/`)].map(([, mark]) => mark),
-    told: current.flatMap(({ seals }) => Object.keys(seals).map(Number)).sort((a, b) => a - b),
+    confirmedBlocks: [...confirmedBlocks.entries(`${source}/`)].map(
+      ([, confirmedBlock]) => confirmedBlock,
+    ),
+    reportedBlocks: current
+      .flatMap(({ seals: digestsByBlock }) => Object.keys(digestsByBlock).map(Number))
+      .sort((a, b) => a - b),
     // A member with an alarm uses the short interval, because its endpoint may agree with the quorum by now.
-    idleSeconds: source === membership || alarms.has(`${source}/${member}`) ? least : most,
+    idleSeconds: source === membershipSource || alarms.has(`${source}/${member}`) ? min : max,
   };
 }
 
@@ -242,7 +253,7 @@ function listAlarms({ read, member }: MemberContext): readonly string[] {
       .filter(([id]) => id.endsWith(`/${member}`))
       .map(([id, { block }]) => {
         const source = id.slice(0, id.indexOf("/"));
-        return `${source}: a quorum of members saw another block ${block} than this node's endpoint shows`;
+        return `${source}: block ${block} at this node's RPC endpoint differs from the block that a quorum of members saw`;
       }),
   );
 }

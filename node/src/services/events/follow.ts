@@ -12,7 +12,7 @@ import {
   readLogs,
   rememberEmpty,
 } from "./logs.ts";
-import type { Gone } from "./quorum.ts";
+import type { ReorgReport } from "./quorum.ts";
 import { type LogReport, recentBlocks } from "./seals.ts";
 import type { Block, ReadPosition } from "./tables.ts";
 
@@ -22,10 +22,10 @@ export type FollowedSource = LogFilter & {
    * Previously confirmed blocks, newest first, starting with the cursor's block. They are used to detect
    * reorganizations.
    */
-  readonly marks: Iterable<Block>;
+  readonly confirmedBlocks: Iterable<Block>;
   readonly startBlock: number;
   /** Blocks that other members have reported for this cursor, the oldest first. */
-  readonly told: readonly number[];
+  readonly reportedBlocks: readonly number[];
   /** If there are no events, the position is reported after this many seconds of chain time. */
   readonly idleSeconds: number;
 };
@@ -60,7 +60,7 @@ export async function readSource(
   { head, confirmations, settled }: Head,
   followed: FollowedSource,
   logCache: LogCache = createLogCache(),
-): Promise<{ readonly seen: LogReport } | { readonly gone: Gone } | null> {
+): Promise<{ readonly logReport: LogReport } | { readonly reorgReport: ReorgReport } | null> {
   const { source, version, cursor, startBlock } = followed;
   const lastConfirmedBlock = head.block - confirmations + 1;
   const nextStrideEnd = Math.min(
@@ -74,18 +74,25 @@ export async function readSource(
   const to = Math.max(lastBlockWithoutCode, nextStrideEnd);
   // This header is fetched now, and again at the end. If both hashes match, everything read in between belongs to the
   // same fork.
-  const last = to === head.block ? head : await fetchHeader(rpc, Math.max(0, to));
-  const back = await findForkPoint(rpc, lastConfirmedBlock, followed);
-  if (last === null) return null;
-  if (back !== null) return { gone: { source, version, back: Math.max(back, startBlock - 1) } };
+  const lastHeader = to === head.block ? head : await fetchHeader(rpc, Math.max(0, to));
+  const forkPoint = await findForkPoint(rpc, lastConfirmedBlock, followed);
+  if (lastHeader === null) return null;
+  if (forkPoint !== null)
+    return { reorgReport: { source, version, back: Math.max(forkPoint, startBlock - 1) } };
   const firstBlock = cursor.upTo === undefined ? cursor.block + 1 : cursor.block;
   if (lastConfirmedBlock < firstBlock) return null;
 
   const isPositionReportDue = ({ timestamp }: Block) =>
     timestamp - cursor.timestamp > followed.idleSeconds;
-  const peerReportedBlocks = followed.told.filter((block) => block >= firstBlock && block <= to);
-  const isWanted = isPositionReportDue(last) || peerReportedBlocks.length > 0;
-  const readPlan = await planReading(rpc, { head, settled }, { last, isWanted, cursor });
+  const peerReportedBlocks = followed.reportedBlocks.filter(
+    (block) => block >= firstBlock && block <= to,
+  );
+  const isWanted = isPositionReportDue(lastHeader) || peerReportedBlocks.length > 0;
+  const readPlan = await planReading(
+    rpc,
+    { head, settled },
+    { last: lastHeader, isWanted, cursor },
+  );
   const { logs, end, upTo, hash } =
     lastBlockWithoutCode > nextStrideEnd
       ? { logs: [], end: to }
@@ -95,11 +102,11 @@ export async function readSource(
   const hasUpdates =
     logs.length > 0 || peerBlocks.length > 0 || (end === to && to < lastConfirmedBlock);
   const isCheapToReread = end - cursor.block <= cheapRangesMax * logCache.size.blocks();
-  if (!hasUpdates && !isPositionReportDue(last) && isCheapToReread) return null;
+  if (!hasUpdates && !isPositionReportDue(lastHeader) && isCheapToReread) return null;
   // Members see different heads. So each member reports the blocks with events, which all members have in common, and
   // the blocks that other members have already reported.
-  const events = logs.map(({ block }) => block).filter((block) => block > end - recentBlocks);
-  const numbers = new Set([...peerBlocks.slice(-peerBlocksMax), ...events, end]);
+  const eventBlocks = logs.map(({ block }) => block).filter((block) => block > end - recentBlocks);
+  const numbers = new Set([...peerBlocks.slice(-peerBlocksMax), ...eventBlocks, end]);
   const sortedNumbers = [...numbers].sort((a, b) => a - b);
   const headers = await Promise.all(sortedNumbers.map((number) => fetchHeader(rpc, number)));
   const blocks = headers.filter((item) => item !== null).map(toPosition);
@@ -111,15 +118,19 @@ export async function readSource(
     (item) => (hashes.get(item.block) ?? item.blockHash) === item.blockHash,
   );
   const recheckedHeader = await fetchHeader(rpc, to);
-  if (recheckedHeader?.hash !== last.hash || !isConsistent || newest.hash !== (hash ?? newest.hash))
+  if (
+    recheckedHeader?.hash !== lastHeader.hash ||
+    !isConsistent ||
+    newest.hash !== (hash ?? newest.hash)
+  )
     return null;
   if (logs.length === 0 && upTo === undefined) rememberEmpty(followed, newest, logCache);
   if (!hasUpdates && !isPositionReportDue(newest)) return null;
   if (upTo !== undefined) blocks.splice(-1, 1, { ...newest, upTo });
-  return { seen: { source, version, blocks, logs: [...logs] } };
+  return { logReport: { source, version, blocks, logs: [...logs] } };
 }
 
-/** @param isWanted whether to report `last` even without events */
+/** @param isWanted whether to report `lastHeader` even without events */
 async function planReading(
   rpc: Rpc,
   { head, settled }: Pick<Head, "head" | "settled">,
@@ -132,7 +143,7 @@ async function planReading(
   const settledNumber = Math.max(isStillOnChain ? settled.block : 0, head.block - settledBlocks);
   const isFresh = isStillOnChain && last.timestamp - settled.timestamp <= freshSeconds;
   const isFew = to - Math.max(settledNumber, cursor.block) <= individualReadsMax;
-  return { to, settled: settledNumber, wanted: isWanted && (isFew || !isFresh) ? to : 0 };
+  return { to, settled: settledNumber, requiredBlock: isWanted && (isFew || !isFresh) ? to : 0 };
 }
 
 function toPosition({ block, hash, timestamp }: Block): ReadPosition {
@@ -166,21 +177,21 @@ async function findLastBlockWithoutCode(
 }
 
 /**
- * @returns the newest previously confirmed block (mark) that is still on the chain, if a newer mark was replaced; null
- * if no mark was replaced. Marks beyond the endpoint's confirmed head are ignored, because the endpoint may just be
- * lagging
+ * @returns the newest previously confirmed block that is still on the chain, if a newer one was replaced; null if none
+ * was replaced. Blocks beyond the endpoint's confirmed head are ignored, because the endpoint may just be lagging
  * @throws Error if the endpoint lacks a block that is older than its head
  */
 async function findForkPoint(
   rpc: Rpc,
   lastConfirmedBlock: number,
-  { marks }: FollowedSource,
+  { confirmedBlocks }: FollowedSource,
 ): Promise<number | null> {
   let isForked = false;
-  for (const { block, hash } of marks) {
+  for (const { block, hash } of confirmedBlocks) {
     if (block > lastConfirmedBlock) continue;
     const header = await fetchHeader(rpc, block);
-    if (header === null) throw new Error(`the endpoint knows newer blocks, and not ${block}`);
+    if (header === null)
+      throw new Error(`the RPC endpoint has newer blocks, but not block ${block}`);
     if (header.hash === hash) return isForked ? block : null;
     isForked = true;
   }

@@ -1,6 +1,6 @@
 /**
  * Lets a service handle chain events. The service includes `...onChain` in its tables, and calls `onEvents(jobs,
- * "jobbook", (event, c) => …)` once. The handler gets each event of the source `jobbook` exactly once and in order,
+ * "jobbook", (event, context) => …)` once. The handler gets each event of the source `jobbook` exactly once and in order,
  * even across restarts and changes of leader. Its writes to the service's tables (`context`) are committed together with the
  * event.
  *
@@ -10,7 +10,7 @@
  * /api/v1/events/unprocessed`. If untrusted users can make a contract emit events, set `byAnyone` to skip failing
  * events instead, or at least set `forgets`.
  *
- * Measure deadlines against `c.chainTime.get()?.timestamp`.
+ * Measure deadlines against `context.chainTime.get()?.timestamp`.
  */
 import { isDeepStrictEqual } from "node:util";
 import { getErrorMessage } from "../../errors.ts";
@@ -23,7 +23,13 @@ import {
   z,
 } from "../../framework/service.ts";
 import { truncateValue } from "./abi.ts";
-import { type ChainEvent, type HandlerState, idle, newestFirst, onChain } from "./tables.ts";
+import {
+  type ChainEvent,
+  type HandlerState,
+  initialHandlerState,
+  newestFirst,
+  onChain,
+} from "./tables.ts";
 
 export { type ChainEvent, onChain };
 
@@ -64,7 +70,7 @@ const batchMsMax = 100;
 const lastBatchByHandler = new Map<string, BatchAttempt>();
 /** How many times the handling of one event may time out. */
 const timeoutsMax = 3;
-const retry = { firstMs: 1_000, mostMs: 600_000 } as const;
+const retry = { firstMs: 1_000, maxMs: 600_000 } as const;
 /** Enough to show why it failed. */
 const errorLengthMax = 500;
 const skippedMax = 100;
@@ -76,23 +82,23 @@ const retention = { events: 10_000, textBytes: 40, items: 10 } as const;
  */
 const deletedPerEntryMax = 100;
 
-export function onEvents<Of extends Fields & OnChain>(
-  definition: Service<Of>,
+export function onEvents<Tables extends Fields & OnChain>(
+  definition: Service<Tables>,
   source: string,
-  handle: (event: ChainEvent, context: TimerContext<Of, null>) => void,
+  handle: (event: ChainEvent, context: TimerContext<Tables, null>) => void,
   { byAnyone = false, forgets = byAnyone }: HandlerOptions = {},
 ): void {
   const id = `${definition.name}/${source}`;
   const timer = definition.timer(`events of ${source}`, z.null(), (context) => {
     const tables = context as unknown as WriteContext;
-    const batch = startBatch(id, tables.chainHandlers.get(id) ?? idle);
+    const batch = startBatch(id, tables.chainHandlers.get(id) ?? initialHandlerState);
     const isDone = handleBatch(tables, { id, source, timer, byAnyone, forgets }, batch, (event) => {
       const result: unknown = handle(event, context);
       if (!(result instanceof Promise)) return;
       result.catch(() => undefined);
       throw new Error("it returned a promise: asynchronous work belongs in an effect");
     });
-    batch.isOver = true;
+    batch.isFinished = true;
     if (!isDone) context.at(context.now, timer, null);
   });
   handlers.push({ id, source, timer, byAnyone, forgets });
@@ -128,11 +134,11 @@ export function isProcessed(
   source: string,
 ): (event: ChainEvent) => boolean {
   const handlerStates = listHandlerIds({ chainHandlers }, source).map(
-    (id) => chainHandlers.get(id) ?? idle,
+    (id) => chainHandlers.get(id) ?? initialHandlerState,
   );
   return ({ nth, state }) =>
-    handlerStates.every(({ taken, undo }) =>
-      state === "reverted" ? !undo.includes(nth) : nth <= taken,
+    handlerStates.every(({ taken: lastHandledNth, undo }) =>
+      state === "reverted" ? !undo.includes(nth) : nth <= lastHandledNth,
     );
 }
 
@@ -141,7 +147,7 @@ export function wakeHandlers(
   context: Pick<WriteContext, "chainCursors" | "chainHandlers" | "at" | "now">,
 ): void {
   for (const { id, source, timer } of handlers) {
-    const handlerState = context.chainHandlers.get(id) ?? idle;
+    const handlerState = context.chainHandlers.get(id) ?? initialHandlerState;
     const total = context.chainCursors.get(source)?.total ?? 0;
     if (handlerState.isBusy || (handlerState.taken >= total && handlerState.undo.length === 0))
       continue;
@@ -157,7 +163,7 @@ export function undoEvents(
   reverted: readonly number[],
 ): void {
   for (const id of new Set(listHandlerIds(context, sourceName))) {
-    const handlerState = context.chainHandlers.get(id) ?? idle;
+    const handlerState = context.chainHandlers.get(id) ?? initialHandlerState;
     const handledEvents = reverted.filter((nth) => nth <= handlerState.taken);
     if (handledEvents.length > 0) {
       context.chainHandlers.set(id, {
@@ -178,8 +184,8 @@ export function listUnprocessed(
   >,
 ) {
   return handlers.flatMap(({ id, source }) => {
-    const handlerState = context.chainHandlers.get(id) ?? idle;
-    const { taken, undo, attempts, error, retryMs, passed } = handlerState;
+    const handlerState = context.chainHandlers.get(id) ?? initialHandlerState;
+    const { taken: lastHandledNth, undo, attempts, error, retryMs, passed } = handlerState;
     const skipped = passed.flatMap(({ nth, error }) => {
       const event = context.chainEvents.get(newestFirst(source, nth));
       const progress = { waiting: 0, attempts: 1, error, retryMs: null, isPassedOver: true };
@@ -187,7 +193,7 @@ export function listUnprocessed(
     });
     const { event } = findNextEvent(context, source, handlerState);
     if (event === null) return skipped;
-    const waiting = (context.chainCursors.get(source)?.total ?? 0) - taken + undo.length;
+    const waiting = (context.chainCursors.get(source)?.total ?? 0) - lastHandledNth + undo.length;
     return [
       ...skipped,
       { handler: id, event, waiting, attempts, error, retryMs, isPassedOver: false },
@@ -199,23 +205,23 @@ export function listUnprocessed(
 function handleBatch(
   context: WriteContext,
   { id, source, timer, byAnyone }: Handler,
-  { alone, ended }: BatchAttempt,
+  { singleEventBatchesLeft, timeoutCount }: BatchAttempt,
   handle: (event: ChainEvent) => void,
 ): boolean {
   const startMs = performance.now();
-  for (let count = 0; count < (alone > 0 ? 1 : eventsMax); count += 1) {
+  for (let count = 0; count < (singleEventBatchesLeft > 0 ? 1 : eventsMax); count += 1) {
     if (count > 0 && performance.now() - startMs > batchMsMax) break;
-    const handlerState = context.chainHandlers.get(id) ?? idle;
-    const { event, after } = findNextEvent(context, source, handlerState);
+    const handlerState = context.chainHandlers.get(id) ?? initialHandlerState;
+    const { event, nextState } = findNextEvent(context, source, handlerState);
     if (event === null) {
       // Forget this batch, because the next batch may start at the same position and must not be mistaken for a retry.
       if (count === 0) lastBatchByHandler.delete(id);
-      context.chainHandlers.set(id, { ...after, isBusy: false });
+      context.chainHandlers.set(id, { ...nextState, isBusy: false });
       return true;
     }
-    const successState = { ...after, attempts: 0, error: null, retryMs: null };
+    const successState = { ...nextState, attempts: 0, error: null, retryMs: null };
     try {
-      if (ended >= timeoutsMax) throw new Error(`it took too long, ${ended} times`);
+      if (timeoutCount >= timeoutsMax) throw new Error(`it took too long, ${timeoutCount} times`);
       // A skipped event had no effect, so there is nothing to revert.
       const isReverted = event.state === "reverted";
       const wasSkipped = isReverted && handlerState.passed.some(({ nth }) => nth === event.nth);
@@ -225,7 +231,7 @@ function handleBatch(
       const reason = getErrorMessage(error).slice(0, errorLengthMax).toWellFormed();
       if (!byAnyone) {
         const attempts = handlerState.attempts + 1;
-        const retryMs = context.now + Math.min(retry.firstMs * 2 ** (attempts - 1), retry.mostMs);
+        const retryMs = context.now + Math.min(retry.firstMs * 2 ** (attempts - 1), retry.maxMs);
         context.chainHandlers.set(id, { ...handlerState, attempts, error: reason, retryMs });
         context.at(retryMs, timer, null);
         return true;
@@ -264,10 +270,10 @@ function deleteOldEvents(
   const sourceHandlers = handlers.filter(({ source }) => source === sourceName);
   if (!sourceHandlers.every(({ forgets }) => forgets)) return;
   const handled = listHandlerIds({ chainHandlers }, sourceName).map((id) => {
-    const { taken, undo } = chainHandlers.get(id) ?? idle;
-    return Math.min(taken, ...undo);
+    const { taken: lastHandledNth, undo } = chainHandlers.get(id) ?? initialHandlerState;
+    return Math.min(lastHandledNth, ...undo);
   });
-  const handlerState = chainHandlers.get(handlerId) ?? idle;
+  const handlerState = chainHandlers.get(handlerId) ?? initialHandlerState;
   const { forgotten } = handlerState;
   const lastToDelete = Math.min(
     Math.min(...handled) - retention.events,
@@ -286,34 +292,44 @@ export function countDeletedEvents(
 ): number {
   const sourceHandlers = handlers.filter(({ source }) => source === sourceName);
   const counts = sourceHandlers.map(({ id, byAnyone }) => {
-    const { taken, forgotten } = chainHandlers.get(id) ?? idle;
+    const { taken: lastHandledNth, forgotten } = chainHandlers.get(id) ?? initialHandlerState;
     // Earlier versions did not count the events that they deleted.
-    return byAnyone ? Math.max(forgotten, taken - retention.events) : forgotten;
+    return byAnyone ? Math.max(forgotten, lastHandledNth - retention.events) : forgotten;
   });
   return Math.max(0, ...counts);
 }
 
 type BatchAttempt = {
-  readonly place: string;
+  readonly position: string;
   /** How many more events to handle one per batch, because a batch at this position has failed. */
-  readonly alone: number;
-  /** How many times the event at this position has timed out. A timeout is detected by `isOver` still being false. */
-  readonly ended: number;
-  isOver: boolean;
+  readonly singleEventBatchesLeft: number;
+  /** How many times the event at this position has timed out. A timeout is detected by `isFinished` still being false. */
+  readonly timeoutCount: number;
+  isFinished: boolean;
 };
 
-function startBatch(id: string, { taken, undo, attempts }: HandlerState): BatchAttempt {
-  const position = `${taken} ${undo.length} ${attempts}`;
+function startBatch(
+  id: string,
+  { taken: lastHandledNth, undo, attempts }: HandlerState,
+): BatchAttempt {
+  const position = `${lastHandledNth} ${undo.length} ${attempts}`;
   const lastBatch = lastBatchByHandler.get(id);
-  const isRetry = lastBatch?.place === position;
-  const alone = isRetry ? eventsMax : Math.max(0, (lastBatch?.alone ?? 0) - 1);
-  const ended = isRetry ? lastBatch.ended + (lastBatch.isOver ? 0 : 1) : 0;
-  const batch = { place: position, alone, ended, isOver: false };
+  const isRetry = lastBatch?.position === position;
+  const singleEventBatchesLeft = isRetry
+    ? eventsMax
+    : Math.max(0, (lastBatch?.singleEventBatchesLeft ?? 0) - 1);
+  const timeoutCount = isRetry ? lastBatch.timeoutCount + (lastBatch.isFinished ? 0 : 1) : 0;
+  const batch = {
+    place: position,
+    alone: singleEventBatchesLeft,
+    ended: timeoutCount,
+    isOver: false,
+  };
   lastBatchByHandler.set(id, batch);
   return batch;
 }
 
-type NextEvent = { readonly event: ChainEvent | null; readonly after: HandlerState };
+type NextEvent = { readonly event: ChainEvent | null; readonly nextState: HandlerState };
 
 /**
  * Returns the handler's next event. Reverted events come first, because new events belong to a fork that does not
@@ -331,14 +347,15 @@ export function findNextEvent(
   if (revertedNth !== undefined) {
     const event = chainEvents.get(newestFirst(source, revertedNth));
     if (event === undefined) throw new Error(`${source} has lost its event ${revertedNth}`);
-    return { event, after: { ...handlerState, undo } };
+    return { event, nextState: { ...handlerState, undo } };
   }
   const total = chainCursors.get(source)?.total ?? 0;
-  let { taken } = handlerState;
-  while (taken < total) {
-    taken += 1;
-    const event = chainEvents.get(newestFirst(source, taken));
-    if (event?.state === "confirmed") return { event, after: { ...handlerState, taken } };
+  let { taken: lastHandledNth } = handlerState;
+  while (lastHandledNth < total) {
+    lastHandledNth += 1;
+    const event = chainEvents.get(newestFirst(source, lastHandledNth));
+    if (event?.state === "confirmed")
+      return { event, nextState: { ...handlerState, taken: lastHandledNth } };
   }
-  return { event: null, after: { ...handlerState, taken } };
+  return { event: null, nextState: { ...handlerState, taken: lastHandledNth } };
 }

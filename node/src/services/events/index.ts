@@ -6,11 +6,11 @@ import { getErrorMessage } from "../../errors.ts";
 import { alsoNamed } from "../../framework/alias.ts";
 import { z } from "../../framework/service.ts";
 import { eventsByTopic, listDeclarations } from "./abi.ts";
-import { followChain, membership } from "./daemon.ts";
+import { followChain, membershipSource } from "./daemon.ts";
 import { listUnprocessed } from "./handlers.ts";
 import { membershipEvents } from "./membership.ts";
-import { applyGoneReport, applySeenReport, gone, type Source } from "./quorum.ts";
-import { seen } from "./seals.ts";
+import { applyLogReport, applyReorgReport, reorgReportSchema, type Source } from "./quorum.ts";
+import { logReportSchema } from "./seals.ts";
 import { selectEvents } from "./select.ts";
 import { base, scheduleDeletion, startFollowing, stopFollowing } from "./sources.ts";
 
@@ -32,7 +32,7 @@ const querySchema = z.object({
   contract: alsoNamed("contract_address", hexString(40).optional()),
   block: wholeNumber.optional(),
   fromBlock: wholeNumber.optional(),
-  toBlock: wholeNumber.optional().describe("the last block that counts"),
+  toBlock: wholeNumber.optional().describe("the last block to include"),
   transaction: hexString(64).optional(),
   state: z.enum(["confirmed", "reverted"]).optional(),
   processed: z.stringbool().optional().describe("whether all services have handled it"),
@@ -53,22 +53,22 @@ const sourceDeclaration = z.strictObject({
   startBlock: z.int().min(0).optional(),
 });
 
-const begun = base.report("begun", z.null(), (context) => {
+const startFollowingReport = base.report("begun", z.null(), (context) => {
   const { contract, members } = context.cluster;
-  const existing = context.sources.get(membership);
+  const existing = context.sources.get(membershipSource);
   if (!members.includes(context.member) || existing?.address === contract) return;
   if (existing === undefined) {
     const followed = { address: contract, events: eventsByTopic(membershipEvents), startBlock: 0 };
-    startFollowing(context, membership, followed);
-  } else if (context.chainCursors.has(membership)) stopFollowing(context, membership);
+    startFollowing(context, membershipSource, followed);
+  } else if (context.chainCursors.has(membershipSource)) stopFollowing(context, membershipSource);
 });
 /** The reports of members' daemons. */
 export const reports = {
-  begun,
-  seen: base.report("seen", seen, applySeenReport),
-  gone: base.report("gone", gone, (context) => {
+  startFollowing: startFollowingReport,
+  logsObserved: base.report("seen", logReportSchema, applyLogReport),
+  reorgObserved: base.report("gone", reorgReportSchema, (context) => {
     const { source } = context.input;
-    const reverted = applyGoneReport(context);
+    const reverted = applyReorgReport(context);
     if (reverted === null) stopFollowing(context, source, { again: true });
     else scheduleDeletion(context, source, reverted);
   }),
@@ -82,7 +82,7 @@ export const events = base
   .query(
     "GET /api/v1/events",
     {
-      about: "events of contracts, newest first; `reverted`: the chain took it back",
+      about: "events of contracts, newest first; `reverted`: removed by a chain reorganization",
       query: querySchema,
     },
     (context) => selectEvents(context, context.query),
@@ -160,7 +160,7 @@ export const events = base
       const conflict = findConflict(existing, followed);
       if (conflict !== null) refuse(`${conflict}: expected it to be deleted first`);
       if (listDeclarations(followed.events).length > listDeclarations(existing.events).length) {
-        if (name === membership) refuse("the events of the cluster's own contract are fixed");
+        if (name === membershipSource) refuse("the events of the cluster's own contract are fixed");
         context.sources.set(name, followed);
         // Invalidate the reports that members made without the new events.
         context.chainCursors.set(name, { ...cursor, version: context.index });
@@ -170,10 +170,10 @@ export const events = base
   )
   .command(
     "DELETE /api/v1/events/sources/:name",
-    { about: "stops following a contract, and forgets its events" },
+    { about: "stops following a contract, and deletes its events" },
     (context) => {
       const { name } = context.params;
-      if (name === membership) {
+      if (name === membershipSource) {
         context.refuse(409, "source.builtIn", {
           detail: "the cluster's own contract is always followed",
         });

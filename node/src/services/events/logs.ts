@@ -3,14 +3,14 @@ import { ClusterError } from "../../errors.ts";
 import { z } from "../../framework/service.ts";
 import { truncateEventData } from "./abi.ts";
 import { createRangeSize, type RangeSize } from "./rangeSize.ts";
-import { type Log, log } from "./seals.ts";
+import { type Log, logSchema } from "./seals.ts";
 import type { Block, ReadPosition } from "./tables.ts";
 
 /** @see At.rpc */
 export type Rpc = (
   method: string,
   params: readonly unknown[],
-  takeItem?: (item: unknown) => boolean,
+  onItem?: (item: unknown) => boolean,
 ) => Promise<unknown>;
 
 export type LogFilter = {
@@ -45,15 +45,15 @@ type BlockPart = {
 
 /** State that a member keeps between polls. Its only purpose is to reduce the number of RPC calls. */
 export type LogCache = {
-  readonly ahead: ReadAheadCache;
+  readonly readAhead: ReadAheadCache;
   readonly size: RangeSize;
   /** Keyed by source: blocks without events that are not reported yet. */
-  readonly empty: Map<string, EmptyRange>;
+  readonly emptyRanges: Map<string, EmptyRange>;
 };
 type EmptyRange = { readonly filter: string; readonly from: number; readonly to: Block };
 
 export function createLogCache(): LogCache {
-  return { ahead: new Map(), size: createRangeSize(rangeBlocksMax), empty: new Map() };
+  return { readAhead: new Map(), size: createRangeSize(rangeBlocksMax), emptyRanges: new Map() };
 }
 
 const rangeBlocksMax = 100_000;
@@ -71,7 +71,7 @@ export type ReadPlan = {
    */
   readonly settled: number;
   /** The last block that has to be read even if it seems to have no events; 0 if there is none. */
-  readonly wanted: number;
+  readonly requiredBlock: number;
 };
 
 /**
@@ -86,7 +86,7 @@ export type ReadPlan = {
 export async function readLogs(
   rpc: Rpc,
   filter: LogFilter,
-  { to, settled, wanted }: ReadPlan,
+  { to, settled, requiredBlock }: ReadPlan,
   cache: LogCache,
 ): Promise<ReportContents> {
   const { cursor } = filter;
@@ -95,20 +95,23 @@ export async function readLogs(
   const report = createReportBuilder(previousBlock);
   try {
     if (cursor.upTo !== undefined) {
-      const { ahead } = cache;
+      const { readAhead } = cache;
       await readBlock(rpc, filter, {
         hash: cursor.hash,
         after: cursor.upTo,
-        ahead,
-        take: report.take,
+        readAhead,
+        add: report.add,
       });
-      report.reach(cursor.block);
+      report.markReadUpTo(cursor.block);
     }
     const settledEnd = Math.min(to, settled);
     await readRanges(rpc, filter, { from: report.end() + 1, to: settledEnd }, cache, report);
     const from = report.end() + 1;
     if (from > settledEnd && !report.isFull()) {
-      const newest = Math.max(wanted, await findNewestEventBlock(rpc, filter, { from, to }, cache));
+      const newest = Math.max(
+        requiredBlock,
+        await findNewestEventBlock(rpc, filter, { from, to }, cache),
+      );
       await readOneByOne(rpc, filter, { from, to: Math.min(to, newest) }, cache, report);
     }
   } catch (error) {
@@ -118,22 +121,22 @@ export async function readLogs(
 }
 
 type BlockSpan = { readonly from: number; readonly to: number };
-type Report = ReturnType<typeof createReportBuilder>;
+type ReportBuilder = ReturnType<typeof createReportBuilder>;
 
 async function readRanges(
   rpc: Rpc,
   filter: LogFilter,
   span: BlockSpan,
   cache: LogCache,
-  report: Report,
+  report: ReportBuilder,
 ): Promise<void> {
   let ranges = 0;
   if (report.isFull()) return;
   for await (const { until, logs } of fetchRanges(rpc, filter, span, cache.size)) {
     if (logs === null)
       await readWholeBlock(rpc, filter, await requireHeader(rpc, until), cache, report);
-    else logs.every(report.take);
-    report.reach(until);
+    else logs.every(report.add);
+    report.markReadUpTo(until);
     ranges += 1;
     if (report.isFull() || ranges === rangesMax) return;
   }
@@ -144,7 +147,7 @@ async function readOneByOne(
   filter: LogFilter,
   { from, to }: BlockSpan,
   cache: LogCache,
-  report: Report,
+  report: ReportBuilder,
 ): Promise<void> {
   let parent: Header | null = null;
   for (let number = from; number <= to && !report.isFull(); number += 1) {
@@ -152,7 +155,7 @@ async function readOneByOne(
     // The chain has just been reorganized. The next poll finds the fork point.
     if (parent !== null && (block.parentHash ?? parent.hash) !== parent.hash) return;
     await readWholeBlock(rpc, filter, block, cache, report);
-    report.reach(number, block.hash);
+    report.markReadUpTo(number, block.hash);
     parent = block;
   }
 }
@@ -196,11 +199,11 @@ async function* fetchRanges(
     let logs: Range["logs"] = null;
     try {
       logs = parseLogs(await rpc("eth_getLogs", [{ address, topics, ...range }]), filter);
-      size.worked(blocks);
+      size.recordAccepted(blocks);
     } catch (error) {
       if (!isTooLarge(error)) throw error;
       if (blocks > 1) {
-        size.refused(blocks);
+        size.recordRefused(blocks);
         continue;
       }
     }
@@ -217,10 +220,10 @@ function isTooLarge(error: unknown): boolean {
 async function skipKnownEmptyBlocks(
   rpc: Rpc,
   filter: LogFilter,
-  { empty }: LogCache,
+  { emptyRanges }: LogCache,
 ): Promise<number> {
   const { block } = filter.cursor;
-  const cached = empty.get(filter.source);
+  const cached = emptyRanges.get(filter.source);
   if (cached === undefined || cached.filter !== filterKey(filter)) return block;
   if (block < cached.from || block >= cached.to.block) return block;
   const currentHeader = await fetchHeader(rpc, cached.to.block);
@@ -228,8 +231,8 @@ async function skipKnownEmptyBlocks(
 }
 
 /** Call this when all blocks from the cursor to this one had no events. */
-export function rememberEmpty(filter: LogFilter, to: Block, { empty }: LogCache): void {
-  empty.set(filter.source, { filter: filterKey(filter), from: filter.cursor.block, to });
+export function rememberEmpty(filter: LogFilter, to: Block, { emptyRanges }: LogCache): void {
+  emptyRanges.set(filter.source, { filter: filterKey(filter), from: filter.cursor.block, to });
 }
 
 const filterKey = ({ address, events }: LogFilter) =>
@@ -239,24 +242,24 @@ function readWholeBlock(
   rpc: Rpc,
   filter: LogFilter,
   { hash }: Block,
-  { ahead }: LogCache,
-  { take }: Report,
+  { readAhead }: LogCache,
+  { add }: ReportBuilder,
 ): Promise<void> {
-  return readBlock(rpc, filter, { hash, after: -1, ahead, take });
+  return readBlock(rpc, filter, { hash, after: -1, readAhead, add });
 }
 
 type BlockReading = {
   readonly hash: string;
   readonly after: number;
-  readonly ahead: ReadAheadCache;
-  readonly take: (entry: Log) => boolean;
+  readonly readAhead: ReadAheadCache;
+  readonly add: (entry: Log) => boolean;
 };
 
 /** Reads one block, however many events it has. */
 async function readBlock(
   rpc: Rpc,
   logFilter: LogFilter,
-  { hash, ahead, take, ...from }: BlockReading,
+  { hash, readAhead, add, ...from }: BlockReading,
 ) {
   const filter = {
     address: logFilter.address,
@@ -264,17 +267,17 @@ async function readBlock(
     blockHash: hash,
   };
   for (let { after } = from; ; ) {
-    const cached = ahead.get(logFilter.source);
+    const cached = readAhead.get(logFilter.source);
     const lastCachedIndex = cached?.isEnd
       ? Number.POSITIVE_INFINITY
       : (cached?.logs.at(-1)?.logIndex ?? -1);
     const isCached =
       cached?.filter === JSON.stringify(filter) && cached.after <= after && lastCachedIndex > after;
     const part = isCached ? cached : await readPart(rpc, logFilter, filter, after);
-    ahead.set(logFilter.source, part);
-    if (!part.logs.filter(({ logIndex }) => logIndex > after).every(take)) return;
+    readAhead.set(logFilter.source, part);
+    if (!part.logs.filter(({ logIndex }) => logIndex > after).every(add)) return;
     if (part.isEnd) {
-      ahead.delete(logFilter.source);
+      readAhead.delete(logFilter.source);
       return;
     }
     after = part.logs.at(-1)?.logIndex ?? after;
@@ -323,7 +326,7 @@ function createReportBuilder(previousBlock: number) {
   let weight = 0;
   let fullReport: ReportContents | null = null;
   let reached: Pick<ReportContents, "end" | "hash"> = { end: previousBlock };
-  function take(entry: Log): boolean {
+  function add(entry: Log): boolean {
     const last = logs.at(-1);
     if (last !== undefined && weight > weightMax) {
       const upTo = entry.block === last.block ? last.logIndex : undefined;
@@ -339,9 +342,9 @@ function createReportBuilder(previousBlock: number) {
     return fullReport ?? { logs: logs.filter(({ block }) => block <= reached.end), ...reached };
   }
   return {
-    take,
+    add,
     isFull: () => fullReport !== null,
-    reach(end: number, hash?: string) {
+    markReadUpTo(end: number, hash?: string) {
       reached = { end, hash };
     },
     end: () => reached.end,
@@ -368,7 +371,7 @@ function parseLogs(response: unknown, { address, events }: LogFilter): readonly 
     entry.address.toLowerCase() === address && Object.hasOwn(events, firstTopic(entry));
   const matchingLogs = rpcLogs.parse(response).filter(matchesFilter);
   const logs = matchingLogs.map((entry) =>
-    log.parse({
+    logSchema.parse({
       block: Number(entry.blockNumber),
       logIndex: Number(entry.logIndex),
       blockHash: entry.blockHash.toLowerCase(),
@@ -392,7 +395,7 @@ function readLogData(entry: RpcLog, events: LogFilter["events"]): string {
   );
 }
 
-const header = z
+const headerSchema = z
   .object({
     number: z.string(),
     hash: z.string(),
@@ -404,13 +407,13 @@ type Header = Block & { readonly parentHash?: string | undefined };
 
 const hex = (value: number) => `0x${value.toString(16)}`;
 
-/** null if there is no such block. */
+/** Returns null if there is no such block. */
 export async function fetchHeader(
   rpc: Rpc,
   blockNumber: number | "latest",
 ): Promise<Header | null> {
   const tag = blockNumber === "latest" ? blockNumber : hex(blockNumber);
-  const fetchedHeader = header.parse(await rpc("eth_getBlockByNumber", [tag, false]));
+  const fetchedHeader = headerSchema.parse(await rpc("eth_getBlockByNumber", [tag, false]));
   if (fetchedHeader === null) return null;
   const { number, hash, parentHash, timestamp } = fetchedHeader;
   return {
@@ -423,6 +426,7 @@ export async function fetchHeader(
 
 async function requireHeader(rpc: Rpc, number: number): Promise<Header> {
   const fetchedHeader = await fetchHeader(rpc, number);
-  if (fetchedHeader === null) throw new Error(`the endpoint knows newer blocks, and not ${number}`);
+  if (fetchedHeader === null)
+    throw new Error(`the RPC endpoint has newer blocks, but not block ${number}`);
   return fetchedHeader;
 }

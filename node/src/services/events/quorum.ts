@@ -45,7 +45,7 @@ export const tables = {
 type WriteContext<Input> = ReportContext<typeof tables, Input>;
 
 /** A member's report of a chain reorganization. */
-export const gone = z.object({
+export const reorgReportSchema = z.object({
   source: z.string(),
   version: z.int(),
   /**
@@ -54,13 +54,13 @@ export const gone = z.object({
    */
   back: z.int(),
 });
-export type Gone = z.infer<typeof gone>;
-const goneSeal = "gone";
+export type ReorgReport = z.infer<typeof reorgReportSchema>;
+const reorgSeal = "gone";
 /** How many of the last agreed blocks are stored, for members that report later. */
 const agreedBlocksMax = 8;
 
 /** Records one member's report, and advances the cursor if a quorum now agrees. */
-export function applySeenReport(context: WriteContext<LogReport>): void {
+export function applyLogReport(context: WriteContext<LogReport>): void {
   const { source: name, version, blocks, logs } = context.input;
   const seals = computeSeals(context.input);
   const cursor = context.chainCursors.get(name);
@@ -100,14 +100,15 @@ export function applySeenReport(context: WriteContext<LogReport>): void {
  *
  * @returns the reverted events, by `nth`; null if some of them are already deleted, in which case nothing is rewound
  */
-export function applyGoneReport(context: WriteContext<Gone>): readonly number[] | null {
-  const { source: name, version, back } = context.input;
+export function applyReorgReport(context: WriteContext<ReorgReport>): readonly number[] | null {
+  const { source: name, version, back: forkPoint } = context.input;
   const cursor = context.chainCursors.get(name);
   if (cursor?.version !== version || !context.cluster.members.includes(context.member)) return [];
-  if (recordReport(context, { [back]: goneSeal }, [{ block: back }]).length === 0) return [];
+  if (recordReport(context, { [forkPoint]: reorgSeal }, [{ block: forkPoint }]).length === 0)
+    return [];
 
-  const mark = context.marks.get(newestFirst(name, back)) ?? {
-    block: back,
+  const mark = context.marks.get(newestFirst(name, forkPoint)) ?? {
+    block: forkPoint,
     hash: "",
     timestamp: 0,
     total: 0,
@@ -121,7 +122,7 @@ export function applyGoneReport(context: WriteContext<Gone>): readonly number[] 
     reverted.push(event.nth);
   }
   for (const [id, { block: blockNumber }] of context.marks.entries(`${name}/`)) {
-    if (blockNumber <= back) break;
+    if (blockNumber <= forkPoint) break;
     context.marks.delete(id);
   }
   context.chainCursors.set(name, { ...mark, version: context.index, total: cursor.total });
@@ -134,16 +135,16 @@ export function applyGoneReport(context: WriteContext<Gone>): readonly number[] 
  * Stores a member's report.
  * @returns the reported blocks on which a quorum agrees
  */
-function recordReport<Of extends { readonly block: number }>(
-  { told, member, cluster, input }: WriteContext<LogReport | Gone>,
+function recordReport<ReportedBlock extends { readonly block: number }>(
+  { told: lastReports, member, cluster, input }: WriteContext<LogReport | ReorgReport>,
   seals: Seals,
-  blocks: readonly Of[],
-): readonly Of[] {
+  blocks: readonly ReportedBlock[],
+): readonly ReportedBlock[] {
   const { source: name, version } = input;
   const id = `${name}/${member}`;
   const report = { version, seals };
-  if (!isDeepStrictEqual(told.get(id), report)) told.set(id, report);
-  const reports = cluster.members.map((item) => told.get(`${name}/${item}`));
+  if (!isDeepStrictEqual(lastReports.get(id), report)) lastReports.set(id, report);
+  const reports = cluster.members.map((item) => lastReports.get(`${name}/${item}`));
   return blocks.filter(({ block: blockNumber }) => {
     const matching = reports.filter(
       (otherReport) =>
@@ -161,13 +162,13 @@ function updateAlarm(
 ): void {
   const id = `${reporter.source}/${reporter.member}`;
   const commonBlocks = Object.keys(agreed).filter((block) => block in seals);
-  const isGone = Object.values(seals).includes(goneSeal);
-  const otherReport = isGone
+  const isReorgReport = Object.values(seals).includes(reorgSeal);
+  const conflictingBlock = isReorgReport
     ? Object.keys(agreed)[0]
     : commonBlocks.find((blockNumber) => agreed[blockNumber] !== seals[blockNumber]);
-  if (otherReport === undefined && commonBlocks.length > 0) alarms.delete(id);
-  if (otherReport !== undefined && !alarms.has(id))
-    alarms.set(id, { block: Number(otherReport), sinceMs: now });
+  if (conflictingBlock === undefined && commonBlocks.length > 0) alarms.delete(id);
+  if (conflictingBlock !== undefined && !alarms.has(id))
+    alarms.set(id, { block: Number(conflictingBlock), sinceMs: now });
 }
 
 /** Members keep all events in memory, so data longer than this is stored only in decoded form. */

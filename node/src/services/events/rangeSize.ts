@@ -6,30 +6,30 @@
 export type RangeSize = {
   blocks(): number;
   /** Call this after a range of this many blocks was read successfully. */
-  worked(blocks: number): void;
+  recordAccepted(blocks: number): void;
   /** Call this after the endpoint refused a range of this many blocks as too large. */
-  refused(blocks: number): void;
+  recordRefused(blocks: number): void;
 };
 
 /**
  * The minimum and maximum number of full-size reads before a larger size is tried. The number doubles each time the
  * larger size is refused.
  */
-const probeInterval = { least: 4, most: 128 } as const;
+const probeInterval = { min: 4, max: 128 } as const;
 
 /** @param sizeMax the first size that is tried */
 export function createRangeSize(sizeMax: number): RangeSize {
   let size = sizeMax;
   let largestAccepted = 0;
   let smallestRefused = Number.POSITIVE_INFINITY;
-  let [readsPerProbe, readsSinceProbe]: [number, number] = [probeInterval.least, 0];
+  let [readsPerProbe, readsSinceProbe]: [number, number] = [probeInterval.min, 0];
 
-  function worked(blocks: number): void {
+  function recordAccepted(blocks: number): void {
     // A shorter range, such as the last range before the head, reveals nothing about the limit.
     if (blocks < size) return;
     largestAccepted = size;
     if (smallestRefused <= largestAccepted)
-      [smallestRefused, readsPerProbe] = [Number.POSITIVE_INFINITY, probeInterval.least];
+      [smallestRefused, readsPerProbe] = [Number.POSITIVE_INFINITY, probeInterval.min];
     if (smallestRefused > largestAccepted + 1) {
       size = Math.min(
         sizeMax,
@@ -42,9 +42,9 @@ export function createRangeSize(sizeMax: number): RangeSize {
     if (readsSinceProbe === readsPerProbe) [size, readsSinceProbe] = [2 * largestAccepted, 0];
   }
 
-  function refused(blocks: number): void {
+  function recordRefused(blocks: number): void {
     if (blocks >= smallestRefused) {
-      readsPerProbe = Math.min(probeInterval.most, 2 * readsPerProbe);
+      readsPerProbe = Math.min(probeInterval.max, 2 * readsPerProbe);
       size = Math.max(1, largestAccepted);
       return;
     }
@@ -53,5 +53,5 @@ export function createRangeSize(sizeMax: number): RangeSize {
     size = Math.max(1, Math.floor((largestAccepted + smallestRefused) / 2));
   }
 
-  return { blocks: () => size, worked, refused };
+  return { blocks: () => size, recordAccepted, recordRefused };
 }

@@ -8,7 +8,7 @@ import { type ReadPosition, readPosition } from "./tables.ts";
 
 const hex = z.string().regex(/^0x[0-9a-f]*$/);
 
-export const log = z.object({
+export const logSchema = z.object({
   block: z.int(),
   blockHash: hex,
   transaction: hex,
@@ -16,18 +16,18 @@ export const log = z.object({
   topics: z.array(hex),
   data: hex,
 });
-export type Log = z.infer<typeof log>;
+export type Log = z.infer<typeof logSchema>;
 
 /** The events that one member saw after the cursor of that version. */
-export const seen = z.object({
+export const logReportSchema = z.object({
   source: z.string(),
   version: z.int(),
   /** Several blocks, because members see different heads; the oldest first. The last one may be read in part. */
   blocks: z.array(readPosition).min(1).max(128),
   /** All events up to the last block, in the chain's order. */
-  logs: z.array(log),
+  logs: z.array(logSchema),
 });
-export type LogReport = z.infer<typeof seen>;
+export type LogReport = z.infer<typeof logReportSchema>;
 
 /** Keyed by block number. */
 export type Seals = Readonly<Record<string, string>>;

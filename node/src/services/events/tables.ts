@@ -75,7 +75,7 @@ const handler = z.object({
   passed: z.array(z.object({ nth: z.int(), error: z.string() })).default([]),
 });
 export type HandlerState = z.infer<typeof handler>;
-export const idle: HandlerState = handler.parse({});
+export const initialHandlerState: HandlerState = handler.parse({});
 
 /**
  * Whether any service needs the chain's time. Other services' commands may set it too. It lets an idle cluster avoid

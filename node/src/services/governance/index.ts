@@ -12,8 +12,8 @@ import { onGovernor, onTimelock } from "./proposals.ts";
 import {
   earnedInLast30Days,
   earnedNow,
-  onStaking,
-  onToken,
+  onStakingEvent,
+  onTokenEvent,
   perToken,
   readStakeTotals,
   readSupply,
@@ -30,12 +30,12 @@ const contracts = {
       const { to } = event.args ?? {};
       // Burning reduces the supply, on which quorums depend.
       if (to === zeroAddress) snapshotQuorums(context);
-      onToken(context, event);
+      onTokenEvent(context, event);
     },
     tables: (context: GovernanceTables) => [context.balances],
   },
   staking: {
-    handle: onStaking,
+    handle: onStakingEvent,
     tables: (context: GovernanceTables) => [
       context.stakes,
       context.stakeTotals,
@@ -109,7 +109,7 @@ export const governance = withCallsToSign(base)
     {
       open,
       about:
-        "as /api/v1/governance, and the numbers of stakers and proposals; `circulating`: neither staked nor in the timelock",
+        "the same as /api/v1/governance, plus the numbers of stakers and proposals; `circulating`: neither staked nor in the timelock",
     },
     computeStats,
   )
@@ -134,7 +134,7 @@ export const governance = withCallsToSign(base)
     {
       open,
       about:
-        "100 proposals: unfinished ones by votes, then the newest. `isCut`: the text is shortened; `phase`: the Governor's state; `quorum`: needed from votes for and abstentions together",
+        "100 proposals: unfinished ones by votes, then the newest. `isCut`: the text is shortened; `phase`: the Governor's state; `quorum`: the required sum of votes in favor and abstentions",
     },
     (context) =>
       (isFollowed(context, "governor") ? [...context.proposals.entries()] : [])
@@ -144,7 +144,7 @@ export const governance = withCallsToSign(base)
   )
   .query(
     "GET /api/v1/governance/proposals/:id",
-    { open, about: "one whole proposal, with the 500 heaviest votes" },
+    { open, about: "one whole proposal, with the 500 votes that have the most weight" },
     (context) => {
       const { id } = context.params;
       const storedProposal = isFollowed(context, "governor")

@@ -113,7 +113,7 @@ export function onTimelock(
 }
 
 /** The description suffix with which, by the governor's rule, only this account can submit the proposal. */
-export const proposerMark = (proposer: string): string => `#proposer=${proposer.toLowerCase()}`;
+export const proposerSuffix = (proposer: string): string => `#proposer=${proposer.toLowerCase()}`;
 const proposerSuffixPattern = /#proposer=0x[0-9a-f]{40}$/i;
 
 function storeProposal(
@@ -192,14 +192,15 @@ function selectProposalToEvict(
   const finishedProposals = newestFirst.filter((item) => !isOpen(withPhase(context, item).phase));
   const byProposer = [...Map.groupBy(newestFirst, ({ proposer }) => proposer)].map(
     ([proposer, proposals]) => ({
-      theirs: proposals,
+      proposals,
       votes: BigInt(context.stakes.get(proposer)?.votes ?? 0),
     }),
   );
   const [weakestProposer] = byProposer.sort(
-    (item, other) => Number(item.votes - other.votes) || other.theirs.length - item.theirs.length,
+    (item, other) =>
+      Number(item.votes - other.votes) || other.proposals.length - item.proposals.length,
   );
-  return finishedProposals.at(-1) ?? (weakestProposer?.theirs[0] as Proposal);
+  return finishedProposals.at(-1) ?? (weakestProposer?.proposals[0] as Proposal);
 }
 
 type Bounds = typeof storedBounds;

@@ -38,7 +38,10 @@ const votesChangedArgs = z.object({
   newVotes: amount,
 });
 
-export function onToken({ balances }: GovernanceTables, { name, args, state }: ChainEvent): void {
+export function onTokenEvent(
+  { balances }: GovernanceTables,
+  { name, args, state }: ChainEvent,
+): void {
   if (name !== "Transfer") return;
   const { from, to, value } = transfer.parse(args);
   const signedValue = state === "reverted" ? -value : value;
@@ -57,7 +60,7 @@ export function readSupply({ balances }: { readonly balances: Rows<string> }): s
   return sum("0", -BigInt(balances.get(zeroAddress) ?? 0));
 }
 
-export function onStaking(context: GovernanceTables, event: ChainEvent): void {
+export function onStakingEvent(context: GovernanceTables, event: ChainEvent): void {
   const { name, args, state } = event;
   const sign = state === "reverted" ? -1n : 1n;
   if (name === "Staked") {
@@ -85,7 +88,7 @@ export function onStaking(context: GovernanceTables, event: ChainEvent): void {
     }
   } else if (name === "SharingChanged") {
     const { earnedPerUnit, ...rest } = sharingChangedArgs.parse(args);
-    context.sharing.set(state === "reverted" ? sharingBefore(context, event) : rest);
+    context.sharing.set(state === "reverted" ? findPreviousDistribution(context, event) : rest);
     accrueRewards(context, sign * earnedPerUnit);
   } else if (name === "RewardClaimed") {
     const { account, amount } = accountAmountArgs.parse(args);
@@ -102,7 +105,10 @@ export function onStaking(context: GovernanceTables, event: ChainEvent): void {
 const noDistribution: Sharing = { perSecond: "0", since: 0, time: 0 };
 
 /** Returns the reward distribution that applies once all reverted events are undone. */
-function sharingBefore({ chainEvents }: GovernanceTables, { source, nth }: ChainEvent): Sharing {
+function findPreviousDistribution(
+  { chainEvents }: GovernanceTables,
+  { source, nth }: ChainEvent,
+): Sharing {
   for (const [, event] of chainEvents.entries(`${source}/`)) {
     const isSharingChange = event.name === "SharingChanged" && event.state === "confirmed";
     if (isSharingChange && event.nth < nth) return sharing.parse(event.args);

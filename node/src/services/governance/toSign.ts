@@ -8,7 +8,7 @@ import type { ChainEvent } from "../events/handlers.ts";
 import { address } from "../signed.ts";
 import { ballotToSign } from "./ballot.ts";
 import { type Phase, type PhaseContext, withPhase } from "./phases.ts";
-import { proposerMark } from "./proposals.ts";
+import { proposerSuffix } from "./proposals.ts";
 import { type governanceTables, type Proposal, sides } from "./tables.ts";
 
 type Hex = `0x${string}`;
@@ -167,7 +167,7 @@ function withVotes<Calls>(base: Service<typeof governanceTables, Calls>) {
           )
           .refine(
             ({ voter, reason }) => voter === undefined || reason === "",
-            "expected no reason beside voter: a ballot has none",
+            "expected no reason together with voter: a signed ballot cannot include one",
           ),
       },
       (context) => {
@@ -203,7 +203,7 @@ function withVotes<Calls>(base: Service<typeof governanceTables, Calls>) {
           calls.map(({ to }) => to as Hex),
           calls.map(({ value }) => BigInt(value)),
           calls.map(({ data }) => data as Hex),
-          description + proposerMark(proposer),
+          description + proposerSuffix(proposer),
         ]);
         return toSign(context, [[findContractAddress(context, "governor"), data]]);
       },
@@ -247,7 +247,7 @@ function prepareStep(context: StepContext, step: "queue" | "execute") {
   const { descriptionHash } = requireAllowedPhase(context, step);
   const storedContent = context.proposed.get(id);
   if (descriptionHash === null || storedContent === undefined) {
-    const detail = "the members know only a part of it: expected the governor to be called by hand";
+    const detail = "the members store only a part of this proposal: call the governor directly";
     return context.refuse(409, "proposal.isCut", { id, detail });
   }
   const args = [

@@ -18,7 +18,7 @@ type CapacityTables = Pick<TimerContext<typeof tables, unknown>, keyof typeof ta
  * Adds the capacity that a worker offered and used since its previous heartbeat. The time after its final heartbeat is
  * never counted.
  */
-export function countUse(
+export function recordCapacityUsage(
   context: CapacityTables,
   { address, active, free, lastSeenMs, ...rest }: Worker,
 ): void {

@@ -20,7 +20,7 @@ import { findPostponement } from "./views.ts";
 
 export function createJob(
   context: JobTables & Pick<JobCall, "refuse">,
-  by: string,
+  creator: string,
   description: Order,
 ): Job {
   const chainNow = requireChainTime(context);
@@ -31,10 +31,10 @@ export function createJob(
   const number = nextNumber(context);
   const { deadline, reviewSeconds, provider } = description;
   const terms = { deadline, reviewSeconds, provider, reward: "0", token: null, chain: null };
-  const job = { ...newJob(context, `j${number}`, number), ...terms, creator: by, endsAt: deadline };
+  const job = { ...newJob(context, `j${number}`, number), ...terms, creator, endsAt: deadline };
   return writeWithHistory(context, null, applyOrder(context, job, description), {
     event: "created",
-    by,
+    by: creator,
   });
 }
 
@@ -94,7 +94,7 @@ export function onJobBook(context: JobTables, event: ChainEvent): void {
   if (!Object.hasOwn(eventSchemas, name)) return;
   const parsed = eventSchemas[name as keyof typeof eventSchemas].safeParse(args);
   if (!parsed.success) {
-    console.warn(`jobs: passed over event ${event.nth}, ${name}: ${z.prettifyError(parsed.error)}`);
+    console.warn(`jobs: skipped event ${event.nth}, ${name}: ${z.prettifyError(parsed.error)}`);
     return;
   }
   if (name === "JobCreated") {

@@ -41,14 +41,14 @@ export function requireWorker(context: Workers & Pick<JobCall, "refuse">, worker
   return context.workers.get(worker) ?? context.refuse(404, "worker.unknown", { worker, detail });
 }
 
-/** @param by the address that caused the event */
+/** @param actor the address that caused the event */
 export function applyEventOrRefuse(
   context: JobTables & Pick<JobCall, "refuse">,
   job: Job,
   event: Event,
-  by: string | null,
+  actor: string | null,
 ) {
-  return applyEvent(context, job, event, by) ?? refuseState(context, job);
+  return applyEvent(context, job, event, actor) ?? refuseState(context, job);
 }
 
 export function refuseState({ refuse }: Pick<JobCall, "refuse">, { status }: Job): never {
@@ -59,9 +59,9 @@ export function refuseState({ refuse }: Pick<JobCall, "refuse">, { status }: Job
 }
 
 /** For calls that only the job's creator may make. */
-export function findOwnJob(context: JobTables & JobCall, by: string): Job {
+export function findOwnJob(context: JobTables & JobCall, actor: string): Job {
   const job = findJob(context);
-  if (job.creator === by) return job;
+  if (job.creator === actor) return job;
   return context.refuse(403, "job.notYours", { detail: `expected its creator, ${job.creator}` });
 }
 

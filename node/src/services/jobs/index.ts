@@ -14,7 +14,7 @@ import { readCapacityUsage } from "./capacity.ts";
 import { createJob, describeJob, onJobBook } from "./createJob.ts";
 import { applyEventOrRefuse, findJob, findOwnJob, requireWorker, updateJob } from "./findJob.ts";
 import { leaseMs } from "./lifecycle.ts";
-import { appendLog, piece, position, readLog } from "./log.ts";
+import { appendLog, logChunkFields, logQuery, readLog } from "./log.ts";
 import { envRoute, serveJobEnv } from "./openEnv.ts";
 import {
   explainUnfit,
@@ -147,7 +147,7 @@ export const jobs = withSchedules(base)
   .command(
     "PUT /api/v1/placement",
     {
-      about: "chooses how jobs or containers are placed from now on; null takes a choice back",
+      about: "chooses how jobs or containers are placed from now on; null restores the default",
       body: z.strictObject(choices.shape).partial(),
       returns: choices,
     },
@@ -220,7 +220,7 @@ export const jobs = withSchedules(base)
     "POST /api/v1/jobs/:id/claim",
     {
       open,
-      about: "claims the job; later calls name this claim by its `fence`",
+      about: "claims the job; later calls identify this claim by its `fence`",
       body: signedBody({}),
     },
     (context) => {
@@ -268,7 +268,11 @@ export const jobs = withSchedules(base)
   )
   .command(
     "POST /api/v1/jobs/:id/log",
-    { open, about: "adds to the output of a running job", body: signedBody({ fence, ...piece }) },
+    {
+      open,
+      about: "adds to the output of a running job",
+      body: signedBody({ fence, ...logChunkFields }),
+    },
     (context) => ({
       length: appendLog(
         context,
@@ -279,7 +283,7 @@ export const jobs = withSchedules(base)
   )
   .query(
     "GET /api/v1/jobs/:id/log",
-    { open, about: "the end of a running job's output, if its worker shares it", query: position },
+    { open, about: "the end of a running job's output, if its worker shares it", query: logQuery },
     (context) =>
       readLog(
         context,

@@ -16,7 +16,7 @@ const lengthPerSecondMax = 16_384;
 /** The maximum number of job logs that one Raft log entry deletes. */
 const deletedMax = 20;
 
-export const piece = {
+export const logChunkFields = {
   /** The position in the log at which the text starts. Sending the same text again has no effect. */
   offset: z.int().min(0),
   text: z.string().max(pieceLengthMax),
@@ -68,7 +68,7 @@ export function appendLog(
   return length;
 }
 
-export const position = z.object({
+export const logQuery = z.object({
   from: z.coerce.number().int().min(0).default(0).describe("`next` of the last response"),
   attempt: z.coerce.number().int().min(0).optional().describe("`attempt` of the last response"),
 });
@@ -76,7 +76,7 @@ export const position = z.object({
 type LogReader = Pick<QueryContext<typeof jobTables, unknown, unknown>, "logs" | "logPages">;
 
 /** The response's `from` is later than the requested position if the text in between is no longer stored. */
-export function readLog(context: LogReader, job: Job, query: z.output<typeof position>) {
+export function readLog(context: LogReader, job: Job, query: z.output<typeof logQuery>) {
   const { attempt, length } = context.logs.get(job.id) ?? { attempt: job.attempt, length: 0 };
   const firstRetainedOffset = firstRetainedPage(length) * pageLength;
   const requestedFrom = (query.attempt ?? attempt) === attempt ? query.from : 0;

@@ -37,7 +37,7 @@ export async function serveJobEnv(
     return refuse(400, "request.invalid", { detail: parsed.problems.join("; ") });
   const body = parsed.data as z.output<typeof requestSchema>;
   const route = fillRouteParams(envRoute, params);
-  const by = requireSignature({
+  const signer = requireSignature({
     sent: { route, body: sent },
     body,
     cluster: context.chain,
@@ -45,9 +45,9 @@ export async function serveJobEnv(
   });
   const { fence, publicKey } = body;
   const job = await waitForFence(context, params.id, fence);
-  if (job === undefined || job.worker !== by || job.fence !== fence || !isHeld(job)) {
+  if (job === undefined || job.worker !== signer || job.fence !== fence || !isHeld(job)) {
     return refuse(409, "fence.old", {
-      detail: "expected the worker that has the job, and its fence",
+      detail: "expected the worker that has claimed the job, and its current fence",
     });
   }
   const sealed = context.read(({ descriptions }) => descriptions.get(job.id)?.env) ?? null;
@@ -58,12 +58,12 @@ export async function serveJobEnv(
     return refuse(422, "env.foreign", { detail });
   });
   const resealed = await sealEnv(env, publicKey, owner).catch(() =>
-    refuse(400, "request.invalid", { detail: "body.publicKey: expected one of X25519" }),
+    refuse(400, "request.invalid", { detail: "body.publicKey: expected an X25519 public key" }),
   );
   return Response.json({ env: resealed });
 }
 
-/** null if it is not JSON; the schema then refuses it. */
+/** Returns null if the bytes are not JSON. The schema then refuses the request. */
 function tryParseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes));

@@ -31,10 +31,10 @@ const planningIntervalMsMax = 60_000;
 /** The maximum number of overdue jobs that one log entry ends. The next round continues with the rest. */
 const overdueMax = 100;
 /**
- * How many postponed jobs one log entry checks: `due` for jobs that are due, and `otherRequirements` for a random sample of all
+ * How many postponed jobs one log entry checks: `due` for jobs that are due, and `sampled` for a random sample of all
  * postponed jobs.
  */
-const reviewedMax = { due: 50, others: 10 };
+const reviewedMax = { due: 50, sampled: 10 };
 /**
  * Limits a plan to a few milliseconds of work, however many jobs and workers there are. Workers that are left out can
  * still claim jobs themselves.
@@ -66,7 +66,7 @@ export function runPlanningRound(context: JobTables, dueMs: number): boolean {
   deleteOldLogs(context);
   const isBehind =
     endedCount >= overdueMax || context.lookup.entries("review/").next().done !== true;
-  const waitMs = isBehind ? 0 : untilNextMs(context);
+  const waitMs = isBehind ? 0 : timeUntilNextDeadlineMs(context);
   if (waitMs !== null) schedulePlanning(context, waitMs);
   return true;
 }
@@ -131,13 +131,13 @@ function reviewPostponed(context: JobTables): void {
   }
   // Also check a random sample, because a leader of an earlier release ends a job without marking its dependent jobs
   // for review.
-  for (const id of sampleRows(context.lookup, "postponed/", reviewedMax.others, () => true, 200))
+  for (const id of sampleRows(context.lookup, "postponed/", reviewedMax.sampled, () => true, 200))
     ids.add(id);
   for (const id of ids) reviewPostponedJob(context, requireJob(context, id));
 }
 
 /** Returns the time until the next deadline; null if there is none. */
-function untilNextMs(context: JobTables): number | null {
+function timeUntilNextDeadlineMs(context: JobTables): number | null {
   const [nextDeadlineKey, ...clusterTimeKeys] = ["ends/", "lease/", "notBefore/"].map(
     (prefix) => context.lookup.entries(prefix).next().value?.[0],
   );
@@ -233,8 +233,8 @@ export function sampleRows<Row>(
   isWanted: (row: Row) => boolean = () => true,
   scanLimit = scannedRowsMax,
 ): readonly Row[] {
-  const { found: all, isWhole } = collectMatching(rows.entries(prefix), isWanted, scanLimit);
-  if (isWhole) {
+  const { matches: all, isComplete } = collectMatching(rows.entries(prefix), isWanted, scanLimit);
+  if (isComplete) {
     const startIndex = all.length > limit ? Math.floor(Math.random() * all.length) : 0;
     return [...all.slice(startIndex), ...all.slice(0, startIndex)].slice(0, limit);
   }
@@ -242,7 +242,7 @@ export function sampleRows<Row>(
   const startIndex = Math.floor(Math.random() * 256);
   for (let nth = 0; nth < 256 && selected.length < limit; nth += 1) {
     const bucket = ((startIndex + nth) % 256).toString(16).padStart(2, "0");
-    selected.push(...collectMatching(rows.entries(prefix + bucket), isWanted, scanLimit).found);
+    selected.push(...collectMatching(rows.entries(prefix + bucket), isWanted, scanLimit).matches);
   }
   return selected.slice(0, limit);
 }
@@ -252,14 +252,14 @@ function collectMatching<Row>(
   isWanted: (row: Row) => boolean,
   scanLimit: number,
 ) {
-  const found: Row[] = [];
+  const matches: Row[] = [];
   let scannedCount = 0;
   for (const [, row] of entries) {
-    if (isWanted(row)) found.push(row);
+    if (isWanted(row)) matches.push(row);
     scannedCount += 1;
-    if (scannedCount === scanLimit) return { found, isWhole: false };
+    if (scannedCount === scanLimit) return { matches, isComplete: false };
   }
-  return { found, isWhole: true };
+  return { matches, isComplete: true };
 }
 
 /**
@@ -341,7 +341,7 @@ function toPlanWorker({ jobs, lookup }: PlanTables, candidate: Worker): Host {
   };
 }
 
-/** null if there is no description yet, or no reward any more. */
+/** Returns null if the job has no description yet, or if its funding was reverted. */
 function toPlanJob(job: Job, avoid: readonly string[]): Planned | null {
   const { id, kind, requirements, minReputation, priority, provider, startByMs } = job;
   if (kind === null || requirements === null || startByMs === null || job.chain?.isTakenBack)

@@ -37,61 +37,64 @@ const scheduleBody = z.strictObject({
 });
 
 export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
-  const timer: Timer<string> = base.timer("schedule", z.string(), (c) => {
-    const schedule = c.schedules.get(c.input);
+  const timer: Timer<string> = base.timer("schedule", z.string(), (context) => {
+    const schedule = context.schedules.get(context.input);
     if (schedule === undefined) return;
     // All runs that were missed while there was no leader are merged into this one run.
-    c.schedules.set(c.input, armSchedule(c, timer, c.input, runSchedule(c, schedule)));
+    context.schedules.set(
+      context.input,
+      armSchedule(context, timer, context.input, runSchedule(context, schedule)),
+    );
   });
   const requireSchedule = (
-    c: Pick<JobCall, "refuse">,
+    context: Pick<JobCall, "refuse">,
     name: string,
     schedule: Schedule | undefined,
   ) => {
     const detail = "expected a schedule that GET /api/v1/schedules lists";
-    return schedule ?? c.refuse(404, "schedule.unknown", { name, detail });
+    return schedule ?? context.refuse(404, "schedule.unknown", { name, detail });
   };
   return base
     .command(
       "PUT /api/v1/schedules/:name",
       // Requires permission, like posting a job without a reward.
       {
-        about: "posts a job without a reward again and again; replaces the schedule",
+        about: "creates or replaces a schedule, which repeatedly posts a job without a reward",
         body: scheduleBody,
       },
-      (c) => {
-        const { name } = c.params;
-        const { when, timeZone, withinSeconds, job } = c.body;
-        const creator = authenticateCall(c);
-        requireChainTime(c);
+      (context) => {
+        const { name } = context.params;
+        const { when, timeZone, withinSeconds, job } = context.body;
+        const creator = authenticateCall(context);
+        requireChainTime(context);
         if (!scheduleName.test(name)) {
           const detail = "name: expected up to 63 lower-case letters, digits and hyphens";
-          c.refuse(400, "request.invalid", { detail });
+          context.refuse(400, "request.invalid", { detail });
         }
-        const existing = c.schedules.get(name);
-        if (existing === undefined && c.schedules.size >= schedulesMax) {
+        const existing = context.schedules.get(name);
+        if (existing === undefined && context.schedules.size >= schedulesMax) {
           const detail = `there are ${schedulesMax} schedules: expected one to be deleted first`;
-          c.refuse(409, "schedule.tooMany", { detail });
+          context.refuse(409, "schedule.tooMany", { detail });
         }
-        if (existing?.timer) c.cancel(existing.timer);
+        if (existing?.timer) context.cancel(existing.timer);
         const { lastJob = null, runs = 0, skipped = 0 } = existing ?? {};
         const fields = { creator, when, timeZone, withinSeconds, job, lastJob, runs, skipped };
-        const schedule = armSchedule(c, timer, name, fields);
+        const schedule = armSchedule(context, timer, name, fields);
         if (schedule.nextMs === null) {
-          c.refuse(400, "request.invalid", {
+          context.refuse(400, "request.invalid", {
             detail: `when: expected a day that exists, got ${when}`,
           });
         }
-        c.schedules.set(name, schedule);
+        context.schedules.set(name, schedule);
         return toScheduleView(name, schedule);
       },
     )
     .query(
       "GET /api/v1/schedules",
       { open, about: "all schedules, without their jobs" },
-      function* (c) {
+      function* (context) {
         const summaries = [];
-        for (const [name, schedule] of c.schedules.entries()) {
+        for (const [name, schedule] of context.schedules.entries()) {
           const { job: _job, ...brief } = toScheduleView(name, schedule);
           summaries.push(brief);
           yield;
@@ -99,20 +102,20 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
         return summaries;
       },
     )
-    .query("GET /api/v1/schedules/:name", { open, about: "one schedule" }, (c) =>
+    .query("GET /api/v1/schedules/:name", { open, about: "one schedule" }, (context) =>
       toScheduleView(
-        c.params.name,
-        requireSchedule(c, c.params.name, c.schedules.get(c.params.name)),
+        context.params.name,
+        requireSchedule(context, context.params.name, context.schedules.get(context.params.name)),
       ),
     )
     .command(
       "DELETE /api/v1/schedules/:name",
-      { about: "ends a schedule; the jobs that it has posted stay" },
-      (c) => {
-        const { name } = c.params;
-        const schedule = requireSchedule(c, name, c.schedules.get(name));
-        if (schedule.timer !== null) c.cancel(schedule.timer);
-        c.schedules.delete(name);
+      { about: "deletes a schedule; the jobs that it has posted are kept" },
+      (context) => {
+        const { name } = context.params;
+        const schedule = requireSchedule(context, name, context.schedules.get(name));
+        if (schedule.timer !== null) context.cancel(schedule.timer);
+        context.schedules.delete(name);
       },
     );
 }

@@ -11,7 +11,7 @@ import { reputation, workers } from "../market/workers.ts";
 import { strategies } from "../scheduler/strategy.ts";
 import { nonces } from "../signed.ts";
 import { amounts, updateAmounts } from "./amounts.ts";
-import { capacity, countUse } from "./capacity.ts";
+import { capacity, recordCapacityUsage } from "./capacity.ts";
 import {
   type Event,
   findOverdueEvent,
@@ -86,20 +86,21 @@ export function currentMoment({
 }
 
 /**
- * @param by the address that caused the event; null for a timeout
+ * @param actor the address that caused the event; null for a timeout
  * @returns null if the event is not allowed in the job's current state
  */
 export function applyEvent(
   context: JobTables,
   job: Job,
   event: Event,
-  by: string | null,
+  actor: string | null,
 ): Job | null {
   const moment = currentMoment(context);
   if (moment === null) throw new Error(`${job.id} began before any block was confirmed`);
   const changed = nextJobState(job, event, moment);
   if (changed === null) return null;
-  if (by !== null && (by === job.worker || event.kind === "claimed")) recordUsage(context, by);
+  if (actor !== null && (actor === job.worker || event.kind === "claimed"))
+    recordUsage(context, actor);
   for (const [address, judgement] of listJudgements(job, changed, event)) {
     const worker = context.workers.get(address);
     if (worker !== undefined) updateReputation(context, worker, judgement);
@@ -108,14 +109,14 @@ export function applyEvent(
   if (event.kind === "claimed" && job.status === "assigned") recordClaimLatency(context, job);
   if (isFinal(changed)) settle(context, changed);
   const reason = event.kind === "offered" ? event.reason : undefined;
-  return writeWithHistory(context, job, changed, { event: event.kind, by, reason });
+  return writeWithHistory(context, job, changed, { event: event.kind, by: actor, reason });
 }
 
 /** Records the worker's capacity usage now, because a job may start and end between two of its heartbeats. */
 function recordUsage(context: JobTables, address: string): void {
   const worker = context.workers.get(address);
   if (worker === undefined) return;
-  countUse(context, worker);
+  recordCapacityUsage(context, worker);
   context.workers.set(address, { ...worker, countedMs: context.now });
 }
 
@@ -305,9 +306,9 @@ function judgeResults({
   const earned = { token: rest.token ?? zeroAddress, amount: rest.reward };
   return [
     ...agreeing.map(
-      ({ worker: by }): WorkerJudgement => [
-        by,
-        by === worker ? { ...confirmed, earned } : confirmed,
+      ({ worker: address }): WorkerJudgement => [
+        address,
+        address === worker ? { ...confirmed, earned } : confirmed,
       ],
     ),
     ...dissenting.map((answer): WorkerJudgement => [answer.worker, rejected]),

@@ -84,16 +84,19 @@ export const overview = z.object({
   byStatus: z.record(status, z.int()),
   promises: z
     .record(tier, z.object({ kept: z.int(), broken: z.int() }))
-    .describe("whether a worker began as soon as the job's tier promises"),
+    .describe("by tier: how many jobs started within the promised time, and how many did not"),
   attempts: count("claims"),
   attemptsFailed: count("claims that ended without a result; a refused result does not count"),
   disputes: z.int(),
-  confirmedShare: z.number().nullable().describe("of the jobs that ended; null: none has"),
+  confirmedShare: z
+    .number()
+    .nullable()
+    .describe("confirmed jobs as a share of all ended jobs; null if no job has ended"),
   confirmedAfterMsMean: z
     .number()
     .nullable()
     .describe("from creation to the creator's confirmation, or to the end of the review period"),
-  escrowed: money("rewards of jobs that are not decided"),
+  escrowed: money("rewards of jobs that are not decided yet"),
   paid: money("rewards paid to workers"),
   refunded: money("rewards refunded to creators"),
   queue: z.object({
@@ -106,7 +109,7 @@ export const overview = z.object({
       .number()
       .nullable()
       .describe(
-        "of the cores that workers offered in the last 30 days; null: none was heard twice",
+        "the used share of the cores that workers offered in the last 30 days; null if no worker has sent two heartbeats",
       ),
     byDay: z.record(
       z.string(),

@@ -82,7 +82,9 @@ export const jobsQuery = z.object({
   status: z
     .enum([...status.options, "paused", "pending", "completed"])
     .optional()
-    .describe("`pending`: open; `completed`: with a result that stands or is reviewed"),
+    .describe(
+      "`pending`: open; `completed`: with a result that is confirmed, in review or disputed",
+    ),
   creator: alsoNamed("creator_address", address.optional()),
   worker: alsoNamed("worker_address", address.optional()),
   /** Jobs that are decided, but whose money is still in the contract. Anyone may submit the proof. */
@@ -94,7 +96,12 @@ export const jobsQuery = z.object({
     .optional(),
   minReputation: alsoNamed(
     "min_reputation_required",
-    z.coerce.number().int().min(0).optional().describe("jobs that ask for at least this"),
+    z.coerce
+      .number()
+      .int()
+      .min(0)
+      .optional()
+      .describe("jobs that require at least this reputation"),
   ),
   ...page,
 });

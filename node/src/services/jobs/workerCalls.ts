@@ -15,11 +15,11 @@ import type { Job } from "./schema.ts";
 import { applyEvent, type JobTables, saveJob } from "./tables.ts";
 
 /** @returns the job with its new fence; calls with an older fence are refused from now on */
-export function claim(context: JobTables & JobCall, by: string): Job {
+export function claim(context: JobTables & JobCall, workerAddress: string): Job {
   const job = findJob(context);
   const { refuse } = context;
-  const worker = requireWorker(context, by);
-  if (job.status === "assigned" && job.worker !== by) {
+  const worker = requireWorker(context, workerAddress);
+  if (job.status === "assigned" && job.worker !== workerAddress) {
     refuse(409, "job.taken", { detail: `it is offered to ${job.worker}` });
   }
   const unfitReason = job.status === "open" ? explainUnfit(context, worker, job) : null;
@@ -32,33 +32,42 @@ export function claim(context: JobTables & JobCall, by: string): Job {
   }
   const event = {
     kind: "claimed",
-    worker: by,
+    worker: workerAddress,
     fence: context.index,
     isProven: isProven(worker),
   } as const;
-  return applyEvent(context, job, event, by) ?? refuseState(context, job);
+  return applyEvent(context, job, event, workerAddress) ?? refuseState(context, job);
 }
 
 /** Returns the job if this worker holds its latest claim, and otherwise refuses the call. */
-export function requireClaim(context: JobTables & JobCall, by: string, fence: number): Job {
+export function requireClaim(
+  context: JobTables & JobCall,
+  workerAddress: string,
+  fence: number,
+): Job {
   const job = findJob(context);
-  if (job.fence === fence && job.worker === by) return job;
+  if (job.fence === fence && job.worker === workerAddress) return job;
   const detail = `expected the fence of the claim that counts, got ${fence}`;
   return context.refuse(409, "fence.old", { detail, state: job.status });
 }
 
 export function submit(
   context: JobTables & JobCall,
-  by: string,
+  workerAddress: string,
   { fence, result, exitCode, output, names }: Submission & { readonly fence: number },
 ): Job {
   if (names !== undefined && names.length !== result.length) {
     const detail = `body.names: expected ${result.length}, one for each file of the result, got ${names.length}`;
     context.refuse(400, "request.invalid", { detail });
   }
-  const isVerified = context.workers.get(by)?.verified === true;
+  const isVerified = context.workers.get(workerAddress)?.verified === true;
   const event = { kind: "completed", result, exitCode, output, names, isVerified } as const;
-  const job = applyEventOrRefuse(context, requireClaim(context, by, fence), event, by);
+  const job = applyEventOrRefuse(
+    context,
+    requireClaim(context, workerAddress, fence),
+    event,
+    workerAddress,
+  );
   if (job.status !== "submitted") return job;
   if (output !== undefined) context.outputs.set(job.id, output);
   if (names !== undefined && agreeOnNames(job))
@@ -74,15 +83,15 @@ export type JobHeartbeat = {
 
 export function heartbeat(
   context: JobTables & JobCall,
-  by: string,
+  workerAddress: string,
   { fence, state, progress }: JobHeartbeat,
 ) {
-  const claimedJob = requireClaim(context, by, fence);
+  const claimedJob = requireClaim(context, workerAddress, fence);
   // The job was cancelled, or the worker was too late, and it does not know yet.
   if (isFinal(claimedJob)) return { leaseMs: 0, wanted: "stop" } as const;
   const isStarted = state === "running" && claimedJob.status === "preparing";
   const job = isStarted
-    ? applyEventOrRefuse(context, claimedJob, { kind: "started" }, by)
+    ? applyEventOrRefuse(context, claimedJob, { kind: "started" }, workerAddress)
     : claimedJob;
   if (job.status !== "preparing" && job.status !== "running") return refuseState(context, job);
   saveJob(context, job, {

@@ -19,7 +19,7 @@ export type Capabilities = z.output<typeof capabilities>;
 export const amount = z.string().regex(/^\d{1,78}$/, "expected a whole number, as text");
 
 /** A worker's registration in the contract's format, in which empty strings stand for missing values. */
-export const announced = z.object({
+export const onChainRegistration = z.object({
   worker: address,
   capabilities: capabilities.extend({ gpuModel: z.string().max(100).transform(orNull) }),
   contact: z.string().max(256).transform(orNull),
@@ -96,7 +96,7 @@ const guardedKey = (name: string) => ({ key: `dstack-cluster/workers/${name}`, g
 /** Keyed by address. */
 export const workers = table(worker, guardedKey("workers"));
 /** Milliseconds for which a device was free for jobs, by address and day, `0x…/2026-01-31`. */
-export const given = table(z.number(), guardedKey("given"));
+export const deviceAvailability = table(z.number(), guardedKey("given"));
 /** Keyed by `changeId`. */
 export const reputation = table(change, guardedKey("reputation"));
 

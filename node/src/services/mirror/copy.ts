@@ -7,9 +7,16 @@
  */
 import type { Client } from "pg";
 import type { At } from "../../framework/service.ts";
-import { membership } from "../events/daemon.ts";
+import { membershipSource } from "../events/daemon.ts";
 import { newestFirst } from "../events/tables.ts";
-import { type fields, layout, names, schema, toPostgresJson, toRecord } from "./layout.ts";
+import {
+  createTablesSql,
+  type fields,
+  schema,
+  tableNames,
+  toPostgresJson,
+  toRecord,
+} from "./layout.ts";
 
 type MemberContext = Pick<At<typeof fields>, "read" | "changes">;
 type ChangeBatch = NonNullable<ReturnType<MemberContext["changes"]>>;
@@ -22,16 +29,18 @@ const revisionsBehindMax = 10_000;
 /** The timeout releases the lock if a member is cut off or paused during the transaction. */
 const beginSql = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '20s'";
 /** Bound to the transaction, not the session, because connection poolers share sessions. */
-const lockSql = `SELECT pg_try_advisory_xact_lock(hashtext('${schema}')) AS "isMine"`;
+const lockSql = `SELECT pg_try_advisory_xact_lock(hashtext('${schema}')) AS "isLocked"`;
 
 /**
- * @returns whether there is more to copy at once
+ * @returns whether more changes are ready to be copied
  * @throws Error from the database, or if it holds another cluster's tables
  */
 export async function copyNextBatch(client: Client, context: MemberContext): Promise<boolean> {
   // Identify the cluster by a block hash. Contract addresses are the same on every development chain and after every
   // restart of such a chain, but block hashes are not.
-  const cluster = context.read(({ events }) => events.get(newestFirst(membership, 1))?.blockHash);
+  const cluster = context.read(
+    ({ events }) => events.get(newestFirst(membershipSource, 1))?.blockHash,
+  );
   if (cluster === undefined) {
     await createEmptyTables(client);
     return false;
@@ -45,12 +54,12 @@ export async function copyNextBatch(client: Client, context: MemberContext): Pro
   )
     return false;
   await client.query(beginSql);
-  if (!(await client.query(lockSql)).rows[0].isMine) {
+  if (!(await client.query(lockSql)).rows[0].isLocked) {
     // Another member is writing.
     await client.query("ROLLBACK");
     return false;
   }
-  if (savedPosition === null) await client.query(layout);
+  if (savedPosition === null) await client.query(createTablesSql);
   // Another member may have written since.
   const since = await readPosition(client, cluster);
   const next = since === null ? null : context.changes(since);
@@ -69,13 +78,15 @@ export async function copyNextBatch(client: Client, context: MemberContext): Pro
 async function createEmptyTables(client: Client): Promise<void> {
   if (await hasTables(client)) return;
   await client.query(beginSql);
-  if ((await client.query(lockSql)).rows[0].isMine) await client.query(layout);
+  if ((await client.query(lockSql)).rows[0].isLocked) await client.query(createTablesSql);
   await client.query("COMMIT");
 }
 
 async function hasTables(client: Client): Promise<boolean> {
-  const { rows } = await client.query(`SELECT to_regclass('${schema}.mirror') IS NOT NULL AS is`);
-  return rows[0].is;
+  const { rows } = await client.query(
+    `SELECT to_regclass('${schema}.mirror') IS NOT NULL AS "exists"`,
+  );
+  return rows[0].exists;
 }
 
 function isWorthWriting({ changes, reached, isNewest }: ChangeBatch, revision: number): boolean {
@@ -91,7 +102,7 @@ async function readPosition(client: Client, cluster: string): Promise<{ revision
   if (row === undefined) return null;
   if (row.cluster === cluster) return { revision: Number(row.revision) };
   throw new Error(
-    `its schema ${schema} is of another cluster, or of one before a fresh start: expected another database, or that schema to be dropped`,
+    `its schema ${schema} belongs to another cluster, or to this one before a fresh start: expected another database, or that schema to be dropped`,
   );
 }
 
@@ -100,11 +111,11 @@ async function copyFromScratch(
   client: Client,
   context: MemberContext,
 ): Promise<ChangeBatch["reached"]> {
-  for (const name of names) await client.query(`DELETE FROM ${schema}.${name}`);
+  for (const name of tableNames) await client.query(`DELETE FROM ${schema}.${name}`);
   let reached: ChangeBatch["reached"] | null = null;
   do {
     const page: ChangeBatch | null = context.changes(reached);
-    if (page === null) throw new Error("the tables cannot be read from their beginning");
+    if (page === null) throw new Error("the tables cannot be read from the start");
     reached = await writeChanges(client, page);
   } while (reached.key !== undefined);
   return reached;
@@ -114,7 +125,7 @@ async function writeChanges(
   client: Client,
   { changes, reached }: ChangeBatch,
 ): Promise<ChangeBatch["reached"]> {
-  for (const name of names) {
+  for (const name of tableNames) {
     const tableChanges = changes.filter(({ table }) => table === name);
     if (tableChanges.length === 0) continue;
     const ids = tableChanges.map(({ id }) => id);

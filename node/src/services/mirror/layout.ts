@@ -32,13 +32,13 @@ const columns: { readonly [Name in keyof typeof fields]: string } = {
     at timestamptz, UNIQUE (worker, nth)`,
 };
 
-export const names = Object.keys(columns) as readonly (keyof typeof columns)[];
+export const tableNames = Object.keys(columns) as readonly (keyof typeof columns)[];
 
 /** Creates whatever is missing. */
-export const layout = [
+export const createTablesSql = [
   `CREATE SCHEMA IF NOT EXISTS ${schema}`,
   `CREATE TABLE IF NOT EXISTS ${schema}.mirror (cluster text, revision bigint)`,
-  ...names.map(
+  ...tableNames.map(
     (name) =>
       `CREATE TABLE IF NOT EXISTS ${schema}.${name} (id text PRIMARY KEY, ${columns[name]})`,
   ),

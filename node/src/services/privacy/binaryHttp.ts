@@ -58,7 +58,7 @@ export function padMessage(message: Bytes, bytesMax: number): Bytes {
 export function readRequest(bytes: Uint8Array): BinaryRequest {
   const reader = createReader(bytes);
   const kind = readFramingIndicator(reader, [requestKind, streamedRequestKind], "a request");
-  const control = () => decodeLatin1(reader.part("the request's first line"));
+  const control = () => decodeLatin1(reader.readPart("the request's first line"));
   const [method, scheme, authority, path] = [control(), control(), control(), control()];
   const content = kind === requestKind ? readContent(reader) : readStreamedContent(reader);
   return { method, scheme, authority, path, ...content };
@@ -72,9 +72,9 @@ export function readRequest(bytes: Uint8Array): BinaryRequest {
 export function isHeadWithin(bytes: Uint8Array, bytesMax: number): boolean {
   const reader = createReader(bytes);
   const kind = readFramingIndicator(reader, [requestKind, streamedRequestKind], "a request");
-  const control = () => reader.part("the request's first line").length;
+  const control = () => reader.readPart("the request's first line").length;
   let length = control() + control() + control() + control();
-  if (kind === requestKind) length += reader.isAtEnd() ? 0 : reader.part("fields").length;
+  if (kind === requestKind) length += reader.isAtEnd() ? 0 : reader.readPart("fields").length;
   else {
     for (const [name, value] of readStreamedFields(reader)) {
       length += name.length + value.length;
@@ -87,9 +87,9 @@ export function isHeadWithin(bytes: Uint8Array, bytesMax: number): boolean {
 /** Skips interim responses. @throws Error that says what was expected */
 export function readResponse(bytes: Uint8Array): BinaryResponse {
   const reader = createReader(bytes);
-  readFramingIndicator(reader, [responseKind], "an answer");
+  readFramingIndicator(reader, [responseKind], "a response");
   for (;;) {
-    const status = reader.number("a status");
+    const status = reader.readVarint("a status");
     if (status < 100 || status > 599) throw malformed(`a status from 100 to 599, got ${status}`);
     if (status >= 200) return { status, ...readContent(reader) };
     readFields(reader);
@@ -98,11 +98,11 @@ export function readResponse(bytes: Uint8Array): BinaryResponse {
 
 type Reader = {
   /** @param description names the value in errors */
-  number(description: string): number;
+  readVarint(description: string): number;
   /** Reads a length prefix, and then that many bytes. */
-  part(description: string): Uint8Array;
+  readPart(description: string): Uint8Array;
   isAtEnd(): boolean;
-  rest(): Uint8Array;
+  remainingBytes(): Uint8Array;
 };
 
 function createReader(bytes: Uint8Array): Reader {
@@ -119,10 +119,10 @@ function createReader(bytes: Uint8Array): Reader {
     return rest.reduce((value, byte) => value * 256 + byte, first & 0x3f);
   };
   return {
-    number: readNumber,
-    part: (description) => take(readNumber(description), description),
+    readVarint: readNumber,
+    readPart: (description) => take(readNumber(description), description),
     isAtEnd: () => offset === bytes.length,
-    rest: () => bytes.subarray(offset),
+    remainingBytes: () => bytes.subarray(offset),
   };
 }
 
@@ -131,7 +131,7 @@ function readFramingIndicator(
   expected: readonly number[],
   description: string,
 ): number {
-  const kind = reader.number("a framing indicator");
+  const kind = reader.readVarint("a framing indicator");
   if (expected.includes(kind)) return kind;
   throw malformed(`${description} (framing indicator ${expected.join(" or ")}), got ${kind}`);
 }
@@ -139,16 +139,16 @@ function readFramingIndicator(
 /** Empty parts at the end may be left out. Then zeros may follow, to hide the length (RFC 9292 §3.8). */
 function readContent(reader: Reader): { readonly fields: Fields; readonly body: Bytes } {
   const fields = reader.isAtEnd() ? [] : readFields(reader);
-  const body = reader.isAtEnd() ? new Uint8Array() : concatBytes(reader.part("a body"));
+  const body = reader.isAtEnd() ? new Uint8Array() : concatBytes(reader.readPart("a body"));
   // Skip the trailers, which are not used here.
-  if (!reader.isAtEnd()) reader.part("fields");
+  if (!reader.isAtEnd()) reader.readPart("fields");
   expectPadding(reader);
   return { fields, body };
 }
 
 function readStreamedContent(reader: Reader): { readonly fields: Fields; readonly body: Bytes } {
   const lines = [...readStreamedFields(reader)];
-  const body = new Uint8Array(reader.rest().length);
+  const body = new Uint8Array(reader.remainingBytes().length);
   let length = 0;
   for (const piece of readStreamedParts(reader, "a piece of the body")) {
     body.set(piece, length);
@@ -163,7 +163,7 @@ function readStreamedContent(reader: Reader): { readonly fields: Fields; readonl
 
 function* readStreamedFields(reader: Reader): Generator<readonly [Uint8Array, Uint8Array]> {
   for (const name of readStreamedParts(reader, "a field's name")) {
-    yield [name, reader.part("a field's value")];
+    yield [name, reader.readPart("a field's value")];
   }
 }
 
@@ -174,7 +174,7 @@ const partsMax = 10_000;
 function* readStreamedParts(reader: Reader, description: string): Generator<Uint8Array> {
   if (reader.isAtEnd()) return;
   for (let count = 0; count <= partsMax; count += 1) {
-    const part = reader.part(description);
+    const part = reader.readPart(description);
     if (part.length === 0) return;
     yield part;
   }
@@ -182,16 +182,17 @@ function* readStreamedParts(reader: Reader, description: string): Generator<Uint
 }
 
 function expectPadding(reader: Reader): void {
-  if (reader.rest().some((byte) => byte !== 0)) throw malformed("nothing but zeros at the end");
+  if (reader.remainingBytes().some((byte) => byte !== 0))
+    throw malformed("nothing but zeros at the end");
 }
 
 function readFields(reader: Reader): Fields {
-  const section = createReader(reader.part("fields"));
+  const section = createReader(reader.readPart("fields"));
   const fields: [string, string][] = [];
   while (!section.isAtEnd()) {
     fields.push([
-      decodeLatin1(section.part("a field's name")),
-      decodeLatin1(section.part("a field's value")),
+      decodeLatin1(section.readPart("a field's name")),
+      decodeLatin1(section.readPart("a field's value")),
     ]);
   }
   return fields;

@@ -23,22 +23,22 @@ const responseBytesMax = 4 * 1_048_576;
 const inFlightMax = 64;
 
 /** The relay gets this instead of an encrypted response. It reveals nothing about the request. */
-export type Declined = "unknown" | "repeated" | "busy";
+export type DeclineReason = "unknown" | "repeated" | "busy";
 
 export type Gateway = {
   handle(
     sealed: Uint8Array,
     context: Pick<At<never>, "endpoint" | "serve">,
-  ): Promise<Uint8Array | Declined>;
+  ): Promise<Uint8Array | DeclineReason>;
   /** Whether a request arrived encrypted. */
   isSealed(request: Request): boolean;
-  /** The number of requests since this process began. */
-  answered(): number;
+  /** The number of requests that were decrypted since this process started. */
+  handledCount(): number;
 };
 
 export function createGateway(ring: Pick<KeyRing, "open">): Gateway {
   const decryptedRequests = new WeakSet<Request>();
-  let [inFlight, answered] = [0, 0];
+  let [inFlight, handledCount] = [0, 0];
 
   async function serve(
     request: Request,
@@ -56,14 +56,14 @@ export function createGateway(ring: Pick<KeyRing, "open">): Gateway {
 
   return {
     isSealed: (request) => decryptedRequests.has(request),
-    answered: () => answered,
+    handledCount: () => handledCount,
     async handle(sealed, context) {
       if (inFlight >= inFlightMax) return "busy";
       inFlight += 1;
       try {
         const opened = await ring.open(sealed);
         if (typeof opened === "string") return opened;
-        answered += 1;
+        handledCount += 1;
         const request = decodeRequest(opened.request, context.endpoint);
         const response = request instanceof Request ? await serve(request, context) : request;
         return await opened.sealResponse(padMessage(writeResponse(response), responseBytesMax));
@@ -85,7 +85,7 @@ function decodeRequest(bytes: Uint8Array, endpoint: string): Request | BinaryRes
     const ownUrl = new URL(endpoint);
     const host = findHost(request);
     if (host !== "" && URL.parse(`${ownUrl.protocol}//${host}`)?.host !== ownUrl.host) {
-      return problem(421, "privacy.elsewhere", `this member answers for ${ownUrl.host} alone`);
+      return problem(421, "privacy.elsewhere", `this member serves only ${ownUrl.host}`);
     }
     if (!request.path.startsWith("/")) throw new Error(`expected a path, got "${request.path}"`);
     const { method, body } = request;

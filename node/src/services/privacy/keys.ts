@@ -34,7 +34,7 @@ type Key = KeyPair & {
    * The ephemeral keys of all requests that were encrypted to this key, each as a string of 32 characters. They are
    * used to detect replays.
    */
-  readonly seen: Set<string>;
+  readonly requestIds: Set<string>;
   statement: Promise<KeyStatement> | null;
 };
 
@@ -57,7 +57,7 @@ export function createKeyRing(nowMs: () => number): KeyRing {
       ...(await generateKeyPair()),
       id,
       sinceMs: nowMs(),
-      seen: new Set<string>(),
+      requestIds: new Set<string>(),
     };
     const key: Key = { ...keyFields, statement: null };
     keys = [key, ...keys].slice(0, keysMax);
@@ -68,7 +68,7 @@ export function createKeyRing(nowMs: () => number): KeyRing {
     keys = keys.filter(({ sinceMs }) => nowMs() - sinceMs < validMs);
     const [key] = keys;
     const isUsable =
-      key && nowMs() - key.sinceMs < rotationIntervalMs && key.seen.size < requestsMax;
+      key && nowMs() - key.sinceMs < rotationIntervalMs && key.requestIds.size < requestsMax;
     if (isUsable) return key;
     pendingKey ??= createKey().finally(() => {
       pendingKey = null;
@@ -91,13 +91,13 @@ export function createKeyRing(nowMs: () => number): KeyRing {
       if (header === null) return "unknown";
       const { keyId, ephemeral } = header;
       const key = keys.find(({ id, sinceMs }) => id === keyId && nowMs() - sinceMs < validMs);
-      if (key === undefined || key.seen.size >= 2 * requestsMax) return "unknown";
+      if (key === undefined || key.requestIds.size >= 2 * requestsMax) return "unknown";
       const opened = await openRequest(key.privateKey, sealed).catch(() => null);
       if (opened === null) return "unknown";
       // Checked last, and without an await before `add`: of two concurrent copies, only one passes.
       const requestId = Buffer.from(ephemeral).toString("latin1");
-      if (key.seen.has(requestId)) return "repeated";
-      key.seen.add(requestId);
+      if (key.requestIds.has(requestId)) return "repeated";
+      key.requestIds.add(requestId);
       return opened;
     },
   };

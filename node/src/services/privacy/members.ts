@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../errors.ts";
 import { type At, table, z } from "../../framework/service.ts";
-import type { Declined, Gateway } from "./gateway.ts";
+import type { DeclineReason, Gateway } from "./gateway.ts";
 import type { KeyStatement } from "./keyStatement.ts";
 import type { KeyRing } from "./keys.ts";
 
@@ -34,7 +34,7 @@ const messageType = { key: 0, traffic: 1, request: 2 } as const;
  * The response to a forwarded request is either a 0 byte followed by the encrypted response, or one byte with the
  * 1-based index of a reason in this list.
  */
-const declineReasons: readonly Declined[] = ["unknown", "repeated", "busy"];
+const declineReasons: readonly DeclineReason[] = ["unknown", "repeated", "busy"];
 
 type PeerDependencies = {
   readonly ring: KeyRing;
@@ -69,7 +69,7 @@ export async function forwardToGateway(
   member: string,
   sealed: Uint8Array,
   context: MemberContext,
-): Promise<Uint8Array<ArrayBuffer> | Declined> {
+): Promise<Uint8Array<ArrayBuffer> | DeclineReason> {
   const response = await context.ask(
     member,
     Buffer.concat([Uint8Array.of(messageType.request), sealed]),
@@ -77,7 +77,7 @@ export async function forwardToGateway(
   return declineReasons[(response[0] ?? 0) - 1] ?? new Uint8Array(response.subarray(1));
 }
 
-/** @returns null if the member does not answer now */
+/** @returns null if the member does not respond */
 export const fetchKeyStatement = (
   member: string,
   context: MemberContext,
@@ -126,7 +126,7 @@ const fetchAllTraffic = (context: MemberContext): Promise<readonly MemberTraffic
     ),
   );
 
-export const doesRelay = (context: MemberContext): boolean =>
+export const isRelaying = (context: MemberContext): boolean =>
   !context.read(({ resting }) => resting.has(context.member));
 
 export function sumTraffic(reports: readonly MemberTraffic[]) {
@@ -143,7 +143,7 @@ export function sumTraffic(reports: readonly MemberTraffic[]) {
   };
 }
 
-/** Each relay, paired with each member that can answer what it relays. */
+/** Pairs each relay with each other member that can act as its gateway. */
 export function listCircuits(reports: readonly MemberTraffic[]) {
   const healthy = reports.flatMap((report) => (report.isHealthy ? report : []));
   return healthy
@@ -166,7 +166,7 @@ const toIdentity = ({
   endpoint,
 });
 
-/** A healthy member answers at once, or as soon as it has a quote. */
+/** A healthy member responds immediately, or as soon as it has a quote. */
 const peerTimeoutMs = 3_000;
 
 async function queryMember<Result>(
@@ -176,7 +176,7 @@ async function queryMember<Result>(
 ): Promise<Result> {
   const timeout = Promise.withResolvers<never>();
   const timer = setTimeout(
-    () => timeout.reject(new Error(`no answer in ${peerTimeoutMs} ms`)),
+    () => timeout.reject(new Error(`no response in ${peerTimeoutMs} ms`)),
     peerTimeoutMs,
   );
   try {

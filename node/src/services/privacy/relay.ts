@@ -7,7 +7,7 @@ import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import type { Served } from "../../framework/service.ts";
 import { mediaTypes, sealedBytesMax } from "./encapsulation.ts";
 import type { Gateway } from "./gateway.ts";
-import { doesRelay, forwardToGateway, type MemberContext, type Traffic } from "./members.ts";
+import { forwardToGateway, isRelaying, type MemberContext, type Traffic } from "./members.ts";
 
 type RelayCall = Served<{ readonly member: string }>;
 
@@ -47,7 +47,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
         return unknownKey(member);
       case "repeated":
         return refuse(409, "privacy.repeated", {
-          detail: "this very request has come before",
+          detail: "this request has already been received",
           outcome: "indefinite",
         });
       case "busy":
@@ -60,20 +60,24 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
   return {
     traffic: () => ({ relayed, failed }),
     async handle(call, context) {
-      if (!doesRelay(context)) {
-        call.unavailable("privacy.resting", { detail: "this member relays nothing: ask another" });
+      if (!isRelaying(context)) {
+        call.unavailable("privacy.resting", {
+          detail: "relaying is turned off at this member: use another member",
+        });
       }
       validateRelayRequest(call, context);
       // Refuse nested requests. Otherwise one request with several layers of encryption could be relayed many times.
       if (isSealed(call.request)) {
-        call.refuse(400, "privacy.nested", { detail: "a sealed request: expected none in it" });
+        call.refuse(400, "privacy.nested", {
+          detail: "a sealed request must not contain another sealed request",
+        });
       }
       const sealed = await call.read(sealedBytesMax);
       // Every other member relays to the same gateway, which has only as many slots as one relay. So the per-client
       // limit is divided among the relays.
       const release =
         limiter.tryAcquire(call.address, context.members().length - 1) ??
-        call.unavailable("privacy.busy", { detail: "too many requests are in flight here" });
+        call.unavailable("privacy.busy", { detail: "this member has too many requests in flight" });
       try {
         return await forward(call, sealed, context);
       } finally {
@@ -108,7 +112,7 @@ function unknownKey(member: string): Response {
     status: 400,
     code: "privacy.key",
     outcome: "definite",
-    detail: `it was sealed to no key that ${member} has`,
+    detail: `the request was not sealed to any current key of ${member}`,
   };
   const headers = { "content-type": "application/problem+json" };
   return new Response(JSON.stringify(document), { status: 400, headers });

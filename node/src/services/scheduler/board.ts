@@ -34,13 +34,21 @@ export function createBoard(workers: readonly Worker[], jobs: readonly Job[]): B
     ]),
   );
   const hosts = sortedWorkers.map((worker): Host => {
-    const own = createRoom([worker]);
-    return { worker, merits: computeMerits(worker), own, group: groups.get(worker.group) ?? own };
+    const workerRoom = createRoom([worker]);
+    return {
+      worker,
+      merits: computeMerits(worker),
+      workerRoom,
+      groupRoom: groups.get(worker.group) ?? workerRoom,
+    };
   });
   const tasks = jobs
     .toSorted((a, b) => b.priority - a.priority || a.startByMs - b.startByMs || compare(a.id, b.id))
     .map((job) => ({ job, needs: toAmounts(job), hosts: findEligibleHosts(job, hosts) }));
-  return { tasks, rooms: [...new Set(hosts.flatMap(({ own, group }) => [own, group]))] };
+  return {
+    tasks,
+    rooms: [...new Set(hosts.flatMap(({ workerRoom, groupRoom: group }) => [workerRoom, group]))],
+  };
 }
 
 export type Choose = (task: Task, hosts: readonly Host[], index: number) => Host | null;
@@ -56,7 +64,8 @@ export function layOut({ tasks, rooms }: Board, choose: Choose): Layout {
     if (typeof task.hosts === "string") return null;
     const host = choose(task, task.hosts, index);
     if (host === null) return null;
-    for (const room of [host.own, host.group]) allocate(room, task.needs, task.job.replicaOf);
+    for (const room of [host.workerRoom, host.groupRoom])
+      allocate(room, task.needs, task.job.replicaOf);
     return host;
   });
 }

@@ -44,11 +44,11 @@ export function bestOfFront(
 function choosePreferredOrNext(preferredLayout: Layout): Choose {
   return ({ needs }, hosts, index) => {
     const preferred = preferredLayout[index] ?? null;
-    if (preferred !== null && fits(needs, preferred.own)) return preferred;
+    if (preferred !== null && fits(needs, preferred.workerRoom)) return preferred;
     const startIndex = preferred === null ? 0 : hosts.indexOf(preferred);
     for (let step = 0; step < hosts.length; step += 1) {
       const host = hosts[(startIndex + step) % hosts.length];
-      if (host !== undefined && fits(needs, host.own)) return host;
+      if (host !== undefined && fits(needs, host.workerRoom)) return host;
     }
     return null;
   };

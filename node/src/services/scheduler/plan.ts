@@ -155,7 +155,7 @@ function bestHost(weights: Weights): Choose {
     let lowestPenalty = Number.POSITIVE_INFINITY;
     let highestScore = Number.NEGATIVE_INFINITY;
     for (const host of hosts) {
-      if (!fits(needs, host.own)) continue;
+      if (!fits(needs, host.workerRoom)) continue;
       const penalty = colocationPenalty(host, job);
       const score = computeScore(host, needs, weights);
       // On a tie, the first host wins. Hosts are sorted by address.

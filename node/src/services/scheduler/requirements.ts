@@ -1,6 +1,6 @@
 /** The requirements that a worker must meet to be eligible for a job, regardless of its current load. */
 
-import { milli } from "./room.ts";
+import { toMilliCpu } from "./room.ts";
 import type { Job, Worker } from "./types.ts";
 
 type Requirement = {
@@ -53,7 +53,7 @@ function listRequirements(job: Job): readonly Requirement[] {
     {
       applies: needs.cpu > 0,
       description: `has ${needs.cpu} CPUs`,
-      isMet: ({ total }) => milli(total.cpu) >= milli(needs.cpu),
+      isMet: ({ total }) => toMilliCpu(total.cpu) >= toMilliCpu(needs.cpu),
     },
     {
       applies: needs.memoryMb > 0,
@@ -68,7 +68,7 @@ function listRequirements(job: Job): readonly Requirement[] {
       isMet: ({ address }) => !avoid.includes(address),
     },
   ];
-  return requirements.filter(({ applies: isAsked }) => isAsked);
+  return requirements.filter(({ applies }) => applies);
 }
 
 /**

@@ -15,13 +15,13 @@ export type Room = {
   readonly initial: Amounts;
   readonly initialReplicas: ReadonlyMap<string, number>;
   /** The capacity that remains after the jobs placed so far. */
-  now: Amounts;
+  remaining: Amounts;
   /** null while it equals `initialReplicas`. */
   replicas: Map<string, number> | null;
 };
 
 export function toAmounts({ needs, vramMb }: Job): Amounts {
-  return { milliCpu: milli(needs.cpu), memoryMb: needs.memoryMb, vramMb };
+  return { milliCpu: toMilliCpu(needs.cpu), memoryMb: needs.memoryMb, vramMb };
 }
 
 export function createRoom(workers: readonly Worker[]): Room {
@@ -32,21 +32,23 @@ export function createRoom(workers: readonly Worker[]): Room {
   const initialReplicas = new Map<string, number>();
   for (const name of names) initialReplicas.set(name, (initialReplicas.get(name) ?? 0) + 1);
   const initial = {
-    milliCpu: sum(({ free }) => milli(free.cpu)),
+    milliCpu: sum(({ free }) => toMilliCpu(free.cpu)),
     memoryMb: sum(({ free }) => free.memoryMb),
     vramMb,
   };
   const total = {
-    milliCpu: sum((worker) => milli(worker.total.cpu)),
+    milliCpu: sum((worker) => toMilliCpu(worker.total.cpu)),
     memoryMb: sum((worker) => worker.total.memoryMb),
     vramMb,
   };
-  return { total, initial, initialReplicas, now: initial, replicas: null };
+  return { total, initial, initialReplicas, remaining: initial, replicas: null };
 }
 
-export function fits(needs: Amounts, { now }: Room): boolean {
+export function fits(needs: Amounts, { remaining }: Room): boolean {
   return (
-    needs.milliCpu <= now.milliCpu && needs.memoryMb <= now.memoryMb && needs.vramMb <= now.vramMb
+    needs.milliCpu <= remaining.milliCpu &&
+    needs.memoryMb <= remaining.memoryMb &&
+    needs.vramMb <= remaining.vramMb
   );
 }
 
@@ -55,15 +57,15 @@ export function countReplicas(room: Room, replicaOf: string): number {
 }
 
 export function resetRoom(room: Room): void {
-  room.now = room.initial;
+  room.remaining = room.initial;
   room.replicas = null;
 }
 
 export function allocate(room: Room, needs: Amounts, replicaOf: string | undefined): void {
-  room.now = {
-    milliCpu: room.now.milliCpu - needs.milliCpu,
-    memoryMb: room.now.memoryMb - needs.memoryMb,
-    vramMb: room.now.vramMb - needs.vramMb,
+  room.remaining = {
+    milliCpu: room.remaining.milliCpu - needs.milliCpu,
+    memoryMb: room.remaining.memoryMb - needs.memoryMb,
+    vramMb: room.remaining.vramMb - needs.vramMb,
   };
   if (replicaOf === undefined) return;
   room.replicas ??= new Map(room.initialReplicas);
@@ -71,13 +73,13 @@ export function allocate(room: Room, needs: Amounts, replicaOf: string | undefin
 }
 
 /** @returns 0 to 1: the free share of CPU or memory, whichever is scarcer, after `needs` are taken too */
-export function freeShare({ total, now }: Room, needs: Amounts): number {
+export function freeShare({ total, remaining }: Room, needs: Amounts): number {
   return Math.min(
-    (now.milliCpu - needs.milliCpu) / Math.max(total.milliCpu, 1),
-    (now.memoryMb - needs.memoryMb) / Math.max(total.memoryMb, 1),
+    (remaining.milliCpu - needs.milliCpu) / Math.max(total.milliCpu, 1),
+    (remaining.memoryMb - needs.memoryMb) / Math.max(total.memoryMb, 1),
   );
 }
 
-export function milli(cpu: number): number {
+export function toMilliCpu(cpu: number): number {
   return Math.round(cpu * 1000);
 }

@@ -6,9 +6,9 @@ import type { Job, Weights, Worker } from "./types.ts";
 export type Host = {
   readonly worker: Worker;
   readonly merits: Omit<Weights, "load">;
-  readonly own: Room;
+  readonly workerRoom: Room;
   /** Shared by all workers of the group. */
-  readonly group: Room;
+  readonly groupRoom: Room;
 };
 
 /**
@@ -34,8 +34,8 @@ export function createMeritCalculator(
 }
 
 /** @param needs the resources that are about to be allocated on the worker */
-export function loadMerit({ own, group }: Host, needs: Amounts): number {
-  return (freeShare(own, needs) + freeShare(group, needs)) / 2;
+export function loadMerit({ workerRoom, groupRoom }: Host, needs: Amounts): number {
+  return (freeShare(workerRoom, needs) + freeShare(groupRoom, needs)) / 2;
 }
 
 /** @returns -1 to 1 */
@@ -57,8 +57,8 @@ function totalWeight({ latency, load, trust, cost }: Weights): number {
  * The anti-affinity penalty. Each replica of the same workload counts once if it is in the worker's group, and twice if
  * it is on the worker itself.
  */
-export function colocationPenalty({ own, group }: Host, { replicaOf }: Job): number {
+export function colocationPenalty({ workerRoom, groupRoom }: Host, { replicaOf }: Job): number {
   return replicaOf === undefined
     ? 0
-    : countReplicas(own, replicaOf) + countReplicas(group, replicaOf);
+    : countReplicas(workerRoom, replicaOf) + countReplicas(groupRoom, replicaOf);
 }

@@ -33,28 +33,29 @@ export function withDevices<Calls>(
       "GET /api/v1/devices",
       {
         open,
-        about: "workers that work while their owners don't need them, and the hours that they gave",
+        about:
+          "devices (workers that run jobs only while idle), and the hours for which they were available",
         query: z.object(page),
       },
-      ({ workers, given, query: { skip, limit } }) =>
+      ({ workers, given: availability, query: { skip, limit } }) =>
         [...workers.entries()]
           .filter(([, { whenIdle }]) => whenIdle)
           .slice(skip, skip + limit)
-          .map(([, worker]) => toDeviceView(given, worker)),
+          .map(([, worker]) => toDeviceView(availability, worker)),
     )
     .query(
       "GET /api/v1/devices/stats/overview",
-      { open, about: "the number of devices, and their total of hours" },
-      ({ workers, given }) => {
+      { open, about: "the number of devices, and their total hours of availability" },
+      ({ workers, given: availability }) => {
         const devices = [...workers.entries()].flatMap(([, device]) =>
           device.whenIdle ? device : [],
         );
-        const hours = devices.flatMap(({ address }) => listHoursByDay(given, address));
+        const hours = devices.flatMap(({ address }) => listHoursByDay(availability, address));
         return {
           devices: devices.length,
           free: devices.filter(({ active, free }) => active && free).length,
           jobsCompleted: devices.reduce((sum, device) => sum + device.jobsCompleted, 0),
-          hoursGiven: hours.reduce((sum, [, given]) => sum + given, 0),
+          hoursGiven: hours.reduce((sum, [, availability]) => sum + availability, 0),
         };
       },
     )
@@ -79,7 +80,7 @@ export function withDevices<Calls>(
       "DELETE /api/v1/devices/:address",
       {
         open,
-        about: "the owner takes the device back: it gets no jobs until it reports free again",
+        about: "withdraws the device: it gets no jobs until it reports that it is free again",
         body: z.strictObject(signatureFields),
       },
       (context) => {
@@ -106,9 +107,9 @@ function requireOwnDevice(context: Workers & DeviceCall, by: string): Worker {
   return context.refuse(403, "device.foreign", { detail });
 }
 
-function toDeviceView(given: Rows<number>, worker: Worker) {
+function toDeviceView(availability: Rows<number>, worker: Worker) {
   const { address, active, free, capabilities, jobsCompleted, lastSeenMs } = worker;
-  const days = listHoursByDay(given, address);
+  const days = listHoursByDay(availability, address);
   return {
     address,
     free: active && free,
@@ -121,12 +122,12 @@ function toDeviceView(given: Rows<number>, worker: Worker) {
   };
 }
 
-/** Hours by day. */
+/** Returns the hours for which the device was available, by day. */
 function listHoursByDay(
-  given: Rows<number>,
+  availability: Rows<number>,
   address: string,
 ): readonly (readonly [string, number])[] {
-  return [...given.entries(`${address}/`)].map(([key, ms]) => [
+  return [...availability.entries(`${address}/`)].map(([key, ms]) => [
     key.slice(address.length + 1),
     ms / hourMs,
   ]);

@@ -6,11 +6,11 @@
 import { service, z } from "../../framework/service.ts";
 import { isWorkload } from "../../stateMachine/etcd/rights.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
-import { countUse } from "../jobs/capacity.ts";
+import { recordCapacityUsage } from "../jobs/capacity.ts";
 import { schedulePlanning } from "../jobs/planning.ts";
 import { changesOnly, historyQuery, paginate } from "../jobs/views.ts";
 import { updateReputation } from "../market/reputation.ts";
-import { amount, announced, capabilities, type Worker } from "../market/workers.ts";
+import { amount, capabilities, onChainRegistration, type Worker } from "../market/workers.ts";
 import { address, authenticateCall, signatureFields } from "../signed.ts";
 import { type HandleHeartbeat, heartbeatBody, withDevices } from "./devices.ts";
 import { count, page, type WorkerTables, workerTables } from "./tables.ts";
@@ -39,9 +39,9 @@ function updateVerification(
 ): Worker {
   const { address, verifiedBy } = worker;
   if (verifiedBy === operator) return worker;
-  if (context.cluster.members.includes(address)) return verified(context, worker, "member");
+  if (context.cluster.members.includes(address)) return markVerified(context, worker, "member");
   if (context.caller !== null && isWorkload(context.caller))
-    return verified(context, worker, context.caller);
+    return markVerified(context, worker, context.caller);
   return { ...worker, verified: false };
 }
 
@@ -76,14 +76,14 @@ function isUnused({ lookup }: WorkerTables, { address, verifiedBy }: Worker): bo
   return verifiedBy === null && lookup.entries(`worker/${address}/`).next().done === true;
 }
 
-function markPresent(context: WorkerTables, worker: Worker): Worker {
+function markActive(context: WorkerTables, worker: Worker): Worker {
   if (!worker.active) {
     context.at(context.now + leaseMs, leaseTimer, { address: worker.address });
     schedulePlanning(context);
   }
   const previous = context.workers.get(worker.address) ?? worker;
   countDeviceTime(context, previous);
-  countUse(context, previous);
+  recordCapacityUsage(context, previous);
   const activeWorker = { ...worker, active: true, lastSeenMs: context.now };
   context.workers.set(worker.address, activeWorker);
   return activeWorker;
@@ -108,9 +108,9 @@ function countDeviceTime(
  */
 function onJobBook(context: WorkerTables, { name, state, args, nth }: ChainEvent): void {
   if (name !== "WorkerRegistered" || state !== "confirmed") return;
-  const parsed = announced.safeParse(args);
+  const parsed = onChainRegistration.safeParse(args);
   if (!parsed.success) {
-    console.warn(`workers: passed over event ${nth}, ${name}: ${z.prettifyError(parsed.error)}`);
+    console.warn(`workers: skipped event ${nth}, ${name}: ${z.prettifyError(parsed.error)}`);
     return;
   }
   const { worker, ...fields } = parsed.data;
@@ -124,30 +124,31 @@ onEvents(base, "jobbook", (event, context) => onJobBook(context, event), { forge
 /** @param fields the worker's own description @returns the worker, which the caller has to write */
 function applyRegistration(
   context: WorkerTables,
-  by: string,
+  workerAddress: string,
   fields: Pick<Worker, "capabilities" | "contact">,
 ): Worker {
   // Jobs need the chain's time, so start following the chain now that there is a worker.
   if (context.chainWanted.get() !== true) context.chainWanted.set(true);
   schedulePlanning(context);
   const existing =
-    context.workers.get(by) ??
-    updateReputation(context, createWorker(context, by, fields.capabilities), {
+    context.workers.get(workerAddress) ??
+    updateReputation(context, createWorker(context, workerAddress, fields.capabilities), {
       reason: "registered",
     });
   return {
     ...existing,
     ...fields,
-    kind: context.cluster.members.includes(by) ? "member" : "external",
+    kind: context.cluster.members.includes(workerAddress) ? "member" : "external",
   };
 }
 
-const handleHeartbeat: HandleHeartbeat = (context, by, free) => {
-  const detail = `${by} has not registered: expected POST /api/v1/workers/register first`;
+const handleHeartbeat: HandleHeartbeat = (context, workerAddress, free) => {
+  const detail = `${workerAddress} has not registered: expected POST /api/v1/workers/register first`;
   const existing =
-    context.workers.get(by) ?? context.refuse(404, "worker.unknown", { worker: by, detail });
+    context.workers.get(workerAddress) ??
+    context.refuse(404, "worker.unknown", { worker: workerAddress, detail });
   if (free && !existing.free) schedulePlanning(context);
-  markPresent(context, updateVerification(context, { ...existing, free }));
+  markActive(context, updateVerification(context, { ...existing, free }));
   return { leaseMs };
 };
 
@@ -171,7 +172,7 @@ export const workers = withDevices(base, handleHeartbeat)
         capabilities,
         contact,
       });
-      return markPresent(
+      return markActive(
         context,
         updateVerification(context, { ...worker, whenIdle, free: !whenIdle, minReward }),
       );
@@ -190,7 +191,7 @@ export const workers = withDevices(base, handleHeartbeat)
     "GET /api/v1/workers",
     {
       open,
-      about: "workers by their addresses",
+      about: "workers, sorted by address",
       query: z.object({
         ...page,
         verifiedOnly: z.stringbool().optional(),
@@ -268,7 +269,11 @@ export const workers = withDevices(base, handleHeartbeat)
     (context) => {
       const existing = context.workers.get(context.params.address.toLowerCase());
       schedulePlanning(context);
-      const worker = verified(context, existing ?? context.refuse(404, "worker.unknown"), operator);
+      const worker = markVerified(
+        context,
+        existing ?? context.refuse(404, "worker.unknown"),
+        operator,
+      );
       context.workers.set(worker.address, worker);
       return worker;
     },
@@ -278,7 +283,7 @@ export const workers = withDevices(base, handleHeartbeat)
  * Marks a worker as verified. Only the first verification raises its reputation. Otherwise a worker could raise its
  * score by repeatedly going offline and returning.
  */
-function verified(context: WorkerTables, worker: Worker, verifiedBy: string): Worker {
+function markVerified(context: WorkerTables, worker: Worker, verifiedBy: string): Worker {
   const verified = { ...worker, verified: true, verifiedBy };
   return worker.verifiedBy === null
     ? updateReputation(context, verified, { reason: "verified" })
@@ -288,11 +293,11 @@ function verified(context: WorkerTables, worker: Worker, verifiedBy: string): Wo
 /** A new worker without any history. All of its score comes from its history. */
 function createWorker(
   { now }: WorkerTables,
-  by: string,
+  workerAddress: string,
   capabilities: Worker["capabilities"],
 ): Worker {
   return {
-    address: by,
+    address: workerAddress,
     kind: "external",
     verified: false,
     verifiedBy: null,

@@ -7,13 +7,13 @@ import { parameterChanges } from "../governance/tables.ts";
 import { capacity } from "../jobs/capacity.ts";
 import { nextPlanning } from "../jobs/planning.ts";
 import { jobs, lookup } from "../jobs/schema.ts";
-import { given, reputation, workers } from "../market/workers.ts";
+import { deviceAvailability, reputation, workers } from "../market/workers.ts";
 import { nonces } from "../signed.ts";
 
 export const workerTables = {
   workers,
   reputation,
-  given,
+  given: deviceAvailability,
   nonces,
   nextLook: nextPlanning,
   chainWanted,

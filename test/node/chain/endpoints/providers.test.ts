@@ -95,9 +95,9 @@ test("events that are briefly missing from a block range are read by block hash"
       version: 1,
       startBlock: 0,
       idleSeconds: 30,
-      marks: [],
-      told: [],
+      confirmedBlocks: [],
+      reportedBlocks: [],
     },
   );
-  expect(seen).toMatchObject({ seen: { blocks: [{ block }], logs: [{ block }] } });
+  expect(seen).toMatchObject({ logReport: { blocks: [{ block }], logs: [{ block }] } });
 });

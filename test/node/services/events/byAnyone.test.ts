@@ -5,7 +5,11 @@ import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
 import { pollAllSources } from "../../../../node/src/services/events/daemon.ts";
 import { keepEventsFor, onEvents } from "../../../../node/src/services/events/handlers.ts";
 import { events, reports } from "../../../../node/src/services/events/index.ts";
-import { idle, newestFirst, onChain } from "../../../../node/src/services/events/tables.ts";
+import {
+  initialHandlerState,
+  newestFirst,
+  onChain,
+} from "../../../../node/src/services/events/tables.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { paid, plainChain, shop } from "./plainChain.ts";
 
@@ -24,7 +28,9 @@ onEvents(
 );
 notes
   .query("GET /notes", ({ noted }) => [...noted.entries()].map((row) => row.join(": ")))
-  .command("POST /absent", (c) => c.chainHandlers.set("absent/stall", { ...idle, taken: 1 }))
+  .command("POST /absent", (c) =>
+    c.chainHandlers.set("absent/stall", { ...initialHandlerState, taken: 1 }),
+  )
   .command("POST /old", { body: z.int() }, (c) => {
     const [[, event] = c.refuse(404, "event.none")] = c.chainEvents.entries("stall/");
     const total = c.body;

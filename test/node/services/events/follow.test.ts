@@ -12,8 +12,8 @@ const followed = {
   version: 1,
   startBlock: 0,
   cursor: { block: -1, hash: "", timestamp: 0 },
-  marks: [],
-  told: [],
+  confirmedBlocks: [],
+  reportedBlocks: [],
   idleSeconds: 60,
 };
 
@@ -35,14 +35,14 @@ function endpoint(stateFrom: number) {
 test("blocks from before a contract was deployed are not read for its events", async () => {
   const { rpc, asked: methods } = endpoint(0);
   const found = await readSource(rpc, { head, confirmations: 1 }, followed);
-  expect(found).toMatchObject({ seen: { blocks: [{ block: 21_900_000 }], logs: [] } });
+  expect(found).toMatchObject({ logReport: { blocks: [{ block: 21_900_000 }], logs: [] } });
   expect(methods).not.toContain("eth_getLogs");
 });
 
 test("all blocks are read if the endpoint has no old state", async () => {
   const { rpc, asked: methods } = endpoint(23_000_000);
   const found = await readSource(rpc, { head, confirmations: 1 }, followed);
-  expect(found).toMatchObject({ seen: { blocks: [{ block: 100_000 }] } });
+  expect(found).toMatchObject({ logReport: { blocks: [{ block: 100_000 }] } });
   expect(methods).toContain("eth_getLogs");
 });
 
@@ -51,7 +51,7 @@ test("an endpoint that lacks a confirmed block causes an error, not a reorganisa
     Number(block) === 7 ? null : { number: block, hash: block, timestamp: block };
   const marks = [{ block: 7, hash: "0x7", timestamp: 7 }];
   const found = readSource(rpc, { head, confirmations: 1 }, { ...followed, marks });
-  await expect(found).rejects.toThrow("the endpoint knows newer blocks, and not 7");
+  await expect(found).rejects.toThrow("the RPC endpoint has newer blocks, but not block 7");
 });
 
 test("a block that is reported in many parts is not fetched again for each", async () => {
@@ -70,12 +70,12 @@ test("a block that is reported in many parts is not fetched again for each", asy
   for (; cursor.block < 1 || cursor.upTo !== undefined; polls += 1) {
     const of = { ...followed, events: { [topic]: paid }, cursor };
     const found = await readSource(rpc, { head: newest, confirmations: 1 }, of, logCache);
-    if (found === null || !("seen" in found)) throw new Error("nothing was seen");
-    reported.push(...found.seen.logs.map(({ data }) => Number(data.slice(0, 66))));
-    cursor = found.seen.blocks.at(-1) ?? cursor;
+    if (found === null || !("logReport" in found)) throw new Error("nothing was seen");
+    reported.push(...found.logReport.logs.map(({ data }) => Number(data.slice(0, 66))));
+    cursor = found.logReport.blocks.at(-1) ?? cursor;
   }
   expect(reported).toEqual(amounts);
   expect(polls).toBeGreaterThan(50);
   expect(readings).toBe(2);
-  expect(logCache.ahead.size).toBe(0);
+  expect(logCache.readAhead.size).toBe(0);
 });

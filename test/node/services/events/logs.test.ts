@@ -36,7 +36,7 @@ async function read(refuse: (call: number, blocks: number) => RpcRefusal | null)
   let cursor = { block: 0, hash: "", timestamp: 0 };
   while (cursor.block < to) {
     const of = { source: "shop", address: shop, events: { [topic]: paid }, cursor };
-    const found = await readLogs(call, of, { to, settled: to, wanted: 0 }, logCache).catch(
+    const found = await readLogs(call, of, { to, settled: to, requiredBlock: 0 }, logCache).catch(
       () => null,
     );
     cursor = { ...cursor, block: found?.end ?? cursor.block };

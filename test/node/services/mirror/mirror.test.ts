@@ -3,7 +3,7 @@ import { Client } from "pg";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import type { At } from "../../../../node/src/framework/service.ts";
 import { copyNextBatch } from "../../../../node/src/services/mirror/copy.ts";
-import { mirrorIn } from "../../../../node/src/services/mirror/index.ts";
+import { createMirrorService } from "../../../../node/src/services/mirror/index.ts";
 import type { fields } from "../../../../node/src/services/mirror/layout.ts";
 import { createServer, findPostgres, type Server } from "../../../support/postgres.ts";
 import { freePort } from "../../../support/processes.ts";
@@ -35,7 +35,9 @@ afterEach(async () => {
 
 type MirrorContext = Pick<At<typeof fields>, "read" | "changes">;
 const createContext = (): MirrorContext =>
-  market.cluster.at(mirrorIn(server.url), "0x", () => Promise.reject(new Error("no chain")));
+  market.cluster.at(createMirrorService(server.url), "0x", () =>
+    Promise.reject(new Error("no chain")),
+  );
 
 async function copyAll(client = clients[0], at = createContext()): Promise<void> {
   if (client !== undefined) while (await copyNextBatch(client, at));

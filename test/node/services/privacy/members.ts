@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import { service } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { counter } from "../../../../node/src/services/counter/index.ts";
-import { obliviousRequests } from "../../../../node/src/services/privacy/index.ts";
+import { createPrivacyService } from "../../../../node/src/services/privacy/index.ts";
 import { type Answered, inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { fixture } from "../../http/fixture.ts";
 
@@ -29,10 +29,10 @@ const echo = () =>
     });
 
 export function startMembers(): readonly Member[] {
-  const cluster = inMemory([obliviousRequests()]);
+  const cluster = inMemory([createPrivacyService()]);
   const setRelaying = (body: object) => cluster.call("POST /api/v1/privacy/relays", { body });
   const nodes: readonly Member[] = cluster.cluster.members.map((wallet, nth) => {
-    const privacy = obliviousRequests();
+    const privacy = createPrivacyService();
     const url = `http://node${nth + 1}.test`;
     const context = {
       ...cluster.at(privacy, wallet, () => expect.unreachable("no chain")),

@@ -1,6 +1,6 @@
 /** The doctor's findings about a real PostgreSQL. */
 import { expect, onTestFinished, test } from "vitest";
-import { layout } from "../../../../node/src/services/mirror/layout.ts";
+import { createTablesSql } from "../../../../node/src/services/mirror/layout.ts";
 import { checkDatabase } from "../../../../scripts/operations/doctor/database.ts";
 import { createServer, findPostgres } from "../../../support/postgres.ts";
 import { freePort } from "../../../support/processes.ts";
@@ -26,7 +26,7 @@ test("a database fails the check if members could not write their mirror there",
     /^ill: .*password authentication failed/,
   );
 
-  await server.query(`${layout}; INSERT INTO dstack_cluster.mirror VALUES ('0x1', 42)`);
+  await server.query(`${createTablesSql}; INSERT INTO dstack_cluster.mirror VALUES ('0x1', 42)`);
   expect(await diagnose(server.url)).toMatch(
     /^well: 127.0.0.1:\d+ has the mirror up to revision 42$/,
   );
