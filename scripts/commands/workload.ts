@@ -50,7 +50,7 @@ export function command(): Command {
       "compose hash with `admission`. Nodes apply the change within CHAIN_POLL_MS.",
     notes:
       "Create the role in the store with `etcdctl role add` and `role grant-permission`.\n" +
-      "Without --contract it changes the local cluster, whose chain signs for the owner.",
+      "Without --contract it changes the local cluster, whose owner is an unlocked account.",
     examples: [
       ["workload 4f0c…/9a31… --role shop", "grants the role in the local cluster"],
       [
@@ -112,7 +112,7 @@ async function resolveContract(
   const isLocal = options.contract === undefined;
   if (isLocal && isRpcGiven) throw new UsageError("--rpc: expected --contract as well");
   if (!isLocal && options.rpc === undefined) {
-    throw new UsageError("--contract: expected --rpc as well, its chain");
+    throw new UsageError("--contract: expected --rpc as well, with the RPC URL of its chain");
   }
   try {
     const { rpc, contract } = await findContract(
@@ -165,7 +165,8 @@ async function planSteps(
     role === null
       ? AbiFunction.encodeData(functions.disallow, workloadArgs)
       : AbiFunction.encodeData(functions.allow, [...workloadArgs, role]);
-  const what = role === null ? "take all roles from it" : `give it the role ${role}`;
+  const what =
+    role === null ? "revoke all roles of the workload" : `grant the workload the role ${role}`;
   const call = { to: workloadsContract, data, value: 0n, gas: gasLimits.change } as const;
   const contractExists = await hasCode(rpc, workloadsContract);
   return [...(contractExists ? [] : [createContractStep]), { what, by: owner, ...call }];

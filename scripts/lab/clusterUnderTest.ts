@@ -67,9 +67,9 @@ export type Workloads = {
   /** Id of an image with Node.js in it. */
   readonly image: string;
   /** The running containers. */
-  containers(): Promise<readonly string[]>;
+  listRunningContainers(): Promise<readonly string[]>;
   /** All existing containers, in any state. */
-  left(): Promise<readonly string[]>;
+  listAllContainers(): Promise<readonly string[]>;
 };
 
 /** The cluster's own evidence of the run, once it is over. */

@@ -8,7 +8,7 @@ export type ObservedNode = {
   /** The node's URL for clients. */
   readonly url: string;
   readonly process: "runs" | "paused" | "down";
-  /** `null`: the node does not answer. */
+  /** `null`: the node does not respond. */
   readonly status: NodeStatus | null;
   /** Why the node does not serve; `null`: it serves. */
   readonly trouble: string | null;
@@ -19,7 +19,7 @@ export type ObservedNode = {
 export type Observation = {
   /** Ascending by number. */
   readonly nodes: readonly ObservedNode[];
-  /** Number of the newest block; `null`: the chain does not answer. */
+  /** The number of the latest block; `null`: the chain is unreachable. */
   readonly head: number | null;
 };
 
@@ -28,8 +28,7 @@ export const agentlessMark: FaultLabel = { text: "no guest agent", hampers: true
 const secondTimeoutMs = 5_000;
 
 /**
- * A running node counts as unreachable only after it has missed two requests. A paused node accepts connections but
- * never answers, so it is not asked.
+ * A running node counts as unreachable only after it has missed two requests. A paused node accepts connections but never responds, so it is not queried.
  */
 export async function observeNode(
   node: Omit<ObservedNode, "status" | "trouble">,

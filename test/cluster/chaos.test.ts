@@ -16,7 +16,7 @@ import { startProcesses } from "../../scripts/lab/processes/start.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 
 const seed = 1;
-const tolerableFaults = allFaults.filter(({ beyond }) => beyond !== true);
+const tolerableFaults = allFaults.filter(({ isBeyondFaultModel: beyond }) => beyond !== true);
 const nodeEnvironment = { ...chaosEnvironment, SNAPSHOT_EVERY: "500" };
 const never = new AbortController().signal;
 

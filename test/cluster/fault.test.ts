@@ -43,7 +43,9 @@ test("clone, RPC, clock and link faults can be injected, shown and healed", asyn
   expect(cloned.after[clonedFollower - 1]).toContain("clock -30m");
   const log = createLayout(place.dataDir).log(`node${clonedFollower}-clone`);
   await expect.poll(() => readFileSync(log, "utf8")).toContain("the disk was read");
-  expect(await refused("clone", String(clonedFollower))).toContain("runs already; heal ends it");
+  expect(await refused("clone", String(clonedFollower))).toContain(
+    "is already running; `fault heal` stops it",
+  );
   expect(processNames()).toContain(`node${clonedFollower}-clone`);
   await fault("heal");
   expect(processNames()).toHaveLength(5);
@@ -64,7 +66,7 @@ test("clone, RPC, clock and link faults can be injected, shown and healed", asyn
   expect(slow.after.filter((row) => row.includes("links 50 ms slower"))).toHaveLength(3);
   expect(await increment(getUrl(faultsBasePort, findLeader(slow)))).toBe(3);
   const last = await fault("heal");
-  expect(last.after.every((row) => row.endsWith("serves"))).toBe(true);
+  expect(last.after.every((row) => row.endsWith(" healthy"))).toBe(true);
 });
 
 test("a cold start that needs every member reports which one is missing", async () => {

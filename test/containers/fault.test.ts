@@ -42,7 +42,7 @@ async function count(struck: Pick<FaultResult, "after">): Promise<void> {
   value = counted;
 }
 
-const isHealthy = ({ after }: FaultResult) => after.every((row) => row.endsWith("serves"));
+const isHealthy = ({ after }: FaultResult) => after.every((row) => row.endsWith(" healthy"));
 
 test("a leader whose container is killed is replaced, and heal starts it again", async () => {
   const killed = await fault("kill", "leader");
@@ -54,8 +54,8 @@ test("a leader whose container is killed is replaced, and heal starts it again",
 test("a partitioned leader is reachable for clients, but does not serve", async () => {
   const before = findLeader(await fault("agent", "stop"));
   const cut = await fault("partition", "leader");
-  expect(cut.after[before - 1]).toMatch(/^after runs .* \(no guest agent, cut off\)$/);
-  expect(cut.after[before - 1]).not.toContain("serves");
+  expect(cut.after[before - 1]).toMatch(/^after running .* \(no guest agent, cut off\)$/);
+  expect(cut.after[before - 1]).not.toMatch(/ healthy\b/);
   const others = cut.after.map((row, at) => (at === before - 1 ? "" : row));
   await count({ after: others });
   const healed = await fault("heal");
@@ -78,7 +78,9 @@ test("disk, clone, handover and block faults work on containers", async () => {
   await fault("save", "1");
   const cloned = await fault("clone", "3");
   expect(cloned.after[2]).toContain("a clone beside it");
-  expect(await refused("clone", "3")).toContain("node3-clone runs already; heal ends it");
+  expect(await refused("clone", "3")).toContain(
+    "node3-clone is already running; `fault heal` stops it",
+  );
   expect(isHealthy(await fault("heal"))).toBe(true);
   await fault("rollback", "1");
   const old = findLeader(await fault("wipe", "2"));
@@ -98,7 +100,9 @@ test.each(failureScripts)("the failure script %s passes", async (name) => {
 
 test("faults that Docker cannot inject are refused with a reason", async () => {
   expect(await refused("clock", "1", "+1h")).toContain("the clock of their machine");
-  expect(await refused("slow", "1", "200")).toContain("docker can cut a network, and not slow it");
+  expect(await refused("slow", "1", "200")).toContain(
+    "Docker can cut a network, but cannot slow it down",
+  );
   expect(await refused("partition", "1", "--one-way")).toContain("in both directions");
   expect(await refused("lies", "1")).toContain("`npx dstack-cluster start --faults`");
 });

@@ -80,12 +80,12 @@ function findEtcdProgram({ vsEtcd, scale: runScaleTests }: BenchOptions): string
 async function run(setup: BenchSetup, systems: BenchSystem[]): Promise<Result> {
   const { options, etcd, dataDir } = setup;
   await makeFolder(dataDir);
-  const inPath = options.recovery !== null;
+  const withProxy = options.recovery !== null;
   const { tls } = options;
-  systems.push(await startDstackCluster(join(dataDir, "ours"), { inPath, tls }));
+  systems.push(await startDstackCluster(join(dataDir, "ours"), { withProxy, tls }));
   if (options.overload !== null) return await runOverload(systems[0], setup);
   if (etcd !== null)
-    systems.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { inPath, tls }));
+    systems.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { withProxy, tls }));
   if (options.recovery !== null) return await runRecovery(systems, options.recovery, setup);
   const measured = options.token ? await Promise.all(systems.map(withToken)) : systems;
   const figures = await measureAll(measured, options);

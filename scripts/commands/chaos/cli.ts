@@ -26,14 +26,16 @@ export type ChaosOptions = {
   readonly dryRun: boolean;
 };
 
-const toleratedFaults = allFaults.filter(({ beyond }) => beyond !== true);
+const toleratedFaults = allFaults.filter(({ isBeyondFaultModel: beyond }) => beyond !== true);
 const seedMax = 2 ** 32 - 1;
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseChaosOptions(args: readonly string[]): ChaosOptions {
   const parsed = command().parse(args, { from: "user" });
   const { beyond, ...options } = parsed.opts<ChaosOptions & { readonly beyond: boolean }>();
-  const untoleratedFaults = beyond ? allFaults.filter((fault) => fault.beyond === true) : [];
+  const untoleratedFaults = beyond
+    ? allFaults.filter((fault) => fault.isBeyondFaultModel === true)
+    : [];
   return { ...options, faults: [...new Set([...options.faults, ...untoleratedFaults])] };
 }
 
@@ -109,12 +111,12 @@ function parseFaults(text: string): readonly Fault[] {
 
 function formatFaultList(): string {
   return allFaults
-    .map(({ name, about, beyond, needs }) => {
+    .map(({ name, description, isBeyondFaultModel: beyond, needs }) => {
       const remark = beyond === true ? " (beyond the fault model)" : "";
       const limit = needs.some((capability) => unsupportedInContainers.has(capability))
         ? " (not with --docker)"
         : "";
-      return `  ${name.padEnd(16)} ${about}${remark}${limit}`;
+      return `  ${name.padEnd(16)} ${description}${remark}${limit}`;
     })
     .join("\n");
 }

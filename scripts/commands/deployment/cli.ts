@@ -84,7 +84,7 @@ const usage = {
     ],
     ["deployment book --owner 0x…", "lets that DAO control what runs"],
   ],
-  ends: ["done, or the check passed", "the command or the check failed"],
+  exitMeanings: ["done, or the check passed", "the command or the check failed"],
 } as const;
 
 type OnTask = (task: Task) => void;

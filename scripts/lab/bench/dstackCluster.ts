@@ -15,7 +15,7 @@ import { readRecord } from "../../target/record.ts";
 import { get } from "../../target/request.ts";
 import { createClientRequests } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
-import type { GrowingSubject } from "./subject.ts";
+import type { GrowableBenchSystem } from "./subject.ts";
 
 const nodeCount = 3;
 /**
@@ -29,7 +29,7 @@ const statusSchema = z.object({ leader: z.object({ endpoint: z.string() }).nulla
 
 export type DstackClusterOptions = {
   /** Puts a proxy between the nodes. */
-  readonly inPath: boolean;
+  readonly withProxy: boolean;
   readonly tls: boolean;
   /** Changes how each node is started. */
   readonly adaptNode?: AdaptNode;
@@ -39,8 +39,13 @@ export type DstackClusterOptions = {
 
 export async function startDstackCluster(
   dataDir: string,
-  { inPath, tls, adaptNode = (_, command) => command, report = printError }: DstackClusterOptions,
-): Promise<GrowingSubject> {
+  {
+    withProxy: inPath,
+    tls,
+    adaptNode = (_, command) => command,
+    report = printError,
+  }: DstackClusterOptions,
+): Promise<GrowableBenchSystem> {
   const basePort = await findBasePort(nodeCount);
   const network = inPath ? await openNetwork(dataDir, basePort) : null;
   const options = {

@@ -11,7 +11,7 @@ import { pollUntil } from "../../lib/wait.ts";
 import { findBasePort, host } from "../../target/ports.ts";
 import { call, createClientRequests } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
-import type { GrowingSubject, Member } from "./subject.ts";
+import type { GrowableBenchSystem, Member } from "./subject.ts";
 
 const memberCount = 3;
 const positions = Array.from({ length: memberCount }, (_, position) => position);
@@ -66,7 +66,7 @@ export function describeEtcdVersion(version: string): string {
 
 export type EtcdOptions = {
   /** Puts a proxy between the members. */
-  readonly inPath: boolean;
+  readonly withProxy: boolean;
   readonly tls?: boolean;
   /** Extra command-line flags for each member, without their leading dashes. */
   readonly flags?: Readonly<Record<string, string>>;
@@ -75,8 +75,8 @@ export type EtcdOptions = {
 export async function startEtcd(
   program: string,
   dataDir: string,
-  { inPath, tls = false, flags = {} }: EtcdOptions,
-): Promise<GrowingSubject> {
+  { withProxy, tls = false, flags = {} }: EtcdOptions,
+): Promise<GrowableBenchSystem> {
   const basePort = await findBasePort(memberCount);
   const supervisor = createSupervisor({
     onProcessesChanged: () => undefined,
@@ -84,7 +84,7 @@ export async function startEtcd(
   });
   const listensAt = (position: number) => basePort + peerPortOffset + position;
   const { processes } = supervisor;
-  const network = inPath ? await openPeerNetwork({ names, listensAt, processes }) : null;
+  const network = withProxy ? await openPeerNetwork({ names, listensAt, processes }) : null;
   const getPeerUrl = (position: number) =>
     `http://${host}:${network?.ports[position] ?? listensAt(position)}`;
   const getClientUrl = (position: number) =>
@@ -116,7 +116,7 @@ export async function startEtcd(
     await supervisor.start(service);
   }
   const clients = { ...createClientRequests(urls), leader: () => findLeader(urls) };
-  const subject = {
+  const system = {
     name: "etcd",
     members,
     addMember,
@@ -125,13 +125,13 @@ export async function startEtcd(
   };
   try {
     await Promise.all(services.map((service) => supervisor.start(service)));
-    await Promise.all(positions.map(subject.ready));
+    await Promise.all(positions.map(system.ready));
   } catch (error) {
-    await subject.stop();
+    await system.stop();
     throw new StartError(`${describeError(error)}; see ${dataDir}/*.log`, { cause: error });
   }
   supervisor.reportExits();
-  return subject;
+  return system;
 }
 
 type EtcdProcesses = {

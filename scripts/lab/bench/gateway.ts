@@ -54,7 +54,7 @@ export async function call(
   timeoutMs = 10_000,
 ): Promise<unknown> {
   const { status, text } = await post(`${url}/v3/${path}`, request, timeoutMs);
-  if (status !== 200) throw new Error(`${url}/v3/${path} answered ${status}: ${text}`);
+  if (status !== 200) throw new Error(`${url}/v3/${path} returned ${status}: ${text}`);
   return JSON.parse(text);
 }
 

@@ -47,7 +47,7 @@ export type BenchSystem = {
   stop(): Promise<void>;
 };
 
-export type GrowingSubject = BenchSystem & {
+export type GrowableBenchSystem = BenchSystem & {
   /** Adds a member with an empty disk to the end of `members` and `urls`. Resolves once its process runs. */
   addMember(): Promise<void>;
 };

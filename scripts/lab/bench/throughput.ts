@@ -25,51 +25,51 @@ export type Measurement = ClosedLoopResult &
 const alternatingRounds = 3;
 
 /** Puts keys for `seconds`, so that V8 optimizes the hot code before anything is measured. */
-export async function warmUp(subjects: readonly BenchSystem[], seconds: number): Promise<void> {
+export async function warmUp(systems: readonly BenchSystem[], seconds: number): Promise<void> {
   const step: Step = { workload: "put", connections: 64, seconds };
-  for (const subject of subjects) await measure(subject, step);
+  for (const system of systems) await measure(system, step);
 }
 
 /** @returns one measurement for each subject, in their order */
 export async function measureAlternately(
-  subjects: readonly BenchSystem[],
+  systems: readonly BenchSystem[],
   step: Step,
 ): Promise<readonly Measurement[]> {
-  const rounds = subjects.length > 1 ? alternatingRounds : 1;
-  const measured: Measurement[][] = subjects.map(() => []);
+  const rounds = systems.length > 1 ? alternatingRounds : 1;
+  const measured: Measurement[][] = systems.map(() => []);
   for (let round = 0; round < rounds; round++) {
-    const turns = [...subjects.entries()];
+    const turns = [...systems.entries()];
     // The machine's background load drifts over time, so the order is reversed in every other round.
-    for (const [position, subject] of round % 2 === 0 ? turns : turns.reverse()) {
-      const measurement = await measure(subject, step);
+    for (const [position, system] of round % 2 === 0 ? turns : turns.reverse()) {
+      const measurement = await measure(system, step);
       measured[position]?.push(measurement);
       const { workload, connections } = step;
       const perSecond = measurement.perSecond.toFixed(0);
-      printError(`${subject.name}, ${workload}, ${connections} connections: ${perSecond}/s`);
+      printError(`${system.name}, ${workload}, ${connections} connections: ${perSecond}/s`);
     }
   }
   return measured.map(combine);
 }
 
-export async function measure(subject: BenchSystem, step: Step): Promise<Measurement> {
-  const urls = subject.urls.map((url) => url.replace("://", `://:${subject.token ?? ""}@`));
-  const leader = await subject.leader();
-  if (leader < 0) throw new Error(`${subject.name} has no leader`);
-  const before = readUsages(subject);
+export async function measure(system: BenchSystem, step: Step): Promise<Measurement> {
+  const urls = system.urls.map((url) => url.replace("://", `://:${system.token ?? ""}@`));
+  const leader = await system.leader();
+  if (leader < 0) throw new Error(`${system.name} has no leader`);
+  const before = readUsages(system);
   const { workload, connections } = step;
   const result = await etcdLoad({
     ...step,
     leader: urls[leader] ?? "",
     follower: urls[(leader + 1) % urls.length] ?? "",
   });
-  const after = readUsages(subject);
+  const after = readUsages(system);
   const micros = after.map((usage, position) => {
     const seconds = (usage?.cpuSeconds ?? 0) - (before[position]?.cpuSeconds ?? 0);
     return (1e6 * seconds) / (result.perSecond * result.elapsedSeconds);
   });
   const all = micros.reduce((sum, each) => sum + each, 0);
   const cpuMicros = { leader: micros[leader] ?? Number.NaN, all };
-  return { ...result, subject: subject.name, workload, connections, cpuMicros };
+  return { ...result, subject: system.name, workload, connections, cpuMicros };
 }
 
 /** The usage of each member, in their order; null for one that does not run. */

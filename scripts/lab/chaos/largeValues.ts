@@ -18,5 +18,5 @@ export function encodeValue(id: string): string {
 export function decodeValue(value: string): string {
   const [id = ""] = value.split(" ", 1);
   if (value === encodeValue(id)) return id;
-  return value === id ? `${id}, cut short` : value;
+  return value === id ? `${id}, truncated` : value;
 }

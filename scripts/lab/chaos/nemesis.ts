@@ -29,6 +29,7 @@ export type FaultRecord = {
   /** When all nodes served again. `null` if they did not within the timeout, or if the run did not wait for them. */
   readonly wellNs: number | null;
   readonly affected: readonly number[];
+  /** Whether the protocol guarantees that writes continue during this fault. */
   readonly writesGoOn: boolean;
   readonly detail: string | null;
   /** Why it was not injected; `null` if it was. */
@@ -80,7 +81,7 @@ export async function runNemesis(options: NemesisOptions): Promise<NemesisOutcom
     strikes.push({ ...injected, wellNs: isHealthy ? recorder.nowNs() : null });
     onFault(null);
     if (isHealthy) continue;
-    const why = unhealed ?? (await health.why());
+    const why = unhealed ?? (await health.describeProblem());
     return { strikes, stuck: `after ${planned.fault.name}: ${why}` };
   }
   return { strikes, stuck: null };
@@ -90,7 +91,7 @@ async function injectAndHeal(
   options: NemesisOptions,
   planned: PlannedFault,
 ): Promise<Omit<FaultRecord, "wellNs">> {
-  const { subject, recorder } = options;
+  const { subject: testCluster, recorder } = options;
   const { fault, number, atMs, holdMs, target } = planned;
   const context = createFaultContext(options, planned);
   const baseRecord = {
@@ -100,10 +101,10 @@ async function injectAndHeal(
     position: context.target - 1,
     plannedMs: atMs,
     startedNs: recorder.nowNs(),
-    writesGoOn: fault.writesGoOn(target),
+    writesGoOn: fault.writesContinue(target),
   };
   const unsupportedReasons = fault.needs.flatMap(
-    (capability) => subject.unsupported.get(capability) ?? [],
+    (capability) => testCluster.unsupported.get(capability) ?? [],
   );
   const startedMs = performance.now();
   const injected = unsupportedReasons[0] ?? (await fault.inject(context).catch(describeError));
@@ -127,14 +128,14 @@ function createFaultContext(
   options: NemesisOptions,
   { offset, seed, holdMs }: PlannedFault,
 ): FaultContext {
-  const { subject, watch, write, longReads } = options;
+  const { subject: testCluster, watch, write, longReads } = options;
   const currentLeader = () => (watch.leader() ?? watch.lastLeader()) + 1;
   const leader = currentLeader();
   return {
-    subject,
+    subject: testCluster,
     random: createRandom(seed),
     leader,
-    target: ((leader - 1 + offset) % subject.nodes.length) + 1,
+    target: ((leader - 1 + offset) % testCluster.nodes.length) + 1,
     holdMs,
     write: (node) => write(node - 1),
     longReads,

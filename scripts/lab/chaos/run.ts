@@ -59,8 +59,8 @@ const settleMs = 60_000;
 const readLogsTimeoutMs = 20_000;
 
 export async function run(options: RunOptions): Promise<Run> {
-  const { subject, durationMs, signal, seed, pauseMs } = options;
-  const { nodes } = subject;
+  const { subject: testCluster, durationMs, signal, seed, pauseMs } = options;
+  const { nodes } = testCluster;
   const recorder = createRecorder();
   const watch = watchNodes(nodes, recorder.nowNs);
   const processor = watchProcessor(recorder.nowNs);
@@ -111,7 +111,7 @@ export async function run(options: RunOptions): Promise<Run> {
   const lengthNs = recorder.nowNs();
   // Wait for these before reading the final logs, because expiring leases still append entries.
   const [storeEvidence, jobHistory, deploymentHistory] = await Promise.all([
-    ...([store.settled(), jobs.settled(), deployment?.settled() ?? null] as const),
+    ...([store.finish(), jobs.settled(), deployment?.settled() ?? null] as const),
   ]);
   await reading;
   const finalEvidence = await readFinalEvidence(nodes, logs);
@@ -119,7 +119,7 @@ export async function run(options: RunOptions): Promise<Run> {
   processor.stop();
   const evidence: Evidence = {
     ...outcome,
-    ...(await subject.evidence()),
+    ...(await testCluster.evidence()),
     operations: recorder.operations,
     store: storeEvidence,
     longReads: longReads.reads,
@@ -135,11 +135,11 @@ export async function run(options: RunOptions): Promise<Run> {
 }
 
 function startClients(
-  { subject, seed, clientCount, pauseMs }: RunOptions,
+  { subject: testCluster, seed, clientCount, pauseMs }: RunOptions,
   recorder: Recorder,
   signal: AbortSignal,
 ): readonly Promise<void>[] {
-  const { nodes } = subject;
+  const { nodes } = testCluster;
   const random = createRandom(seed);
   return Array.from({ length: clientCount }, (_, client) =>
     runClient({ client, nodes, recorder, random: random.fork(client + 1), pauseMs, signal }),
@@ -165,10 +165,10 @@ type Observers = {
 
 /** Executes the schedule once the cluster is healthy, and reports progress. */
 async function runSchedule(options: RunOptions, observers: Observers): Promise<NemesisOutcome> {
-  const { subject, schedule, onProgress, signal } = options;
+  const { subject: testCluster, schedule, onProgress, signal } = options;
   const { recorder, watch } = observers;
   const health = combineHealthChecks(
-    createHealthCheck(subject.nodes, recorder),
+    createHealthCheck(testCluster.nodes, recorder),
     observers.deployment,
   );
   const startedMs = performance.now();
@@ -184,9 +184,16 @@ async function runSchedule(options: RunOptions, observers: Observers): Promise<N
   };
   try {
     if (!(await health.becomesHealthy(initialHealthTimeoutMs))) {
-      return { strikes: [], stuck: `before any fault: ${await health.why()}` };
+      return { strikes: [], stuck: `before any fault: ${await health.describeProblem()}` };
     }
-    return await runNemesis({ ...observers, subject, schedule, health, onFault, signal });
+    return await runNemesis({
+      ...observers,
+      subject: testCluster,
+      schedule,
+      health,
+      onFault,
+      signal,
+    });
   } finally {
     clearInterval(progressTimer);
   }
@@ -201,7 +208,7 @@ function combineHealthChecks(first: HealthCheck, second: HealthCheck | null): He
       isFirstHealthy = await first.becomesHealthy(withinMs);
       return isFirstHealthy && (await second.becomesHealthy(withinMs));
     },
-    why: () => (isFirstHealthy ? second : first).why(),
+    describeProblem: () => (isFirstHealthy ? second : first).describeProblem(),
   };
 }
 
@@ -213,12 +220,12 @@ async function keepReadingLogs(logs: Logs, signal: AbortSignal): Promise<void> {
 }
 
 /** Makes the writes that faults request. Each write is recorded as if it came from a separate client. */
-function createWriter({ subject, clientCount }: RunOptions, recorder: Recorder) {
+function createWriter({ subject: testCluster, clientCount }: RunOptions, recorder: Recorder) {
   const pending: Promise<void>[] = [];
   return {
     begin(node: number): void {
       const client = clientCount + pending.length;
-      pending.push(incrementOnce({ client, nodes: subject.nodes, recorder }, node));
+      pending.push(incrementOnce({ client, nodes: testCluster.nodes, recorder }, node));
     },
     settled: async () => void (await Promise.all(pending)),
   };
@@ -287,7 +294,7 @@ async function fetchFinalState({ name, url }: NodeUnderTest): Promise<NodeFinalS
   return { node: name, ...(await fetchState(url).catch(unseen)) };
 }
 
-/** @throws Error if the node does not answer, or has not joined yet */
+/** @throws Error if the node does not respond, or has not joined yet */
 async function fetchState(url: string): Promise<FinalState> {
   const [{ appliedIndex, checkpoint: newest }, { value }] = await Promise.all([
     get(url, "/status", statusSchema),

@@ -32,7 +32,7 @@ export function containerChain({ container, rpc, getContract, log }: ChainOption
           () => false,
         );
       if (await pollUntil(isReachable, startTimeoutMs)) return log("chain started");
-      throw new ChangeError(`the chain did not answer within ${startTimeoutMs / 1_000} s`);
+      throw new ChangeError(`the chain did not respond within ${startTimeoutMs / 1_000} s`);
     },
     blockTimeSeconds: null,
   };

@@ -26,7 +26,7 @@ import { copyDisk, copyPath } from "./volumes.ts";
 const statusProbeScript =
   "process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0';" +
   "fetch(new URL(process.env.ENDPOINT).protocol + '//127.0.0.1:8080/status')" +
-  ".then((answer) => answer.json())" +
+  ".then((response) => response.json())" +
   ".then(({ role }) => process.exit(role === 'unregistered' ? 1 : 0), () => process.exit(1))";
 
 export type ClonesOptions = {
@@ -56,7 +56,7 @@ export function containerClones(options: ClonesOptions): CloneFaults {
       if (
         containers.clones.some((clone) => clone.number === number && clone.status === "running")
       ) {
-        throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
+        throw new ChangeError(`${cloneName(number)} is already running; \`fault heal\` stops it`);
       }
       await copyDisk(findNodeContainer(containers, number), "clones");
     },

@@ -48,7 +48,7 @@ export async function openCompose(
     contract ??= readContractAddress(containers.nodes);
     return contract;
   };
-  const { marksOn, ...networkFaults } = createContainerNetworkFaults({
+  const { listFaultLabels: marksOn, ...networkFaults } = createContainerNetworkFaults({
     inspect,
     meshes,
     extras,
@@ -63,7 +63,7 @@ export async function openCompose(
       inspect,
       chainNetwork: networkOf("back"),
       meshes,
-      onEnded: extras?.cloneEnded ?? (async () => undefined),
+      onEnded: extras?.onCloneExit ?? (async () => undefined),
       log,
     }),
     disks: containerDisks(node, log),
@@ -105,7 +105,7 @@ function containerDisks(node: FindNode, log: Log): DiskFaults {
   return {
     async save(number) {
       await copyDisk(node(number), "saved");
-      log(`${nodeName(number)}'s disk kept, until \`docker compose down --volumes\``);
+      log(`${nodeName(number)}'s disk saved, until \`docker compose down --volumes\``);
     },
     async requireSaved(number) {
       if (!(await isSaved(node(number)))) throw noSavedDiskError(number);

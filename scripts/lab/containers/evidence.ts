@@ -30,7 +30,7 @@ function splitBoots(name: string, stdout: string): readonly string[] {
     const boot = boots.at(-1);
     if (boot !== undefined) boot.push(line);
     else if (line.trim() !== "") {
-      throw new Error(`${name}'s log does not begin with its start: ${line.slice(0, 120)}`);
+      throw new Error(`${name}'s log does not begin with a start line: ${line.slice(0, 120)}`);
     }
   }
   return boots.map((lines) => lines.join("\n"));

@@ -21,5 +21,5 @@ export type FaultExtensions = {
   /** `null`: there is no proxy between nodes and chain. */
   readonly endpoints: Endpoints | null;
   /** Called for a clone that has ended, before its container is removed. */
-  readonly cloneEnded: (clone: NodeContainer) => Promise<void>;
+  readonly onCloneExit: (clone: NodeContainer) => Promise<void>;
 };

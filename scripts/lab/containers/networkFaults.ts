@@ -17,7 +17,7 @@ export type NetworkFaultsOptions = {
 };
 
 type NetworkFaults = Pick<FaultInjector, "applyFault" | "clearFaults"> & {
-  marksOn(node: NodeContainer): readonly FaultLabel[];
+  listFaultLabels(node: NodeContainer): readonly FaultLabel[];
 };
 
 export function createContainerNetworkFaults({
@@ -77,7 +77,7 @@ export function createContainerNetworkFaults({
       endpoints?.heal();
       log("no link is cut");
     },
-    marksOn({ number, addresses }) {
+    listFaultLabels({ number, addresses }) {
       const nodeMeshes = meshes.filter(({ numbers }) => numbers.includes(number));
       const isCutOff = !nodeMeshes.some(({ network }) => addresses.has(network));
       const otherLabels = [clocks, endpoints].flatMap((part) => part?.listLabels(number) ?? []);
@@ -105,23 +105,25 @@ export function nodesToDisconnect(
   const otherSide = all.filter((number) => cut.from?.includes(number) ?? !side.includes(number));
   const disconnected = side.length <= otherSide.length ? side : otherSide;
   if (disconnected.length <= 1) return disconnected;
-  throw new ChangeError("docker takes single containers off their network; expected one node");
+  throw new ChangeError(
+    "Docker can only disconnect one container at a time from the others; expected one node",
+  );
 }
 
 type UnsupportedFault = Exclude<EnvironmentFaultRequest["kind"], "partition"> | "one way";
 
 const reasons: Readonly<Record<UnsupportedFault, string>> = {
-  "one way": "docker cuts a network in both directions",
-  slow: "docker can cut a network, and not slow it",
-  lossy: "docker can cut a network, and not lose packets on it",
-  reset: "docker can cut a network, and not reset connections on it",
+  "one way": "Docker can only cut a network in both directions",
+  slow: "Docker can cut a network, but cannot slow it down",
+  lossy: "Docker can cut a network, but cannot drop packets on it",
+  reset: "Docker can cut a network, but cannot reset connections on it",
   rpc: "there is no proxy between the containers and their chain",
-  clock: "containers have the clock of their machine",
+  clock: "containers share their host's clock",
 };
 
 function unsupportedError(kind: UnsupportedFault): ChangeError {
   const reason = reasons[kind];
   return new ChangeError(
-    `${reason}; \`npx dstack-cluster start --faults\` runs a cluster on which it works`,
+    `${reason}; \`npx dstack-cluster start --faults\` runs a cluster that supports this fault`,
   );
 }

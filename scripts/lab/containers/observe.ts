@@ -9,11 +9,11 @@ import { docker } from "../../target/docker/docker.ts";
 import { type ClusterContainers, type NodeContainer, paths } from "../../target/docker/parts.ts";
 import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
-/** @param marksOn returns the labels of any further faults on a node */
+/** @param listFaultLabels returns the labels of any further faults on a node */
 export async function observe(
   containers: ClusterContainers,
   rpc: Endpoint,
-  marksOn: (node: NodeContainer) => readonly FaultLabel[],
+  listFaultLabels: (node: NodeContainer) => readonly FaultLabel[],
 ): Promise<Observation> {
   const nodesWithAgent = await findNodesWithAgent(containers.simulator);
   const [nodes, head] = await Promise.all([
@@ -22,7 +22,7 @@ export async function observe(
         const clone = containers.clones.find(({ number }) => number === node.number);
         const marks = [
           ...(nodesWithAgent.has(node.number) ? [] : [agentlessMark]),
-          ...marksOn(node),
+          ...listFaultLabels(node),
           ...(clone?.status === "running" ? [clonedLabel] : []),
         ];
         return observeNode({ ...describeNode(node), marks });

@@ -53,7 +53,9 @@ export function openProject({ name, files = [], cwd, env = {} }: ProjectOptions)
         containersByService.size === 0
           ? "no container at all"
           : [...containersByService.keys()].sort().join(", ");
-      throw new DockerError(`the project ${name} has no container of ${service}; it has ${known}`);
+      throw new DockerError(
+        `the project ${name} has no container for the service ${service}; it has ${known}`,
+      );
     },
     networkName: (key) => `${name}_${key}`,
   };

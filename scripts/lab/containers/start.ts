@@ -159,7 +159,7 @@ async function toClusterUnderTest(
     rpc: createRpcEndpoint(chainUrl(layout), 0, rpcTimeoutMs),
     clocks: createClocks(layout.clocks),
     endpoints: rpcRoute.endpoints,
-    async cloneEnded({ name, number }) {
+    async onCloneExit({ name, number }) {
       const output = await readLogs(name);
       const clone = `${cloneName(number)}${cloneReports.length + 1}`;
       cloneReports.push(parseNodeReports(clone, output));

@@ -27,7 +27,7 @@ export async function createWorkloads(image: string): Promise<Workloads | null> 
   return {
     name,
     image: id,
-    containers: () => listContainers(),
-    left: () => listContainers("--all"),
+    listRunningContainers: () => listContainers(),
+    listAllContainers: () => listContainers("--all"),
   };
 }

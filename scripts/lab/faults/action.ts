@@ -33,11 +33,13 @@ export type EnvironmentFault =
 
 export type FaultAction =
   | { readonly kind: "nodes"; readonly act: NodeFault; readonly targets: readonly Target[] }
+  /** A network, RPC or clock fault. The tags of this type appear in the output of `fault --json`. */
   | { readonly kind: "lever"; readonly act: EnvironmentFault; readonly targets: readonly Target[] }
   | { readonly kind: "handover"; readonly to: Target }
   | { readonly kind: "chain"; readonly act: "stop" | "start" }
   /** `seconds: null` mines a block immediately for each transaction. */
   | { readonly kind: "block-time"; readonly seconds: number | null }
+  /** Reverts the last blocks of the chain. */
   | { readonly kind: "take-back"; readonly how: "reorg" | "rollback"; readonly blocks: number }
   /** Without targets, stops the process that serves all nodes. */
   | { readonly kind: "stop-agents"; readonly targets: readonly Target[] }

@@ -80,7 +80,7 @@ async function applyToNodes(
   if (affected.length === 0) throw new ChangeError("no node is paused");
   const stoppedNode = affected.find((number) => nodesInState("down", before).includes(number));
   if (stoppedNode !== undefined && (act === "kill" || act === "pause" || act === "resume")) {
-    throw new ChangeError(`${nodeName(stoppedNode)} does not run`);
+    throw new ChangeError(`${nodeName(stoppedNode)} is not running`);
   }
   if (act === "rollback") for (const number of affected) await cluster.disks.requireSaved(number);
   await Promise.all(affected.map((number) => applyToNode(act, number, context)));
@@ -167,7 +167,7 @@ function requireOtherSide(numbers: readonly number[], from: readonly number[]): 
   const named = numbers.map(nodeName).join(", ");
   throw new ChangeError(
     `nothing to cut: ${named} would be cut off from no other node; expected some nodes to be left on the other side, ` +
-      "as by `fault partition leader`",
+      "as in `fault partition leader`",
   );
 }
 
@@ -202,7 +202,7 @@ async function handOver({ to }: ActionOfKind<"handover">, context: FaultContext)
   const successor = before.nodes.find((node) => node.number === number);
   const name = nodeName(leader.number);
   if (successor === undefined || successor.number === leader.number) {
-    throw new ChangeError(`${name} leads already; expected a follower`);
+    throw new ChangeError(`${name} is already the leader; expected a follower`);
   }
   await cluster.handOver(leader.number, successor.number);
   log(`${name} has named ${nodeName(successor.number)} the next leader`);
@@ -221,12 +221,12 @@ async function revertBlocks(
   const reverted = await context.cluster.chain.revert(how, blocks);
   if (reverted === 0) {
     throw new ChangeError(
-      "nothing taken back: the newest block is one that made the members, or started them again " +
-        "after all had ended; try again once there are later ones, as after a hand-over",
+      "no block was reverted: the latest block registered the members or recorded a cold start; " +
+        "try again once there are later blocks, for example after a handover",
     );
   }
   const note = reverted < blocks ? ", because the earlier ones registered the members" : "";
-  context.log(`chain: ${reverted} of ${blocks} blocks taken back (${how})${note}`);
+  context.log(`chain: ${reverted} of ${blocks} blocks reverted (${how})${note}`);
 }
 
 async function stopAgents(numbers: readonly number[], { cluster }: FaultContext): Promise<void> {

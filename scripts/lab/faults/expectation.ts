@@ -39,7 +39,7 @@ export function expectOthersRegardless(
   affected: readonly number[],
   before: Observation,
 ): ExpectedState {
-  return { ...expectOthers(affected, before), doubtful: affected };
+  return { ...expectOthers(affected, before), unchecked: affected };
 }
 
 function expectOthers(affected: readonly number[], before: Observation): ExpectedState {
@@ -108,8 +108,8 @@ function describeMissingQuorum(
 ): string | null {
   const largestSideSize = Math.max(...sides.map((side) => side.length));
   if (largestSideSize * 2 > nodes.length) return null;
-  const needed = `it takes ${quorumSize(nodes.length)} of ${nodes.length} members`;
-  return `no service is expected: ${needed}, running together: ${largestSideSize}; \`fault heal\` restores the others`;
+  const needed = `a quorum is ${quorumSize(nodes.length)} of ${nodes.length} members`;
+  return `no service is expected: ${needed}, and the largest connected group has ${largestSideSize}; \`fault heal\` restores the others`;
 }
 
 /** Whether a side has lost its leader while the chain is down, so that no election is possible. */
@@ -150,7 +150,7 @@ export function expectAfterReturn(
   }
   return expectNoService(
     availableNumbers,
-    "no service is expected: no quorum has run on without a break, and a cold start needs every " +
+    "no service is expected: no quorum has stayed up, and a cold start needs every " +
       `member: ${absent.map(describeAbsence).join(", ")}`,
   );
 }
@@ -166,7 +166,7 @@ function isQuorum(subset: readonly ObservedNode[], all: readonly ObservedNode[])
 }
 
 function expectOneSide(numbers: readonly number[]): ExpectedState {
-  return { sides: [numbers], doubtful: [], leader: null, note: null };
+  return { sides: [numbers], unchecked: [], leader: null, note: null };
 }
 
 /**
@@ -184,7 +184,7 @@ function findImpaired({ nodes }: Observation, starting: readonly number[] = []):
 
 /** Each node is on a side of its own, so none should serve. */
 function expectNoService(numbers: readonly number[], note: string | null): ExpectedState {
-  return { sides: toSingletons(numbers), doubtful: [], leader: null, note };
+  return { sides: toSingletons(numbers), unchecked: [], leader: null, note };
 }
 
 function toSingletons(numbers: readonly number[]): readonly (readonly number[])[] {

@@ -7,7 +7,7 @@ export type ExpectedState = {
   /** Groups of running nodes that reach each other. Other nodes are expected to be down. */
   readonly sides: readonly (readonly number[])[];
   /** Nodes whose state is not checked. They may be connected to any side, and may be its leader. */
-  readonly doubtful: readonly number[];
+  readonly unchecked: readonly number[];
   /** The node that should lead; `null`: any. */
   readonly leader: number | null;
   /** A human-readable reason why no service is expected, or `null` in the normal case. */
@@ -23,23 +23,23 @@ export function findUnmetExpectation(
   observation: Observation,
   expected: Omit<ExpectedState, "note">,
 ): string | null {
-  const { sides, doubtful, leader } = expected;
+  const { sides, unchecked, leader } = expected;
   // A node that was unhealthy before the fault may have recovered since, and may complete a quorum.
   const recovered = observation.nodes
     .filter((node) => node.trouble === null && !isImpaired(node))
     .map(({ number }) => number)
     .filter((number) => !sides.flat().includes(number));
   const unmet = sides.flatMap((side) => {
-    const isQuorum = (side.length + doubtful.length) * 2 > observation.nodes.length;
+    const isQuorum = (side.length + unchecked.length) * 2 > observation.nodes.length;
     return checkSide(
       side,
-      isQuorum || sides.length > 1 ? doubtful : [...doubtful, ...recovered],
+      isQuorum || sides.length > 1 ? unchecked : [...unchecked, ...recovered],
       observation,
     );
   });
   if (unmet.length > 0) return unmet.join("; ");
   if (leader === null || findLeader(observation.nodes)?.number === leader) return null;
-  return `${nodeName(leader)} does not lead yet`;
+  return `${nodeName(leader)} is not the leader yet`;
 }
 
 /**
@@ -57,12 +57,12 @@ export function findOutdatedNodes({ nodes }: Observation, mandate: number): stri
 
 function checkSide(
   side: readonly number[],
-  doubtful: readonly number[],
+  unchecked: readonly number[],
   { nodes }: Observation,
 ): readonly string[] {
   const members = nodes.filter(({ number }) => side.includes(number));
   const reachableNodes = nodes.filter(
-    ({ number }) => side.includes(number) || doubtful.includes(number),
+    ({ number }) => side.includes(number) || unchecked.includes(number),
   );
   if (reachableNodes.length * 2 <= nodes.length) {
     return members.map(checkMinorityNode).filter((trouble) => trouble !== null);
@@ -84,7 +84,7 @@ function checkMinorityNode({ number, status, trouble }: ObservedNode): string | 
 function checkMajorityNode(member: ObservedNode, leader: ObservedNode | null): string | null {
   const { number, trouble, status } = member;
   if (trouble !== null) return `${nodeName(number)} does not serve: ${trouble}`;
-  if (leader === null) return `${nodeName(number)} has no leader that is in reach`;
+  if (leader === null) return `${nodeName(number)} has no reachable leader`;
   if (status?.leader?.endpoint === leader.url) return null;
   return `${nodeName(number)} does not follow ${nodeName(leader.number)} yet`;
 }

@@ -46,7 +46,7 @@ export function formatStatusTable(
 }
 
 export function describeChain({ head }: Observation): string {
-  return head === null ? "does not answer" : `block ${head}`;
+  return head === null ? "unreachable" : `block ${head}`;
 }
 
 function indent(lines: readonly string[]): string {
@@ -68,10 +68,10 @@ export function formatLongProblems({ nodes }: Observation): readonly string[] {
 function toCells(node: ObservedNode, nodes: readonly ObservedNode[]): readonly string[] {
   const { process, status, trouble, marks } = node;
   const faultLabels = marks.length === 0 ? "" : ` (${marks.map(({ text }) => text).join(", ")})`;
-  const health = process === "runs" ? (trouble ?? "serves") : "-";
+  const health = process === "runs" ? (trouble ?? "healthy") : "-";
   const leader = nodes.find(({ url }) => url === status?.leader?.endpoint);
   return [
-    process,
+    process === "runs" ? "running" : process,
     status?.role ?? "-",
     String(status?.term ?? "-"),
     leader === undefined ? "-" : nodeName(leader.number),

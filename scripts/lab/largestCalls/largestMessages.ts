@@ -28,7 +28,7 @@ type FillOptions = {
   readonly limit: number;
   readonly isSet: boolean;
   /** Returns the number of elements for a list, given the size of one element in bytes. */
-  readonly countOf: (bytes: number) => number;
+  readonly elementCount: (bytes: number) => number;
   /** Picks an enum value, or one field of a `oneof`, by its index. */
   readonly pick: (choice: string) => number;
 };
@@ -44,7 +44,7 @@ export function* largestMessages(schema: Message<unknown>): Generator<LargeMessa
     number: 0,
     limit: 0,
     isSet: false,
-    countOf: () => operationsMax,
+    elementCount: () => operationsMax,
     pick: () => 0,
   };
   if (schema.fields.length === 0) {
@@ -169,7 +169,7 @@ function fill(
     if (!field.repeated) value[name] = element;
     else
       value[name] = Array.from(
-        { length: options.countOf(encodedSize(field, element)) },
+        { length: options.elementCount(encodedSize(field, element)) },
         () => element,
       );
   }

@@ -91,7 +91,7 @@ function localClones(layout: Layout, { execute }: Starter): CloneFaults {
   return {
     async prepare(number) {
       if (isCloneRunning(number))
-        throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
+        throw new ChangeError(`${cloneName(number)} is already running; \`fault heal\` stops it`);
       await copyDisk(layout.nodeDir(nodeName(number)), cloneDisk(layout, number));
     },
     async start(number) {
@@ -121,7 +121,7 @@ export function localDisks(layout: Layout, log: (line: string) => void): DiskFau
       await copyDisk(diskPath(number), temporaryPath);
       await rm(savedPath(number), { recursive: true, force: true });
       await rename(temporaryPath, savedPath(number));
-      log(`${nodeName(number)}'s disk kept below ${layout.savedDir}`);
+      log(`${nodeName(number)}'s disk saved in ${layout.savedDir}`);
     },
     async requireSaved(number) {
       if (!existsSync(savedPath(number))) throw noSavedDiskError(number);

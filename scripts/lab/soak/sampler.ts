@@ -35,7 +35,7 @@ export async function sampleNode(node: ClusterNode, seconds: number): Promise<Sa
 
 type TimedResponse = { readonly text: string; readonly tookMs: number };
 
-/** null: the node does not answer. */
+/** Returns null if the node does not respond. */
 async function fetchTimed(url: string): Promise<TimedResponse | null> {
   try {
     const startedMs = performance.now();

@@ -28,7 +28,7 @@ test("a cluster survives each fault in turn, and the command shows its effect", 
   const cut = await fault("partition", String(second));
   const others = cut.after.map((row, at) => (at === second - 1 ? "" : row));
   const third = findLeader({ ...cut, after: others });
-  expect(cut.after[second - 1]).not.toContain("serves");
+  expect(cut.after[second - 1]).not.toMatch(/ healthy\b/);
   for (const { output } of [paused, cut]) {
     expect(output).toMatch(/^\[ *[\d.]+ s\] node\d: voted no confidence in node\d, with node\d/m);
     expect(output).toMatch(/^\[ *[\d.]+ s\] node\d is the new leader: voted in by node.* 0x\w+$/m);
@@ -43,7 +43,9 @@ test("a cluster survives each fault in turn, and the command shows its effect", 
   const leads = findLeader(await fault("heal"));
   const successor = leads === 1 ? 2 : 1;
   expect(findLeader(await fault("handover", String(successor)))).toBe(successor);
-  expect(await refused("handover", "leader")).toContain("leads already; expected a follower");
+  expect(await refused("handover", "leader")).toContain(
+    "is already the leader; expected a follower",
+  );
   expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks taken back");
   expect(await increment(getUrl(successor))).toBe(6);
   expect(readRecord(createLayout(place.dataDir).record)?.processes).toHaveLength(5);

@@ -35,7 +35,7 @@ beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), "dstack-etcd-"));
   const basePort = await findBasePort(3);
   cluster = await startCluster({ dataDir: join(dataDir, "ours"), nodeCount: 3, basePort });
-  etcd = await startEtcd(program, join(dataDir, "etcd"), { inPath: false });
+  etcd = await startEtcd(program, join(dataDir, "etcd"), { withProxy: false });
 });
 
 afterAll(async () => {

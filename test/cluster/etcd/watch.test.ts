@@ -95,7 +95,7 @@ test("100,000 changes reach each watch once and in order, despite leader and mem
   await Promise.all(watching);
 
   expect(leaders).toHaveLength(3);
-  expect(changes.wrong).toEqual([]);
+  expect(changes.violations).toEqual([]);
   const received = [...changes.observed.values()].flatMap((each) => each.changes);
   expect(received.map(({ value }) => Number(value))).toEqual(
     Array.from(

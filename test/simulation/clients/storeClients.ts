@@ -248,7 +248,7 @@ function startWatch(world: World, changes: Changes, nth: number): void {
     // Losing events also breaks the connection.
     if (!calm.now && random.chance(0.05)) at = undefined;
     else follower.addEvents(events, queue.nowMs());
-    expectNone(watchInvariant, changes.wrong);
+    expectNone(watchInvariant, changes.violations);
     return true;
   });
 }
@@ -263,7 +263,7 @@ function checkKeptHistory({ hosts, queue }: World, changes: Changes): void {
       follower.addEvents(events, queue.nowMs());
     }
   }
-  expectNone(watchInvariant, changes.wrong);
+  expectNone(watchInvariant, changes.violations);
 }
 
 function readNextEvents({ applied }: Process, seen: number): readonly Event[] {

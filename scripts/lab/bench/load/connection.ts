@@ -19,10 +19,7 @@ export type ConnectionEvents = {
   readonly onEnd: (unanswered: number) => void;
 };
 
-export function openConnection(
-  url: URL,
-  { onResponse: onAnswer, onEnd }: ConnectionEvents,
-): Connection {
+export function openConnection(url: URL, { onResponse, onEnd }: ConnectionEvents): Connection {
   const scheduledTimesMs: number[] = [];
   let open = true;
   const address = { host: url.hostname, port: Number(url.port), noDelay: true };
@@ -34,7 +31,7 @@ export function openConnection(
   const readResponses = createResponseReader((response) => {
     const scheduledMs = scheduledTimesMs.shift();
     if (scheduledMs === undefined) throw new Error("expected no more responses than requests");
-    onAnswer(response, performance.now() - scheduledMs);
+    onResponse(response, performance.now() - scheduledMs);
   });
   socket.on("data", readResponses);
   // "close" follows, and reports how many requests were lost.

@@ -41,9 +41,7 @@ function runInWorker<Result>(task: LoadTask): Promise<Result> {
     child.once("error", reject);
     child.once("exit", (code, signal) => {
       clearTimeout(timer);
-      reject(
-        new Error(`the process of the ${task.kind} ended without a result (${signal ?? code})`),
-      );
+      reject(new Error(`the ${task.kind} process exited without a result (${signal ?? code})`));
     });
     child.send(task);
   });

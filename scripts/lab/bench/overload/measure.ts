@@ -57,22 +57,22 @@ const idleSeconds = 2;
 const sampleMs = 250;
 
 export async function measureOverload(
-  subject: BenchSystem,
+  system: BenchSystem,
   { seconds, warmUp, times }: OverloadOptions,
 ): Promise<OverloadFigures> {
-  const { urls } = subject;
+  const { urls } = system;
   const targets = urls.map(
     (url) => ({ url: `${url}/increment`, method: "POST", body: null }) as const,
   );
   const probeOptions = { perSecond: statusPerSecond, timeoutMs: overload.timeoutMs };
   await closedLoop({ targets, connections: warmUpConnections, seconds: warmUp });
   const statusIdle = await probe({ urls, ...probeOptions, seconds: idleSeconds });
-  const idleMemoryMiB = subject.members.map(readRssMiB);
+  const idleMemoryMiB = system.members.map(readRssMiB);
   const capacity = await closedLoop({ targets, ...capacityLoad });
   const perSecond = times * capacity.perSecond;
   const counterBefore = await readCounter(urls);
   const idleServer = await startIdleServer();
-  const samples = sampleMemory(subject.members);
+  const samples = sampleMemory(system.members);
   const [load, status, idleServerProbe] = await Promise.all([
     openLoop({ urls, perSecond, seconds, ...overload }),
     probe({ urls, ...probeOptions, seconds }),

@@ -14,7 +14,7 @@ export function formatOverload(figures: OverloadFigures): string {
     ...columns([
       ["capacity", `${capacity.perSecond.toFixed(0)}/s`, "closed loop"],
       ["offered", rate(load.due), "open loop"],
-      ["sent", rate(load.due - load.unsent), "the others found all connections waiting"],
+      ["sent", rate(load.due - load.unsent), "the rest found all connections busy"],
       ["acknowledged", rate(acknowledged), share(acknowledged, answered)],
       ["refused", rate(load.shed), share(load.shed, answered)],
       ["  with Retry-After", rate(load.shedWithRetryAfter), ""],
@@ -27,7 +27,7 @@ export function formatOverload(figures: OverloadFigures): string {
     "",
     "latency, ms",
     ...columns([
-      ["", "p50", "p99", "most", "answered"],
+      ["", "p50", "p99", "max", "responses"],
       latencyRow("acknowledged", load.acknowledgedMs),
       latencyRow("refused", load.shedMs),
       [...latencyRow("/status, idle", statusIdle.latencyMs), formatAnswered(statusIdle)],

@@ -16,7 +16,7 @@ const timeoutMs = 60_000;
  * @returns when the first write was acknowledged, on the clock of `performance.now()`
  * @throws Error on timeout, or if the faulty member acknowledges a write, which it cannot have committed alone
  */
-export function waitForAcknowledgement(subject: BenchSystem, faulty: number): Promise<number> {
+export function waitForAcknowledgement(system: BenchSystem, faulty: number): Promise<number> {
   const abortController = new AbortController();
   let attempt = 0;
   return new Promise<number>((resolve, reject) => {
@@ -29,21 +29,21 @@ export function waitForAcknowledgement(subject: BenchSystem, faulty: number): Pr
     const onAcknowledged = (position: number) => {
       const atMs = performance.now();
       if (position !== faulty) return finish(() => resolve(atMs));
-      const { name } = subject.members[faulty] ?? { name: "the member" };
+      const { name } = system.members[faulty] ?? { name: "the member" };
       finish(() => reject(new Error(`${name} acknowledged a write although it was cut off`)));
     };
     const timer = setInterval(() => {
-      const position = attempt++ % subject.members.length;
+      const position = attempt++ % system.members.length;
       const signal = AbortSignal.any([
         abortController.signal,
         AbortSignal.timeout(responseTimeoutMs),
       ]);
-      void send(subject.write(position), signal).then((acknowledged) => {
+      void send(system.write(position), signal).then((acknowledged) => {
         if (acknowledged) onAcknowledged(position);
       });
     }, writeIntervalMs);
     const deadline = setTimeout(
-      () => finish(() => reject(new Error(`${subject.name}: no write in ${timeoutMs} ms`))),
+      () => finish(() => reject(new Error(`${system.name}: no write in ${timeoutMs} ms`))),
       timeoutMs,
     );
   });
@@ -55,18 +55,18 @@ export function waitForAcknowledgement(subject: BenchSystem, faulty: number): Pr
  * @returns the write's position in the history
  * @throws Error on timeout
  */
-export async function writeNewest(subject: BenchSystem, faulty: number): Promise<number> {
-  const healthyPositions = subject.members
+export async function writeNewest(system: BenchSystem, faulty: number): Promise<number> {
+  const healthyPositions = system.members
     .map((_, position) => position)
     .filter((each) => each !== faulty);
   const deadlineMs = performance.now() + timeoutMs;
   for (let attempt = 0; performance.now() < deadlineMs; attempt++) {
-    const target = subject.write(healthyPositions[attempt % healthyPositions.length] ?? 0);
+    const target = system.write(healthyPositions[attempt % healthyPositions.length] ?? 0);
     const response = await fetchJson(target, AbortSignal.timeout(responseTimeoutMs));
-    if (response !== null) return subject.writePosition(response);
+    if (response !== null) return system.writePosition(response);
     await delay(writeIntervalMs);
   }
-  throw new Error(`${subject.name}: no write at the others in ${timeoutMs} ms`);
+  throw new Error(`${system.name}: the other members acknowledged no write in ${timeoutMs} ms`);
 }
 
 /**
@@ -75,16 +75,16 @@ export async function writeNewest(subject: BenchSystem, faulty: number): Promise
  * @throws Error on timeout
  */
 export async function waitUntilVisible(
-  subject: BenchSystem,
+  system: BenchSystem,
   { position, newest }: { readonly position: number; readonly newest: number },
 ): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
   while (performance.now() < deadlineMs) {
-    const target = subject.localRead(position);
+    const target = system.localRead(position);
     const response = await fetchJson(target, AbortSignal.timeout(responseTimeoutMs));
-    if (response !== null && subject.visiblePosition(response) >= newest) return;
+    if (response !== null && system.visiblePosition(response) >= newest) return;
     await delay(writeIntervalMs);
   }
-  const { name } = subject.members[position] ?? { name: subject.name };
+  const { name } = system.members[position] ?? { name: system.name };
   throw new Error(`${name} does not show the newest write after ${timeoutMs} ms`);
 }

@@ -27,32 +27,32 @@ export type Recoveries = {
  *
  * @throws Error on timeout, or if the faulty leader acknowledges a write
  */
-export async function measureRecovery(subject: BenchSystem, fault: Fault): Promise<Recovery> {
-  const leader = await subject.leader();
-  if (leader < 0) throw new Error(`${subject.name} has no leader`);
+export async function measureRecovery(system: BenchSystem, fault: Fault): Promise<Recovery> {
+  const leader = await system.leader();
+  if (leader < 0) throw new Error(`${system.name} has no leader`);
   const injectedMs = performance.now();
-  await fault.inject(subject, leader);
-  const acknowledgedMs = await waitForAcknowledgement(subject, leader);
-  const newest = await writeNewest(subject, leader);
+  await fault.inject(system, leader);
+  const acknowledgedMs = await waitForAcknowledgement(system, leader);
+  const newest = await writeNewest(system, leader);
   const healedMs = performance.now();
-  await fault.heal(subject, leader);
-  await waitUntilVisible(subject, { position: leader, newest });
+  await fault.heal(system, leader);
+  await waitUntilVisible(system, { position: leader, newest });
   const visibleMs = performance.now();
-  await subject.ready(leader);
+  await system.ready(leader);
   return { unavailableMs: acknowledgedMs - injectedMs, wholeMs: visibleMs - healedMs };
 }
 
 /** Measures each fault `times` times, alternating between the systems under test. */
 export async function measureRecoveries(
-  subjects: readonly BenchSystem[],
+  systems: readonly BenchSystem[],
   times: number,
   log: (line: string) => void,
 ): Promise<readonly Recoveries[]> {
   const measured: Recoveries[] = [];
   for (const fault of faults) {
-    const recoveriesBySubject = subjects.map((): Recovery[] => []);
+    const recoveriesBySubject = systems.map((): Recovery[] => []);
     for (let round = 0; round < times; round++) {
-      for (const [position, subject] of subjects.entries()) {
+      for (const [position, subject] of systems.entries()) {
         const recovery = await measureRecovery(subject, fault);
         recoveriesBySubject[position]?.push(recovery);
         const { unavailableMs, wholeMs } = recovery;
@@ -60,7 +60,7 @@ export async function measureRecoveries(
         log(`${subject.name}, ${fault.name}: ${unavailable} ms, recovered after ${recovered} ms`);
       }
     }
-    for (const [position, { name }] of subjects.entries()) {
+    for (const [position, { name }] of systems.entries()) {
       measured.push({
         fault: fault.name,
         subject: name,

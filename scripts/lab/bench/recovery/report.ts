@@ -14,13 +14,22 @@ export type RecoveryFigures = {
 
 export function formatRecovery({ times, measured }: RecoveryFigures): string {
   return [
-    `recovery: the leader of three is lost, ${times} times each way; a proxy in every path between members`,
+    `recovery: the leader of three members fails ${times} times per fault; members connect through a proxy`,
     ...columns([
-      ["fault", "subject", "out ms: min", "median", "max", "whole ms: min", "median", "max"],
+      [
+        "fault",
+        "subject",
+        "downtime ms: min",
+        "median",
+        "max",
+        "catch-up ms: min",
+        "median",
+        "max",
+      ],
       ...measured.map(toRow),
     ]),
-    "out: from the fault to the first acknowledgement of a write sent after it, at any member",
-    "whole: from the heal until the member's own read shows the newest acknowledged write",
+    "downtime: from the fault to the first acknowledgement of a write sent after it, at any member",
+    "catch-up: from healing the fault until the member's own read shows the newest acknowledged write",
     ...formatComparison(measured),
   ].join("\n");
 }
@@ -47,7 +56,7 @@ function formatComparison(measured: readonly Recoveries[]): readonly string[] {
   });
   if (rows.length === 0) return [];
   const title = `${ours[0]?.subject} relative to the other, medians`;
-  return ["", title, ...columns([["", "out", "whole"], ...rows])];
+  return ["", title, ...columns([["", "downtime", "catch-up"], ...rows])];
 }
 
 const measures = ["unavailableMs", "wholeMs"] as const;

@@ -8,10 +8,10 @@ import type { AdaptNode } from "../../../local/context.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
 import { rejectOnAbort } from "../interruption.ts";
-import type { GrowingSubject } from "../subject.ts";
+import type { GrowableBenchSystem } from "../subject.ts";
 import type { Side } from "./report.ts";
 
-export type Cluster = GrowingSubject & { readonly side: Side };
+export type Cluster = GrowableBenchSystem & { readonly side: Side };
 
 export type ClustersOptions = {
   readonly withOurs: boolean;
@@ -56,7 +56,7 @@ export async function withClusters(
     const exitedMembers = clusters
       .flatMap(({ members }) => members)
       .filter((member) => member.pid() === null);
-    const exitMessages = exitedMembers.map(({ name }) => `${name} has ended`);
+    const exitMessages = exitedMembers.map(({ name }) => `${name} has exited`);
     await copyLogs(dataDir, logDir);
     throw new Error(
       [describeError(error), ...exitMessages, `the logs are in ${logDir}`].join("; "),

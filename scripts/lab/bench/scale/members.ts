@@ -7,7 +7,7 @@ import { readProcessUsage, type Usage } from "../../../lib/usage.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import { openChannel } from "../load/etcd/channel.ts";
 import { paths } from "../load/etcd/operations.ts";
-import type { BenchSystem, GrowingSubject } from "../subject.ts";
+import type { BenchSystem, GrowableBenchSystem } from "../subject.ts";
 import { readUsages } from "../throughput.ts";
 import { keyAt } from "./dataset.ts";
 
@@ -24,10 +24,10 @@ const sampleEveryMs = 100;
 const idleThreshold = { share: 0.1, forMs: 1_000, timeoutMs: 60_000 };
 
 /** @returns the position of the leader, once there is one */
-export async function awaitLeader(subject: BenchSystem): Promise<number> {
+export async function awaitLeader(system: BenchSystem): Promise<number> {
   let leader = -1;
   const isKnown = async () => {
-    leader = await subject.leader().catch(() => -1);
+    leader = await system.leader().catch(() => -1);
     return leader >= 0;
   };
   if (await pollUntil(isKnown, leaderTimeoutMs)) return leader;
@@ -35,31 +35,31 @@ export async function awaitLeader(subject: BenchSystem): Promise<number> {
 }
 
 /** Starts a member that was killed. */
-export async function restartMember(subject: BenchSystem, position: number): Promise<StartCost> {
-  await subject.restart(position);
-  return waitUntilServing(subject, position);
+export async function restartMember(system: BenchSystem, position: number): Promise<StartCost> {
+  await system.restart(position);
+  return waitUntilServing(system, position);
 }
 
-export async function addMember(subject: GrowingSubject): Promise<StartCost> {
-  await subject.addMember();
-  return waitUntilServing(subject, subject.members.length - 1);
+export async function addMember(system: GrowableBenchSystem): Promise<StartCost> {
+  await system.addMember();
+  return waitUntilServing(system, system.members.length - 1);
 }
 
 /** Waits until the member answers a linearizable read of a loaded key, and takes part in the cluster. */
-export async function waitUntilServing(subject: BenchSystem, position: number): Promise<StartCost> {
+export async function waitUntilServing(system: BenchSystem, position: number): Promise<StartCost> {
   const startedMs = performance.now();
-  while (!(await servesRead(subject.urls[position] ?? ""))) {
-    readUsage(subject, position);
+  while (!(await servesRead(system.urls[position] ?? ""))) {
+    readUsage(system, position);
     if (performance.now() - startedMs > serveTimeoutMs) {
       throw new Error(
-        `${subject.members[position]?.name} serves no read after ${serveTimeoutMs / 1_000} s`,
+        `${system.members[position]?.name} serves no read after ${serveTimeoutMs / 1_000} s`,
       );
     }
     await delay(readPauseMs);
   }
-  await subject.ready(position);
+  await system.ready(position);
   const wallSeconds = (performance.now() - startedMs) / 1_000;
-  return { wallSeconds, cpuSeconds: readUsage(subject, position).cpuSeconds };
+  return { wallSeconds, cpuSeconds: readUsage(system, position).cpuSeconds };
 }
 
 async function servesRead(url: string): Promise<boolean> {
@@ -75,19 +75,19 @@ async function servesRead(url: string): Promise<boolean> {
  *
  * @returns false if a member is still busy after a minute
  */
-export function becomesIdle(subject: BenchSystem): Promise<boolean> {
+export function becomesIdle(system: BenchSystem): Promise<boolean> {
   const isIdle = async () =>
-    (await measureBusiestCpuShare(subject, idleThreshold.forMs)) < idleThreshold.share;
+    (await measureBusiestCpuShare(system, idleThreshold.forMs)) < idleThreshold.share;
   return pollUntil(isIdle, idleThreshold.timeoutMs);
 }
 
 /** @returns the share of a core that the busiest member takes during the next `durationMs` */
 export async function measureBusiestCpuShare(
-  subject: BenchSystem,
+  system: BenchSystem,
   durationMs: number,
 ): Promise<number> {
   const cpuSeconds = () =>
-    subject.members.map((_, position) => readUsage(subject, position).cpuSeconds);
+    system.members.map((_, position) => readUsage(system, position).cpuSeconds);
   const [before, startedMs] = [cpuSeconds(), performance.now()];
   await delay(durationMs);
   const cpuSecondsUsed = cpuSeconds().map((seconds, position) => seconds - (before[position] ?? 0));
@@ -96,13 +96,13 @@ export async function measureBusiestCpuShare(
 
 /** @returns the peak anonymous memory of any member while `work` ran, in MiB */
 export async function measurePeakMemory(
-  subject: BenchSystem,
+  system: BenchSystem,
   work: () => Promise<void>,
 ): Promise<number> {
   let peakMiB = 0;
   const sample = () => {
     // A process that is exiting reports no memory usage.
-    peakMiB = Math.max(peakMiB, ...readUsages(subject).map((usage) => usage?.anonymousMiB || 0));
+    peakMiB = Math.max(peakMiB, ...readUsages(system).map((usage) => usage?.anonymousMiB || 0));
   };
   const timer = setInterval(sample, sampleEveryMs);
   try {
@@ -118,6 +118,6 @@ export async function measurePeakMemory(
 export function readUsage({ members }: BenchSystem, position: number): Usage {
   const member = members[position];
   const usage = member === undefined ? null : readProcessUsage(member);
-  if (usage === null) throw new Error(`${member?.name} does not run`);
+  if (usage === null) throw new Error(`${member?.name} is not running`);
   return usage;
 }

@@ -141,7 +141,7 @@ async function measurePart(
       );
       if (refusal !== null) {
         recorder.note(
-          `the memory limit is not enforced (${refusal}). It needs the right to make cgroups, as root has.`,
+          `the memory limit is not enforced (${refusal}). It needs permission to create cgroups, which root has.`,
         );
       }
       return await attempt({ etcd: null, adaptNode }, work).finally(remove);

@@ -21,12 +21,12 @@ type Options = {
   readonly signal: AbortSignal;
 };
 
-const wanted = 2;
+const desiredReplicas = 2;
 const port = 8_000;
 const pollIntervalMs = 100;
 const timeoutMs = 1_000;
 const settledWithinMs = 120_000;
-const program = `require("http").createServer((_, answer) => answer.end("{}")).listen(${port})`;
+const program = `require("http").createServer((_, response) => response.end("{}")).listen(${port})`;
 const deploymentSchema = z.object({
   healthy: z.number(),
   urls: z.array(z.string()),
@@ -42,33 +42,43 @@ export function startDeploymentClient(options: Options): DeploymentClient {
   };
   const isComplete = async () => {
     const deployment = await fetchDeployment();
-    return deployment?.healthy === wanted && deployment.replicas.length === wanted;
+    return (
+      deployment?.healthy === desiredReplicas && deployment.replicas.length === desiredReplicas
+    );
   };
   const requests = pollReplicas(options, fetchDeployment);
   const deployed = deploy(options);
   return {
     becomesHealthy: (withinMs) => pollUntil(isComplete, withinMs),
-    async why() {
+    async describeProblem() {
       const deployment = await fetchDeployment();
       return deployment === null
         ? "no member reports the deployment"
-        : `${deployment.healthy} of ${wanted} replicas are healthy, ${deployment.replicas.length} are known`;
+        : `${deployment.healthy} of ${desiredReplicas} replicas are healthy, ${deployment.replicas.length} are known`;
     },
     async settled() {
-      const unasked = new Set<DeploymentHistory["unasked"][number]>(["removal"]);
-      if (!(await deployed)) unasked.add("deployment");
+      const unacceptedRequests = new Set<DeploymentHistory["unacceptedRequests"][number]>([
+        "removal",
+      ]);
+      if (!(await deployed)) unacceptedRequests.add("deployment");
       await pollUntil(isComplete, settledWithinMs);
-      const running = (await workloads.containers()).length;
+      const running = (await workloads.listRunningContainers()).length;
       const tryRemove = async () => {
         const reply = await callWithFailover(nodes, { method: "DELETE", path, body: null });
-        if (reply !== null) unasked.delete("removal");
-        return (await workloads.left()).length === 0;
+        if (reply !== null) unacceptedRequests.delete("removal");
+        return (await workloads.listAllContainers()).length === 0;
       };
       await pollUntil(tryRemove, settledWithinMs);
-      const left = await workloads.left();
+      const leftoverContainers = await workloads.listAllContainers();
       // The response to the removal may have been lost: a service that ran and is gone was removed.
-      if (running > 0 && left.length === 0) unasked.delete("removal");
-      return { wanted, requests: await requests, running, left, unasked: [...unasked] };
+      if (running > 0 && leftoverContainers.length === 0) unacceptedRequests.delete("removal");
+      return {
+        desiredReplicas,
+        requests: await requests,
+        running,
+        left: leftoverContainers,
+        unacceptedRequests: [...unacceptedRequests],
+      };
     },
   };
 }
@@ -81,7 +91,7 @@ async function deploy({ nodes, workloads, signal }: Options): Promise<boolean> {
   const spec = {
     name: workloads.name,
     image: workloads.image,
-    replicas: wanted,
+    replicas: desiredReplicas,
     ports: [{ port }],
     command: ["node", "--eval", program],
     resources: { cpu: 0.1, memoryMb: 128 },

@@ -21,7 +21,9 @@ export type JobClients = {
 type Client = StoreClientOptions & {
   readonly market: Market;
   readonly call: ServiceClient<typeof jobs>["call"];
-  readonly seen: { readonly [Name in keyof Omit<JobHistory, "books">]: JobHistory[Name][number][] };
+  readonly reported: {
+    readonly [Name in keyof Omit<JobHistory, "books">]: JobHistory[Name][number][];
+  };
 };
 
 type JobEnding = JobHistory["endings"][number];
@@ -43,14 +45,14 @@ const jobSpec = {
 
 export function startJobClients(options: StoreClientOptions): JobClients {
   const { nodes, random } = options;
-  const reported: Client["seen"] = { created: [], claims: [], submissions: [], endings: [] };
+  const reported: Client["reported"] = { created: [], claims: [], submissions: [], endings: [] };
   const members = nodes.map(({ url }) => url);
   const roles = [...Array(creatorCount).fill(runCreator), ...Array(workerCount).fill(runWorker)];
   const clients = roles.map(async (role: (client: Client) => Promise<void>, nth) => {
     const privateKey = `0x${createHash("sha256").update(`chaos ${nth}`).digest("hex")}`;
     const market = await openMarket({ members, signer: privateKey, contract: null });
     const { call } = createClient({ members }).service<typeof jobs>();
-    await role({ ...options, random: random.fork(nth), market, call, seen: reported });
+    await role({ ...options, random: random.fork(nth), market, call, reported });
   });
   return {
     async settled() {
@@ -84,9 +86,9 @@ async function repeat(
 }
 
 async function runCreator(client: Client): Promise<void> {
-  const { random, market, call, seen } = client;
+  const { random, market, call, reported } = client;
   const createdJobIds: string[] = [];
-  const recordEnding = ({ id, status }: JobEnding) => void seen.endings.push({ id, status });
+  const recordEnding = ({ id, status }: JobEnding) => void reported.endings.push({ id, status });
   await repeat(client, async () => {
     if (random.chance(0.5)) {
       const deadline = Math.floor(Date.now() / 1_000) + random.integer(5, 60);
@@ -94,7 +96,7 @@ async function runCreator(client: Client): Promise<void> {
       const body = { ...jobSpec, deadline, reviewSeconds };
       const { id } = await market.signedCall<Job>("POST /api/v1/jobs", body);
       createdJobIds.push(id);
-      seen.created.push({ id, creator: market.address });
+      reported.created.push({ id, creator: market.address });
     } else if (random.chance(0.1) && createdJobIds.length > 0) {
       recordEnding(
         await market.signedCall<Job>(
@@ -123,7 +125,7 @@ async function runCreator(client: Client): Promise<void> {
 }
 
 async function runWorker(client: Client): Promise<void> {
-  const { random, market, call, seen, nowNs } = client;
+  const { random, market, call, reported, nowNs } = client;
   /** Claims that the worker has abandoned. */
   const abandoned: JobClaim[] = [];
   const callJob = <Result>(action: string, id: string, body: object = {}) =>
@@ -132,7 +134,7 @@ async function runWorker(client: Client): Promise<void> {
   async function submit({ job, fence }: JobClaim): Promise<void> {
     const invoked = nowNs();
     await callJob("complete", job, { fence, result: [], exitCode: 0 });
-    seen.submissions.push({ job, fence, invoked, returned: nowNs() });
+    reported.submissions.push({ job, fence, invoked, returned: nowNs() });
   }
 
   await market.signedCall("POST /api/v1/workers/register", { capabilities }).catch(() => undefined);
@@ -147,7 +149,7 @@ async function runWorker(client: Client): Promise<void> {
     const invoked = nowNs();
     const { fence } = await callJob<{ readonly fence: number }>("claim", id);
     const claim = { job: id, fence, invoked, returned: nowNs() };
-    seen.claims.push(claim);
+    reported.claims.push(claim);
     if (random.chance(0.8)) await callJob("heartbeat", id, { fence, state: "running" });
     const roll = random.float();
     if (roll < 0.7) return submit(claim);

@@ -39,7 +39,7 @@ export type StoreClients = {
   /**
    * Resolves once the clients have stopped, their leases have expired, and the watches have seen all resulting events.
    */
-  settled(): Promise<StoreEvidence>;
+  finish(): Promise<StoreEvidence>;
 };
 
 const transactingCount = 3;
@@ -96,7 +96,7 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
   ];
   return {
     watchedRevision: () => Math.min(...cursors.map((follower) => follower.lastRevision())),
-    async settled() {
+    async finish() {
       await Promise.all(clients);
       let finalCheck: FinalCheck = { haveLeasesExpired: false, watchGap: null };
       await pollUntil(async () => {
@@ -106,14 +106,14 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
       stopping.abort();
       await Promise.all(watching);
       const { operations, refused, leases } = state;
-      const { observed, wrong } = changes;
+      const { observed, violations: wrong } = changes;
       return {
         prefix,
         operations,
         refused,
         leases,
         observed,
-        wrong,
+        violations: wrong,
         watchGap: finalCheck.watchGap,
       };
     },
@@ -126,7 +126,7 @@ type FinalCheck = {
   readonly watchGap: string | null;
 };
 
-/** Reads from the first node that answers. */
+/** Reads from the first node that responds. */
 async function checkFinalState(
   nodes: readonly NodeUnderTest[],
   cursors: readonly WatchCursor[],
@@ -145,7 +145,7 @@ async function checkFinalState(
           : `the watch of ${nodes[laggingIndex]?.name} received events up to revision ${laggingRevision} of ${revision}`;
       return { haveLeasesExpired: leases.length === 0, watchGap };
     }
-    reasons.push(`${name} could not be asked for the newest revision (${reply.error})`);
+    reasons.push(`${name} did not report its latest revision (${reply.error})`);
   }
   return { haveLeasesExpired: false, watchGap: reasons.join("; ") };
 }

@@ -13,14 +13,14 @@ import {
 
 const chainStop: Fault = {
   name: "chain-stop",
-  about: "the chain is unreachable",
+  description: "the chain is unreachable",
   needs: [],
   nodesMin: 1,
   targets: ["all"],
   holdMs: [1_500, 3_500],
-  writesGoOn: always,
-  async inject({ subject }) {
-    const { chain } = subject.cluster;
+  writesContinue: always,
+  async inject({ subject: testCluster }) {
+    const { chain } = testCluster.cluster;
     await chain.stop();
     return { affected: [], heal: chain.start };
   },
@@ -29,14 +29,14 @@ const chainStop: Fault = {
 function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
   return {
     name: `blocks-${seconds}s`,
-    about: `a block every ${seconds} s, while the leader is killed`,
+    description: `a block every ${seconds} s, while the leader is killed`,
     needs: [],
     nodesMin: 3,
     targets: ["leader"],
     holdMs,
-    writesGoOn: never,
-    async inject({ subject, target }) {
-      const { chain, nodes } = subject.cluster;
+    writesContinue: never,
+    async inject({ subject: testCluster, target }) {
+      const { chain, nodes } = testCluster.cluster;
       await chain.setBlockTime(seconds);
       await nodes.kill(target);
       return {
@@ -52,18 +52,18 @@ function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
 
 const blocksMax = 3;
 
-function revertBlocksFault(how: "reorg" | "rollback", about: string): Fault {
+function revertBlocksFault(how: "reorg" | "rollback", description: string): Fault {
   return {
     name: `chain-${how}`,
-    about,
+    description,
     needs: [],
     nodesMin: 2,
     targets: ["leader"],
     holdMs: [3_000, 6_000],
-    writesGoOn: never,
+    writesContinue: never,
     async inject(context) {
-      const { subject, random } = context;
-      const { chain } = subject.cluster;
+      const { subject: testCluster, random } = context;
+      const { chain } = testCluster.cluster;
       await changeLeader(context);
       const reverted = await chain.revert(how, random.integer(1, blocksMax));
       const detail = `${reverted} ${reverted === 1 ? "block" : "blocks"}`;
@@ -80,18 +80,18 @@ const leaderChangeTimeoutMs = 8_000;
  * @throws Error if no leader accepted the request to hand over
  */
 async function changeLeader({
-  subject,
+  subject: testCluster,
   random,
-  currentLeader: leaderNow,
-  waitForLeader: untilLeads,
+  currentLeader,
+  waitForLeader,
 }: FaultContext): Promise<void> {
   let lastError: unknown = null;
   let successor = 0;
   const changed = await pollUntil(async () => {
-    const leader = leaderNow();
-    successor = random.pick(otherNodes(subject, leader));
+    const leader = currentLeader();
+    successor = random.pick(otherNodes(testCluster, leader));
     try {
-      await subject.cluster.handOver(leader, successor);
+      await testCluster.cluster.handOver(leader, successor);
       return true;
     } catch (error) {
       // The leader has changed since the nodes last reported it.
@@ -100,29 +100,29 @@ async function changeLeader({
     }
   }, leaderChangeTimeoutMs);
   if (!changed) throw lastError;
-  await untilLeads(successor);
+  await waitForLeader(successor);
 }
 
 type RpcFaultRequest = Extract<EnvironmentFaultRequest, { readonly kind: "rpc" }>;
 
 function rpcFault(
   name: string,
-  about: string,
+  description: string,
   chooseBehaviour: (context: FaultContext) => Pick<RpcFaultRequest, "behaviour" | "nth">,
 ): Fault {
   const lies = name === "rpc-lies";
   return {
     name,
-    about,
+    description,
     needs: ["rpc"],
     nodesMin: 1,
     targets: ["leader", "follower"],
     holdMs: [1_500, 3_500],
-    writesGoOn: lies ? never : always,
+    writesContinue: lies ? never : always,
     async inject(context) {
-      const { subject, target } = context;
-      const { chain, clearFaults } = subject.cluster;
-      await subject.cluster.applyFault({
+      const { subject: testCluster, target } = context;
+      const { chain, clearFaults } = testCluster.cluster;
+      await testCluster.cluster.applyFault({
         kind: "rpc",
         numbers: [target],
         ...chooseBehaviour(context),
@@ -142,14 +142,14 @@ function rpcFault(
 
 const agentUnreachable: Fault = {
   name: "agent-away",
-  about: "a node restarts while its guest agent is unreachable",
+  description: "a node restarts while its guest agent is unreachable",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [1_000, 3_000],
-  writesGoOn: ifTargetIsFollower,
-  async inject({ subject, target }) {
-    const { agents, nodes } = subject.cluster;
+  writesContinue: ifTargetIsFollower,
+  async inject({ subject: testCluster, target }) {
+    const { agents, nodes } = testCluster.cluster;
     await agents.hide(target);
     await nodes.kill(target);
     await nodes.start(target);
@@ -159,14 +159,14 @@ const agentUnreachable: Fault = {
 
 const agentsKilled: Fault = {
   name: "agents-killed",
-  about: "all guest agents are ended, and start again",
+  description: "all guest agents are killed and restarted",
   needs: [],
   nodesMin: 1,
   targets: ["all"],
   holdMs: [1_000, 3_000],
-  writesGoOn: always,
-  async inject({ subject }) {
-    const { agents } = subject.cluster;
+  writesContinue: always,
+  async inject({ subject: testCluster }) {
+    const { agents } = testCluster.cluster;
     await agents.stop();
     return { affected: [], heal: async () => void (await agents.restore()) };
   },
@@ -181,15 +181,21 @@ export const chainFaults: readonly Fault[] = [
     "a reorg replaces the last blocks, which include a leader change, by empty ones",
   ),
   revertBlocksFault("rollback", "the chain rolls back some blocks, which include a leader change"),
-  rpcFault("rpc-away", "a node's endpoint ends every connection", () => ({ behaviour: "away" })),
-  rpcFault("rpc-hangs", "a node's endpoint never answers", () => ({ behaviour: "hangs" })),
-  rpcFault("rpc-slow", "a node's endpoint takes 1.5 s for each response", () => ({
+  rpcFault("rpc-away", "a node's RPC endpoint closes every connection", () => ({
+    behaviour: "away",
+  })),
+  rpcFault("rpc-hangs", "a node's RPC endpoint never responds", () => ({ behaviour: "hangs" })),
+  rpcFault("rpc-slow", "a node's RPC endpoint takes 1.5 s for each response", () => ({
     behaviour: "slow",
   })),
-  rpcFault("rpc-lies", "a node's endpoint lies about mandate, leader or roster", ({ random }) => ({
-    behaviour: `lies-${random.pick(lieNames)}`,
-    nth: random.integer(0, 8),
-  })),
+  rpcFault(
+    "rpc-lies",
+    "a node's RPC endpoint reports a false mandate, leader or roster",
+    ({ random }) => ({
+      behaviour: `lies-${random.pick(lieNames)}`,
+      nth: random.integer(0, 8),
+    }),
+  ),
   agentUnreachable,
   agentsKilled,
 ];

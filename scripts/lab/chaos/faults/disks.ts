@@ -6,12 +6,12 @@ import { always, type Fault, ifTargetIsFollower, never, nodeNumbers } from "./fa
 
 const oldDisk: Fault = {
   name: "old-disk",
-  about: "kill -9 of a node, and a restart on a copy of its disk from before",
+  description: "kill -9 of a node, and a restart on an older copy of its disk",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [1_000, 3_000],
-  writesGoOn: ifTargetIsFollower,
+  writesContinue: ifTargetIsFollower,
   async inject({ subject: { cluster }, target, holdMs }) {
     const { nodes, disks } = cluster;
     await whilePaused(cluster, target, () => disks.save(target));
@@ -29,14 +29,14 @@ const oldDisk: Fault = {
 
 const emptyDisk: Fault = {
   name: "empty-disk",
-  about: "kill -9 of a node, and a restart with nothing on its disk",
+  description: "kill -9 of a node, and a restart with an empty disk",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
-  writesGoOn: ifTargetIsFollower,
-  async inject({ subject, target }) {
-    const { nodes, disks } = subject.cluster;
+  writesContinue: ifTargetIsFollower,
+  async inject({ subject: testCluster, target }) {
+    const { nodes, disks } = testCluster.cluster;
     await nodes.kill(target);
     return {
       affected: [target],
@@ -50,18 +50,19 @@ const emptyDisk: Fault = {
 
 const flippedBit: Fault = {
   name: "flipped-bit",
-  about: "kill -9 of a node, and a restart with one flipped bit in its log, snapshot or values",
+  description:
+    "kill -9 of a node, and a restart with one flipped bit in its log, snapshot or values",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
-  writesGoOn: ifTargetIsFollower,
-  async inject({ subject, target, random }) {
-    const { nodes } = subject.cluster;
+  writesContinue: ifTargetIsFollower,
+  async inject({ subject: testCluster, target, random }) {
+    const { nodes } = testCluster.cluster;
     await nodes.kill(target);
     const heal = () => nodes.start(target);
     try {
-      const detail = await flipBit(subject.diskFolder(target), random);
+      const detail = await flipBit(testCluster.diskFolder(target), random);
       return { affected: [target], detail, heal };
     } catch (error) {
       await heal();
@@ -72,44 +73,44 @@ const flippedBit: Fault = {
 
 const slowDisk: Fault = {
   name: "slow-disk",
-  about: "each write to a node's disk takes 0.2 to 2 s",
+  description: "each write to a node's disk takes 0.2 to 2 s",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [3_000, 8_000],
-  writesGoOn: always,
-  async inject({ subject, target, random }) {
+  writesContinue: always,
+  async inject({ subject: testCluster, target, random }) {
     const delayMs = random.integer(200, 2_000);
-    const heal = await subject.impairDisk(target, { delayMs, isFull: false });
-    return { affected: [target], detail: `${delayMs} ms a write`, heal };
+    const heal = await testCluster.impairDisk(target, { delayMs, isFull: false });
+    return { affected: [target], detail: `${delayMs} ms per write`, heal };
   },
 };
 
 const fullDisk: Fault = {
   name: "full-disk",
-  about: "each write to a node's disk fails for lack of space",
+  description: "each write to a node's disk fails for lack of space",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   // A leader whose disk is full hands over leadership after five seconds.
   holdMs: [3_000, 9_000],
-  writesGoOn: always,
-  async inject({ subject, target }) {
-    const heal = await subject.impairDisk(target, { delayMs: 0, isFull: true });
+  writesContinue: always,
+  async inject({ subject: testCluster, target }) {
+    const heal = await testCluster.impairDisk(target, { delayMs: 0, isFull: true });
     return { affected: [target], heal };
   },
 };
 
 const fullFileSystem: Fault = {
   name: "full-filesystem",
-  about: "a node's file system is filled up, so that no file can grow (needs root)",
+  description: "a node's file system is filled up, so that no file can grow (needs root)",
   needs: ["mount"],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [2_000, 4_000],
-  writesGoOn: ifTargetIsFollower,
-  async inject({ subject, target }) {
-    return { affected: [target], heal: await subject.fillDisk(target) };
+  writesContinue: ifTargetIsFollower,
+  async inject({ subject: testCluster, target }) {
+    return { affected: [target], heal: await testCluster.fillDisk(target) };
   },
 };
 
@@ -120,17 +121,17 @@ const fullFileSystem: Fault = {
  */
 const allOldDisks: Fault = {
   name: "all-old-disks",
-  about: "kill -9 of all nodes, and a restart of all on copies of their disks from before",
+  description: "kill -9 of all nodes, and a restart on older copies of their disks",
   needs: [],
   nodesMin: 1,
   targets: ["all"],
   holdMs: [1_000, 3_000],
-  beyond: true,
-  writesGoOn: never,
-  async inject({ subject, holdMs }) {
-    const { cluster } = subject;
+  isBeyondFaultModel: true,
+  writesContinue: never,
+  async inject({ subject: testCluster, holdMs }) {
+    const { cluster } = testCluster;
     const { nodes, disks } = cluster;
-    const allNodes = nodeNumbers(subject);
+    const allNodes = nodeNumbers(testCluster);
     await Promise.all(
       allNodes.map((number) => whilePaused(cluster, number, () => disks.save(number))),
     );

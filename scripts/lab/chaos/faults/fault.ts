@@ -41,7 +41,7 @@ export type InjectedFault = {
 export type Fault = {
   readonly name: string;
   /** A one-line description of the fault. */
-  readonly about: string;
+  readonly description: string;
   readonly needs: readonly Capability[];
   readonly nodesMin: number;
   readonly targets: readonly TargetKind[];
@@ -49,9 +49,9 @@ export type Fault = {
   /**
    * Set if the fault is outside the fault model: acknowledged writes may be lost, or the cluster may stay unavailable.
    */
-  readonly beyond?: true;
+  readonly isBeyondFaultModel?: true;
   /** Whether the protocol guarantees that writes continue at the unaffected nodes, for this kind of target. */
-  readonly writesGoOn: (target: TargetKind) => boolean;
+  readonly writesContinue: (target: TargetKind) => boolean;
   inject(context: FaultContext): Promise<InjectedFault>;
 };
 
@@ -60,8 +60,8 @@ export const always = () => true;
 /** Writes stop if the fault hits the leader, and continue if it hits a follower. */
 export const ifTargetIsFollower = (target: TargetKind) => target === "follower";
 
-export function otherNodes(subject: ClusterUnderTest, excluded: number): readonly number[] {
-  return nodeNumbers(subject).filter((number) => number !== excluded);
+export function otherNodes(testCluster: ClusterUnderTest, excluded: number): readonly number[] {
+  return nodeNumbers(testCluster).filter((number) => number !== excluded);
 }
 
 export function nodeNumbers({ nodes }: ClusterUnderTest): readonly number[] {

@@ -7,12 +7,12 @@ const concurrentCalls = 8;
 
 const largeCalls: Fault = {
   name: "large-calls",
-  about: "clients send the leader the largest calls that the limits allow, eight at once",
+  description: "clients send the leader the largest calls that the limits allow, eight at once",
   needs: [],
   nodesMin: 1,
   targets: ["leader"],
   holdMs: [3_000, 6_000],
-  writesGoOn: always,
+  writesContinue: always,
   async inject(context) {
     const { url = "" } = context.subject.nodes[context.target - 1] ?? {};
     // Use only calls that change nothing, because the rest would delete keys that the clients check.
@@ -44,12 +44,12 @@ async function keepSending(
 
 const compaction: Fault = {
   name: "compaction",
-  about: "the store is compacted past the revision at which clients are reading many keys",
+  description: "the store is compacted past the revision at which clients are reading many keys",
   needs: [],
   nodesMin: 1,
   targets: ["all"],
   holdMs: [3_000, 6_000],
-  writesGoOn: always,
+  writesContinue: always,
   async inject({ longReads, random }) {
     const stopController = new AbortController();
     const reading = longReads.run(random, stopController.signal);

@@ -16,14 +16,14 @@ const hourMs = 3_600_000;
 
 const kill: Fault = {
   name: "kill",
-  about: "kill -9 of a node, and a restart on the same disk",
+  description: "kill -9 of a node, and a restart on the same disk",
   needs: [],
   nodesMin: 1,
   targets: ["leader", "follower"],
   holdMs: [300, 2_500],
-  writesGoOn: ifTargetIsFollower,
-  async inject({ subject, target }) {
-    const { nodes } = subject.cluster;
+  writesContinue: ifTargetIsFollower,
+  async inject({ subject: testCluster, target }) {
+    const { nodes } = testCluster.cluster;
     await nodes.kill(target);
     return { affected: [target], heal: () => nodes.start(target) };
   },
@@ -31,14 +31,14 @@ const kill: Fault = {
 
 const pause: Fault = {
   name: "pause",
-  about: "SIGSTOP of a node, then SIGCONT",
+  description: "SIGSTOP of a node, then SIGCONT",
   needs: [],
   nodesMin: 1,
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
-  writesGoOn: ifTargetIsFollower,
-  async inject({ subject, target }) {
-    const { nodes } = subject.cluster;
+  writesContinue: ifTargetIsFollower,
+  async inject({ subject: testCluster, target }) {
+    const { nodes } = testCluster.cluster;
     await nodes.pause(target);
     return { affected: [target], heal: () => nodes.resume(target) };
   },
@@ -46,16 +46,16 @@ const pause: Fault = {
 
 const pauseAtQuorum: Fault = {
   name: "pause-at-quorum",
-  about: "SIGSTOP of the leader when a quorum's acks of a write have reached it, unread",
+  description: "SIGSTOP of the leader just before it reads a quorum's acks of a write",
   needs: ["shaping"],
   nodesMin: 3,
   targets: ["leader"],
   holdMs: [1_500, 3_000],
-  writesGoOn: never,
+  writesContinue: never,
   async inject(context) {
-    const { subject, target } = context;
+    const { subject: testCluster, target } = context;
     const detail = await pauseLeaderAtAcks(context);
-    return { affected: [target], detail, heal: () => subject.cluster.nodes.resume(target) };
+    return { affected: [target], detail, heal: () => testCluster.cluster.nodes.resume(target) };
   },
 };
 
@@ -65,16 +65,20 @@ const ackTimeoutMs = 2_000;
  * Pauses the leader just as a quorum's acks of a write reach it. This is best effort: the traffic is encrypted, so the
  * next bytes that the followers send to the leader are assumed to be those acks.
  */
-async function pauseLeaderAtAcks({ subject, target, write }: FaultContext): Promise<string> {
-  const acksWanted = Math.floor(subject.nodes.length / 2);
+async function pauseLeaderAtAcks({
+  subject: testCluster,
+  target,
+  write,
+}: FaultContext): Promise<string> {
+  const acksWanted = Math.floor(testCluster.nodes.length / 2);
   const acked = new Set<number>();
   const { promise: stopped, resolve, reject } = Promise.withResolvers<string>();
-  const unsubscribes = otherNodes(subject, target).map((follower) =>
-    subject.onDelivery(follower, target, () => {
+  const unsubscribes = otherNodes(testCluster, target).map((follower) =>
+    testCluster.onDelivery(follower, target, () => {
       acked.add(follower);
       if (acked.size < acksWanted) return;
       // The leader is paused before it reads the acks, and reads them when it resumes.
-      subject.cluster.nodes
+      testCluster.cluster.nodes
         .pause(target)
         .then(() => resolve("stopped as the acks arrived"), reject);
     }),
@@ -83,21 +87,21 @@ async function pauseLeaderAtAcks({ subject, target, write }: FaultContext): Prom
   const timeout = delay(ackTimeoutMs, "no acks were seen: stopped anyway");
   const detail = await Promise.race([stopped, timeout]);
   for (const unsubscribe of unsubscribes) unsubscribe();
-  await subject.cluster.nodes.pause(target);
+  await testCluster.cluster.nodes.pause(target);
   return detail;
 }
 
 const killAll: Fault = {
   name: "kill-all",
-  about: "kill -9 of all nodes at once, and a restart of all",
+  description: "kill -9 of all nodes at once, and a restart of all",
   needs: [],
   nodesMin: 1,
   targets: ["all"],
   holdMs: [200, 2_000],
-  writesGoOn: never,
-  async inject({ subject }) {
-    const { nodes } = subject.cluster;
-    const allNodes = nodeNumbers(subject);
+  writesContinue: never,
+  async inject({ subject: testCluster }) {
+    const { nodes } = testCluster.cluster;
+    const allNodes = nodeNumbers(testCluster);
     await Promise.all(allNodes.map(nodes.kill));
     return {
       affected: allNodes,
@@ -108,12 +112,12 @@ const killAll: Fault = {
 
 const clone: Fault = {
   name: "clone",
-  about: "a second process of a member beside it: same key, a copy of its disk",
+  description: "a second process of a member runs with the same key and a copy of its disk",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [1_500, 3_500],
-  writesGoOn: never,
+  writesContinue: never,
   async inject({ subject: { cluster }, target, holdMs }) {
     const { clones, nodes } = cluster;
     await whilePaused(cluster, target, () => clones.prepare(target));
@@ -131,17 +135,17 @@ const clone: Fault = {
   },
 };
 
-function clockJump(name: string, offsetMs: number, about: string): Fault {
+function clockJump(name: string, offsetMs: number, description: string): Fault {
   return {
     name,
-    about,
+    description,
     needs: [],
     nodesMin: 1,
     targets: ["leader", "follower"],
     holdMs: [1_500, 3_500],
-    writesGoOn: always,
-    inject: ({ subject, target }) =>
-      injectFault(subject, { kind: "clock", numbers: [target], offMs: offsetMs }, []),
+    writesContinue: always,
+    inject: ({ subject: testCluster, target }) =>
+      injectFault(testCluster, { kind: "clock", numbers: [target], offMs: offsetMs }, []),
   };
 }
 
@@ -149,12 +153,12 @@ const handOverEveryMs = 1_000;
 
 const handOver: Fault = {
   name: "hand-over",
-  about: "the leadership is handed over every second",
+  description: "the leadership is handed over every second",
   needs: [],
   nodesMin: 2,
   targets: ["all"],
   holdMs: [3_000, 6_000],
-  writesGoOn: never,
+  writesContinue: never,
   async inject(context) {
     const stopController = new AbortController();
     const running = keepHandingOver(context, stopController.signal);
@@ -169,14 +173,14 @@ const handOver: Fault = {
 };
 
 async function keepHandingOver(
-  { subject, random, currentLeader }: FaultContext,
+  { subject: testCluster, random, currentLeader }: FaultContext,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
     const leader = currentLeader();
-    const successor = random.pick(otherNodes(subject, leader));
+    const successor = random.pick(otherNodes(testCluster, leader));
     // This fails if the leader has changed in the meantime. The loop tries again a second later.
-    await subject.cluster.handOver(leader, successor).catch(() => undefined);
+    await testCluster.cluster.handOver(leader, successor).catch(() => undefined);
     await delay(handOverEveryMs, undefined, { signal }).catch(() => undefined);
   }
 }

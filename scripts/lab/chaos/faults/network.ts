@@ -12,28 +12,35 @@ import {
 
 const isolate: Fault = {
   name: "isolate",
-  about: "one node is cut off from all others, both ways",
+  description: "one node is cut off from all others, both ways",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [1_200, 4_000],
-  writesGoOn: ifTargetIsFollower,
-  inject: ({ subject, target }) =>
-    injectFault(subject, { kind: "partition", numbers: [target], oneWay: false }, [target]),
+  writesContinue: ifTargetIsFollower,
+  inject: ({ subject: testCluster, target }) =>
+    injectFault(testCluster, { kind: "partition", numbers: [target], oneWay: false }, [target]),
 };
 
 const split: Fault = {
   name: "split",
-  about: "the leader is in a minority that cannot reach the majority",
+  description: "the leader is in a minority that cannot reach the majority",
   needs: [],
   nodesMin: 5,
   targets: ["leader"],
   holdMs: [1_500, 3_500],
-  writesGoOn: never,
-  async inject({ subject, target, random }) {
-    const size = Math.floor((subject.nodes.length - 1) / 2);
-    const minority = [target, ...shuffle(otherNodes(subject, target), random).slice(0, size - 1)];
-    return injectFault(subject, { kind: "partition", numbers: minority, oneWay: false }, minority);
+  writesContinue: never,
+  async inject({ subject: testCluster, target, random }) {
+    const size = Math.floor((testCluster.nodes.length - 1) / 2);
+    const minority = [
+      target,
+      ...shuffle(otherNodes(testCluster, target), random).slice(0, size - 1),
+    ];
+    return injectFault(
+      testCluster,
+      { kind: "partition", numbers: minority, oneWay: false },
+      minority,
+    );
   },
 };
 
@@ -43,17 +50,17 @@ const split: Fault = {
  */
 function oneWay(
   name: string,
-  about: string,
+  description: string,
   chooseMuted: (context: FaultContext) => readonly number[],
 ): Fault {
   return {
     name,
-    about,
+    description,
     needs: ["shaping"],
     nodesMin: 3,
     targets: ["leader", "follower"],
     holdMs: [1_200, 4_000],
-    writesGoOn: ifTargetIsFollower,
+    writesContinue: ifTargetIsFollower,
     inject: (context) =>
       injectFault(
         context.subject,
@@ -65,27 +72,25 @@ function oneWay(
 
 const inboundBlocked = oneWay(
   "one-way-in",
-  "one node hears nobody, and is heard by all",
-  ({ subject, target }) => otherNodes(subject, target),
+  "one node can send but not receive",
+  ({ subject: testCluster, target }) => otherNodes(testCluster, target),
 );
 
-const outboundBlocked = oneWay(
-  "one-way-out",
-  "one node is heard by nobody, and hears all",
-  ({ target }) => [target],
-);
+const outboundBlocked = oneWay("one-way-out", "one node can receive but not send", ({ target }) => [
+  target,
+]);
 
 const bridge: Fault = {
   name: "bridge",
-  about: "two halves reach each other through one node only",
+  description: "two halves reach each other through one node only",
   needs: [],
   nodesMin: 3,
   targets: ["follower"],
   holdMs: [1_500, 3_500],
-  writesGoOn: always,
-  async inject({ subject, target, leader, random }) {
+  writesContinue: always,
+  async inject({ subject: testCluster, target, leader, random }) {
     const rest = shuffle(
-      otherNodes(subject, target).filter((number) => number !== leader),
+      otherNodes(testCluster, target).filter((number) => number !== leader),
       random,
     );
     const half = Math.ceil(rest.length / 2);
@@ -93,7 +98,7 @@ const bridge: Fault = {
     const farSide = rest.slice(0, half);
     const leaderSide = [leader, ...rest.slice(half)];
     return injectFault(
-      subject,
+      testCluster,
       { kind: "partition", numbers: farSide, from: leaderSide, oneWay: false },
       farSide,
     );
@@ -102,42 +107,50 @@ const bridge: Fault = {
 
 const slow: Fault = {
   name: "slow-links",
-  about: "every message takes 40 to 80 ms, and 250 kB pass a second",
+  description: "every message takes 40 to 80 ms, and bandwidth is limited to 250 kB/s",
   needs: ["shaping"],
   nodesMin: 2,
   targets: ["all"],
   holdMs: [1_500, 3_500],
-  writesGoOn: always,
-  inject({ subject }) {
+  writesContinue: always,
+  inject({ subject: testCluster }) {
     const slowness = { delayMs: 40, jitterMs: 40, bytesPerSecond: 250_000 };
-    return injectFault(subject, { kind: "slow", numbers: nodeNumbers(subject), ...slowness }, []);
+    return injectFault(
+      testCluster,
+      { kind: "slow", numbers: nodeNumbers(testCluster), ...slowness },
+      [],
+    );
   },
 };
 
 const lossy: Fault = {
   name: "lossy-links",
-  about: "one packet in twenty is lost: it comes 200 ms later, or 600",
+  description: "one packet in twenty is lost, and is retransmitted after 200 or 600 ms",
   needs: ["shaping"],
   nodesMin: 2,
   targets: ["all"],
   holdMs: [1_500, 3_500],
-  writesGoOn: never,
-  inject: ({ subject }) =>
-    injectFault(subject, { kind: "lossy", numbers: nodeNumbers(subject), lossPercent: 5 }, []),
+  writesContinue: never,
+  inject: ({ subject: testCluster }) =>
+    injectFault(
+      testCluster,
+      { kind: "lossy", numbers: nodeNumbers(testCluster), lossPercent: 5 },
+      [],
+    ),
 };
 
 const resetEveryMs = 300;
 
 const resets: Fault = {
   name: "resets",
-  about: "all connections of one node are reset, again and again",
+  description: "all connections of one node are reset repeatedly",
   needs: ["shaping"],
   nodesMin: 2,
   targets: ["leader", "follower"],
   holdMs: [1_500, 3_500],
-  writesGoOn: ifTargetIsFollower,
-  async inject({ subject, target }) {
-    const reset = () => subject.cluster.applyFault({ kind: "reset", numbers: [target] });
+  writesContinue: ifTargetIsFollower,
+  async inject({ subject: testCluster, target }) {
+    const reset = () => testCluster.cluster.applyFault({ kind: "reset", numbers: [target] });
     await reset();
     const timer = setInterval(reset, resetEveryMs);
     return { affected: [target], heal: async () => clearInterval(timer) };

@@ -34,7 +34,7 @@ export type Changes = {
   /** The reported changes, keyed by revision in ascending order. */
   readonly observed: ReadonlyMap<number, SeenChanges>;
   /** Descriptions of the violations found so far. */
-  readonly wrong: readonly string[];
+  readonly violations: readonly string[];
 };
 
 export function createChanges(): Changes {
@@ -46,14 +46,14 @@ export function createChanges(): Changes {
     if (firstReport === undefined) reported.set(revision, newReport);
     else if (formatChanges(firstReport) !== formatChanges(newReport)) {
       violations.push(
-        `${name} was told ${formatChanges(newReport)} of ${revision}, another ${formatChanges(firstReport)}`,
+        `${name} received ${formatChanges(newReport)} for revision ${revision}, but another watch received ${formatChanges(firstReport)}`,
       );
     }
   }
 
   return {
     observed: reported,
-    wrong: violations,
+    violations,
     follow(name, startRevision) {
       let lastRevision = startRevision;
       return {
@@ -61,7 +61,7 @@ export function createChanges(): Changes {
         addEvents(events, receivedNs) {
           for (const { revision, changes } of groupByRevision(events)) {
             if (revision !== lastRevision + 1)
-              violations.push(`${name} was told ${revision} after ${lastRevision}`);
+              violations.push(`${name} received revision ${revision} after ${lastRevision}`);
             lastRevision = revision;
             record(name, revision, { changes, at: receivedNs });
           }

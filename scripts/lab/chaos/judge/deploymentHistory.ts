@@ -3,7 +3,7 @@ import type { Findings } from "./findings.ts";
 
 export type DeploymentHistory = {
   /** The requested number of replicas. */
-  readonly wanted: number;
+  readonly desiredReplicas: number;
   /** Requests of a client that asks one replica after another until one answers. */
   readonly requests: readonly { readonly atNs: number; readonly answered: boolean }[];
   /** The number of containers that were running after all faults were healed. */
@@ -11,24 +11,29 @@ export type DeploymentHistory = {
   /** The containers that the engine still listed after the deployment was removed. */
   readonly left: readonly string[];
   /** Requests that no member accepted, and that were therefore never executed. */
-  readonly unasked: readonly ("deployment" | "removal")[];
+  readonly unacceptedRequests: readonly ("deployment" | "removal")[];
 };
 
-export function checkDeployment({ wanted, running, left, unasked }: DeploymentHistory): Findings {
+export function checkDeployment({
+  desiredReplicas: wanted,
+  running,
+  left,
+  unacceptedRequests: unasked,
+}: DeploymentHistory): Findings {
   const countViolations =
-    running === wanted ? [] : [`${running} of it run in the end, not ${wanted}`];
+    running === wanted ? [] : [`${running} replicas were running at the end, expected ${wanted}`];
   const leftoverViolations = left.map((what) => `${what} was left behind`);
   return {
     violations: [
       ...(unasked.includes("deployment") ? [] : countViolations),
       ...(unasked.includes("removal") ? [] : leftoverViolations),
     ],
-    unknown: unasked.map((what) => `no member took the ${what}`),
+    unknown: unasked.map((what) => `no member accepted the ${what}`),
   };
 }
 
 export function describeAvailability({ requests }: DeploymentHistory): string {
   const answered = requests.filter((request) => request.answered).length;
   const share = ((100 * answered) / Math.max(1, requests.length)).toFixed(2);
-  return `a deployment answered ${answered} of ${requests.length} requests (${share} %)`;
+  return `the deployment responded to ${answered} of ${requests.length} requests (${share} %)`;
 }

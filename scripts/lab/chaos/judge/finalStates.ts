@@ -15,12 +15,15 @@ export function checkStatesEqual(
   );
   const lagMessages = observedStates
     .filter(({ appliedIndex }) => appliedIndex < lastIndex)
-    .map(({ node, appliedIndex }) => `${node} ends at ${appliedIndex}, others at ${lastIndex}`);
+    .map(
+      ({ node, appliedIndex }) =>
+        `${node} ends at index ${appliedIndex}, the others at ${lastIndex}`,
+    );
   const upToDate = observedStates.filter(({ appliedIndex }) => appliedIndex >= lastIndex);
   const expected = valueAt(lastIndex) ?? upToDate[0]?.value;
   const differing = upToDate
     .filter(({ value }) => value !== expected)
-    .map(({ node, value }) => `${node} ends with ${value}, not ${expected}`);
+    .map(({ node, value }) => `${node} ends with the counter at ${value}, expected ${expected}`);
   const checkpoints = checkCheckpointsEqual(observedStates);
   // A node cannot catch up without a leader, so lagging is a violation only if the cluster is healthy.
   const isHealthy = stuck === null;

@@ -20,7 +20,7 @@ export function findFlagViolations(changes: readonly FlagChange[]): readonly str
       if (previousChange.version === version) return [`${flag} got version ${version} twice`];
       const isOutOfOrder = change.returned < previousChange.invoked;
       return isOutOfOrder
-        ? [`${flag} had version ${version} before ${previousChange.version} was asked for`]
+        ? [`${flag} had version ${version} before version ${previousChange.version} was requested`]
         : [];
     });
   });

@@ -55,13 +55,16 @@ export function checkJobEndings({ created, endings, books }: JobHistory): Findin
   return onlyViolations([
     ...created
       .filter(({ id, creator }) => books.jobs.get(id)?.creator !== creator)
-      .map(({ id, creator }) => `${id} was taken from ${creator}, and is not there`),
+      .map(({ id, creator }) => `${id} was accepted from ${creator}, but is missing`),
     ...endings
       .filter(({ id, status }) => books.jobs.get(id)?.status !== status)
-      .map(({ id, status }) => `${id} was ${status}, and is ${books.jobs.get(id)?.status}`),
+      .map(
+        ({ id, status }) => `${id} was reported as ${status}, but is ${books.jobs.get(id)?.status}`,
+      ),
     ...[...books.jobs.values()].flatMap((job) => checkJobHistory(job, rowsByJob.get(job.id) ?? [])),
     ...findOverdueJobs(books).map(
-      ({ id, status, endsAt }) => `${id} is ${status} still: its time was over at ${endsAt}`,
+      ({ id, status, endsAt }) =>
+        `${id} is still ${status}, although it is overdue: its deadline is ${endsAt}`,
     ),
   ]);
 }
@@ -103,7 +106,7 @@ export function findFenceViolations({ claims, submissions }: JobHistory): readon
       .filter(([, submissions]) => submissions.length > 1)
       .map(
         ([job, submissions]) =>
-          `${job} was submitted under ${submissions.map(({ fence }) => fence).join(" and ")}`,
+          `${job} was submitted with the fencing tokens ${submissions.map(({ fence }) => fence).join(" and ")}`,
       ),
     ...submissions.flatMap(({ job, fence, invoked }) => {
       const newer = claims.find(
@@ -111,7 +114,7 @@ export function findFenceViolations({ claims, submissions }: JobHistory): readon
       );
       return newer === undefined
         ? []
-        : [`${job} was submitted under ${fence}, after ${newer.fence} was given`];
+        : [`${job} was submitted with the fencing token ${fence}, after ${newer.fence} was issued`];
     }),
   ];
 }
@@ -137,7 +140,10 @@ export function checkJobTotals({ books }: JobHistory): Findings {
   return onlyViolations([
     ...Object.entries(counts)
       .filter(([name, count]) => (reported[name] ?? 0) !== count)
-      .map(([name, count]) => `the totals say ${reported[name]} for ${name}, the history ${count}`),
+      .map(
+        ([name, count]) =>
+          `the total for ${name} is ${reported[name]}, but the history has ${count}`,
+      ),
     ...[...books.workers.values()].flatMap((worker) => {
       const changes = changesByWorker.get(worker.address) ?? [];
       const score = changes.reduce((sum, { delta }) => sum + delta, 0);
@@ -148,10 +154,12 @@ export function checkJobTotals({ books }: JobHistory): Findings {
       return [
         ...(score === reputation
           ? []
-          : [`${address} has the reputation ${reputation}, by its history ${score}`]),
+          : [`${address} has the reputation ${reputation}, but its history adds up to ${score}`]),
         ...(confirmedCount === jobsCompleted
           ? []
-          : [`${address} is said to have done ${jobsCompleted} jobs, and did ${confirmedCount}`]),
+          : [
+              `${address} is recorded with ${jobsCompleted} completed jobs, but completed ${confirmedCount}`,
+            ]),
       ];
     }),
   ]);

@@ -138,10 +138,10 @@ function truncate(findings: readonly string[]): readonly string[] {
 function checkCounterLinearizable({ operations }: Evidence, { applied }: Replay): Findings {
   const ordered = operations.flatMap((operation) => toOrderedOperation(operation, applied));
   return onlyViolations([
-    ...findOverlaps(ordered).map(
-      (pair) => `two increments took the same step: ${describeViolation(pair)}`,
+    ...findOverlaps(ordered).map((pair) => `two increments overlap: ${describeViolation(pair)}`),
+    ...findOrderViolations(ordered).map(
+      (pair) => `the counter went backwards: ${describeViolation(pair)}`,
     ),
-    ...findOrderViolations(ordered).map((pair) => `it went back: ${describeViolation(pair)}`),
   ]);
 }
 
@@ -186,11 +186,11 @@ function checkOneLeaderPerTerm(elections: readonly Election[]): Findings {
 
 function checkMandateOrder(mandates: Evidence["mandates"]): Findings {
   if ("unseen" in mandates) {
-    return { violations: [], unknown: [`the chain could not be asked (${mandates.unseen})`] };
+    return { violations: [], unknown: [`the chain could not be queried (${mandates.unseen})`] };
   }
   return onlyViolations(
     mandates.flatMap((mandate, index) =>
-      mandate === index + 1 ? [] : [`${index + 1} was to begin, not ${mandate}`],
+      mandate === index + 1 ? [] : [`expected mandate ${index + 1}, found ${mandate}`],
     ),
   );
 }
@@ -199,6 +199,6 @@ function checkNoFatalExit(endings: readonly NodeExit[]): Findings {
   return onlyViolations(
     endings
       .filter(({ exitCode }) => exitCode !== replacedExitCode)
-      .map(({ node, exitCode, why }) => `${node} ended with exit code ${exitCode}: ${why}`),
+      .map(({ node, exitCode, why }) => `${node} exited with code ${exitCode}: ${why}`),
   );
 }

@@ -28,13 +28,13 @@ export function findLeaseViolations(
     );
     if (otherRevisions.length > 0)
       return [
-        `the keys of ${name} went at ${[firstRevision, ...otherRevisions].map((end) => end ?? "never").join(" and ")}`,
+        `the keys of ${name} were deleted at revisions ${[firstRevision, ...otherRevisions].map((end) => end ?? "never").join(" and ")}`,
       ];
     const end = observed.get(firstRevision ?? 0);
-    if (end === undefined) return keptUntil < endedBy ? [`${name} never ended`] : [];
+    if (end === undefined) return keptUntil < endedBy ? [`${name} never expired`] : [];
     const earlyByNs = keptUntil - end.at;
     return earlyByNs > 0
-      ? [`${name} ended ${earlyByNs} too early, at revision ${firstRevision}`]
+      ? [`${name} expired ${earlyByNs} too early, at revision ${firstRevision}`]
       : [];
   });
 }

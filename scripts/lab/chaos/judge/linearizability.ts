@@ -62,7 +62,7 @@ export function checkLinearizable<State, Input, Output>(
     if (event.match !== null) {
       const operation = operations[event.operation] as Operation<Input, Output>;
       const after = model.apply(state, operation.input, operation.output);
-      if (after !== null && visited.isNew(event.operation, model.stateKey(after))) {
+      if (after !== null && visited.addIfNew(event.operation, model.stateKey(after))) {
         placed.push({ call: event, state });
         state = after;
         if (operation.returned !== Number.POSITIVE_INFINITY) remaining -= 1;
@@ -80,7 +80,7 @@ export function checkLinearizable<State, Input, Output>(
     const last = placed.pop();
     if (last === undefined) return { linearizable: false, ...best };
     state = last.state;
-    visited.take(last.call.operation);
+    visited.remove(last.call.operation);
     const { returned } = operations[last.call.operation] as Operation<Input, Output>;
     if (returned !== Number.POSITIVE_INFINITY) remaining += 1;
     unlift(last.call);
@@ -145,7 +145,7 @@ function createVisitedSet(operationCount: number) {
      * Adds `operation` to the set. If the resulting set and state were tried before, removes it again and returns
      * false.
      */
-    isNew(operation: number, stateKey: string | number): boolean {
+    addIfNew(operation: number, stateKey: string | number): boolean {
       flip(operation);
       const key = `${hash} ${stateKey}`;
       const sets = tried.get(key) ?? [];
@@ -156,7 +156,7 @@ function createVisitedSet(operationCount: number) {
       tried.set(key, [...sets, words.slice()]);
       return true;
     },
-    take: flip,
+    remove: flip,
   };
 }
 

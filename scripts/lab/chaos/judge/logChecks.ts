@@ -14,19 +14,20 @@ type LogCoverage = {
   /** All entries below this index were read. */
   readonly end: number;
   /** Why there may be more entries from `end` on, or `null` if there are none. */
-  readonly why: string | null;
+  readonly incompleteReason: string | null;
 };
 
 function findLogCoverage(
   { unread, stuck }: Evidence,
   { firstGap, lastIndex }: Replay,
 ): LogCoverage {
-  if (firstGap !== null) return { end: firstGap, why: `no node showed entry ${firstGap}` };
+  if (firstGap !== null)
+    return { end: firstGap, incompleteReason: `no node returned entry ${firstGap}` };
   const end = lastIndex + 1;
   const [missing] = unread;
-  if (missing !== undefined) return { end, why: describeUnreadLog(missing) };
+  if (missing !== undefined) return { end, incompleteReason: describeUnreadLog(missing) };
   // Without a leader, nodes may hold entries that they do not know to be committed.
-  return { end, why: stuck === null ? null : "the cluster was unhealthy at the end" };
+  return { end, incompleteReason: stuck === null ? null : "the cluster was unhealthy at the end" };
 }
 
 export function checkAcknowledgedWrites(evidence: Evidence, replayed: Replay): Findings {
@@ -36,7 +37,8 @@ export function checkAcknowledgedWrites(evidence: Evidence, replayed: Replay): F
   for (const { id, by, outcome, value, index } of evidence.operations.filter(isWrite)) {
     if (outcome !== "ok" || by === null || index === null) continue;
     const entry = replayed.applied.get(by);
-    if (entry === undefined && index >= coverage.end && coverage.why !== null) unseenCount += 1;
+    if (entry === undefined && index >= coverage.end && coverage.incompleteReason !== null)
+      unseenCount += 1;
     else if (entry === undefined) {
       violations.push(`write ${id} (by ${by}, acknowledged at ${index}) is in no log`);
     } else if (entry.index !== index || entry.value !== value) {
@@ -55,15 +57,17 @@ export function checkAtMostOnce(evidence: Evidence, replayed: Replay): Findings 
   const appliedDespiteFailure = writes.flatMap(({ id, by, outcome, kind, error }) => {
     const entry = replayed.applied.get(by ?? 0);
     if (outcome !== "failed" || kind !== "increment" || entry === undefined) return [];
-    return [`write ${id} was refused for good (${error}), but stands at ${entry.index}`];
+    return [
+      `write ${id} was reported as definitely failed (${error}), but is in the log at ${entry.index}`,
+    ];
   });
   const unrequested = [...replayed.applied.values()]
     .filter(({ by }) => !writesByAmount.has(by))
-    .map(({ by, index }) => `entry ${index} adds ${by}, which nobody asked for`);
-  const { end, why } = findLogCoverage(evidence, replayed);
+    .map(({ by, index }) => `entry ${index} adds ${by}, which no client requested`);
+  const { end, incompleteReason: why } = findLogCoverage(evidence, replayed);
   return {
-    violations: [...replayed.wrong, ...appliedDespiteFailure, ...unrequested],
-    unknown: why === null ? [] : [`what entries from ${end} on did: ${why}`],
+    violations: [...replayed.duplicates, ...appliedDespiteFailure, ...unrequested],
+    unknown: why === null ? [] : [`entries from ${end} on could not be checked: ${why}`],
   };
 }
 
@@ -76,7 +80,7 @@ export function checkReads(evidence: Evidence, replayed: Replay): Findings {
     if (expected === null) unseenCount += 1;
     else if (expected !== value) {
       violations.push(
-        `${kind} ${id} at node ${node + 1} showed ${value} as of ${index}: it was ${expected}`,
+        `${kind} ${id} at node ${node + 1} returned ${value} at index ${index}, expected ${expected}`,
       );
     }
   }
@@ -90,10 +94,14 @@ function isRead({ kind }: Operation): boolean {
   return kind === "read" || kind === "local-read";
 }
 
-function describeUnseen(count: number, what: string, { end, why }: LogCoverage): readonly string[] {
+function describeUnseen(
+  count: number,
+  what: string,
+  { end, incompleteReason: why }: LogCoverage,
+): readonly string[] {
   if (count === 0) return [];
   return [
-    `${count} of the ${what}, as of entry ${end} or later: ${why ?? "no node showed so many entries"}`,
+    `${count} of the ${what} could not be checked, at entry ${end} or later: ${why ?? "no node returned that many entries"}`,
   ];
 }
 
@@ -104,7 +112,7 @@ export function checkLogsEqual(
   const termDecreases = entries.flatMap(({ index, term }, position) => {
     const previousEntry = entries[position - 1];
     return previousEntry !== undefined && previousEntry.term > term
-      ? [`the term falls from ${previousEntry.term} to ${term} at ${index}`]
+      ? [`the term decreases from ${previousEntry.term} to ${term} at ${index}`]
       : [];
   });
   const differing = conflicts.map(
@@ -114,7 +122,7 @@ export function checkLogsEqual(
     violations: [...differing, ...termDecreases],
     unknown: [
       ...unread.map(describeUnreadLog),
-      ...(firstGap === null ? [] : [`no node showed entry ${firstGap}`]),
+      ...(firstGap === null ? [] : [`no node returned entry ${firstGap}`]),
     ],
   };
 }

@@ -19,7 +19,7 @@ export type Replay = {
   readonly firstGap: number | null;
   readonly lastIndex: number;
   /** Entries that repeat an earlier operation. */
-  readonly wrong: readonly string[];
+  readonly duplicates: readonly string[];
 };
 
 /** @param entries in ascending order of index, without duplicates */
@@ -47,6 +47,6 @@ export function replay(entries: readonly LogEntry[]): Replay {
     valueAt: (index) => values[index] ?? null,
     firstGap: nextIndex > lastIndex ? null : nextIndex,
     lastIndex,
-    wrong: duplicates,
+    duplicates,
   };
 }

@@ -86,6 +86,6 @@ function classifyDelay(
   const waited = overlappingSpans.reduce((sum, { waitedNs }) => sum + waitedNs, 0);
   if (waited <= waitShareMax * total) return { violations: [text], unknown: [] };
   const share = Math.round((100 * waited) / total);
-  const why = `the machine was too busy to tell: meanwhile chaos itself waited ${share} % of the time for a processor`;
+  const why = `inconclusive, because the machine was overloaded: chaos itself spent ${share} % of that time waiting for a CPU`;
   return { violations: [], unknown: [`${text}; ${why}`] };
 }

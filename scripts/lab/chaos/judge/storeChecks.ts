@@ -22,12 +22,12 @@ export function checkTransactions(store: StoreEvidence): Findings {
       unseenCount === 0
         ? []
         : [
-            `${unseenCount} of the transactions, after revision ${lastRevision}, which no watch reported: ${watchGap}`,
+            `${unseenCount} of the transactions could not be checked, because no watch reported revisions after ${lastRevision}: ${watchGap}`,
           ],
   };
 }
 
-export function checkWatches({ wrong, watchGap }: StoreEvidence): Findings {
+export function checkWatches({ violations: wrong, watchGap }: StoreEvidence): Findings {
   return { violations: wrong, unknown: watchGap === null ? [] : [watchGap] };
 }
 
@@ -44,6 +44,6 @@ export function checkLeases(store: StoreEvidence): Findings {
     unknown:
       inconclusiveCount === 0
         ? []
-        : [`the end of ${inconclusiveCount} of the leases, which no watch reported: ${watchGap}`],
+        : [`no watch reported the expiry of ${inconclusiveCount} of the leases: ${watchGap}`],
   };
 }

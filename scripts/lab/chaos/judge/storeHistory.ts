@@ -70,17 +70,19 @@ export function findStoreViolations({
       const operation = operationsById.get(id);
       const firstRevision = wroteAt.get(id);
       if (refused.has(id))
-        violations.push(`${id} was refused for good, but wrote revision ${revision}`);
-      else if (operation === undefined) violations.push(`nobody asked for ${id} at ${revision}`);
+        violations.push(`${id} was reported as definitely failed, but wrote revision ${revision}`);
+      else if (operation === undefined)
+        violations.push(`no client requested ${id}, which was written at revision ${revision}`);
       else if (firstRevision !== undefined)
-        violations.push(`${id} wrote ${firstRevision}, and ${revision} again`);
+        violations.push(`${id} was applied twice, at revisions ${firstRevision} and ${revision}`);
       else if (!isAppliedAtomically(operation.input, before, state)) {
         violations.push(
           `${id} left ${formatState(state)} at ${revision}, after ${formatState(before)}`,
         );
       }
       wroteAt.set(id, revision);
-    } else if (changes.length > 0) violations.push(`nobody asked for the deletions at ${revision}`);
+    } else if (changes.length > 0)
+      violations.push(`no client requested the deletions at revision ${revision}`);
     for (const { input, output } of operationsByRevision.get(revision) ?? []) {
       if (output !== null)
         violations.push(...checkResult(input, output, { wroteAt, before, state }));
@@ -95,7 +97,7 @@ export function findStoreViolations({
   return [
     ...violations,
     ...afterLastRevision.map(
-      ({ input }) => `no watch reported the revision that ${input.id} was answered with`,
+      ({ input }) => `no watch reported the revision in the response to ${input.id}`,
     ),
     ...[...findOverlaps(ordered), ...findOrderViolations(ordered)].map(
       ({ earlier, later }) =>
@@ -133,15 +135,19 @@ function checkResult(
 ): readonly string[] {
   const hasWritten = succeeded && puts.length > 0;
   if (hasWritten !== (wroteAt.get(id) === revision)) {
-    return [`${id} was told ${succeeded ? "yes" : "no"} at ${revision}: the watches say otherwise`];
+    return [
+      `${id} returned succeeded=${succeeded} at revision ${revision}, which contradicts the watch events`,
+    ];
   }
   const violations: string[] = [];
   if (guardHolds(guard, hasWritten ? before : state) !== succeeded) {
-    violations.push(`${id} was told ${succeeded ? "yes" : "no"} against its guard, at ${revision}`);
+    violations.push(
+      `${id} returned succeeded=${succeeded} at revision ${revision}, which contradicts its guard`,
+    );
   }
   if (JSON.stringify(held) !== formatState(state)) {
     violations.push(
-      `${id} was shown ${JSON.stringify(held)} as of ${revision}: it was ${formatState(state)}`,
+      `${id} read ${JSON.stringify(held)} at revision ${revision}, expected ${formatState(state)}`,
     );
   }
   return violations;

@@ -9,7 +9,7 @@ export type HealthCheck = {
   /** Whether the cluster becomes healthy within that time. */
   becomesHealthy(withinMs: number): Promise<boolean>;
   /** Why it is unhealthy, as the nodes report it. */
-  why(): Promise<string>;
+  describeProblem(): Promise<string>;
 };
 
 export function createHealthCheck(
@@ -25,14 +25,16 @@ export function createHealthCheck(
         return serving.every((isServing) => isServing);
       }, withinMs);
     },
-    async why() {
+    async describeProblem() {
       const reasonPerNode = await Promise.all(
         nodes.map(async ({ name, url }) =>
           (await isHealthy(url)) ? null : `${name}: ${await whyNotServing(url)}`,
         ),
       );
       const reasons = reasonPerNode.filter((reason) => reason !== null);
-      return reasons.length > 0 ? reasons.join("; ") : "all serve, but no write was acknowledged";
+      return reasons.length > 0
+        ? reasons.join("; ")
+        : "all nodes are serving, but no write was acknowledged";
     },
   };
 }

@@ -8,7 +8,7 @@ import { call } from "../clients/call.ts";
 export type Sample = {
   readonly atNs: number;
   readonly node: number;
-  /** `null`: the node did not answer. */
+  /** `null`: the node did not respond. */
   readonly role: string | null;
   readonly term: number;
   readonly commitIndex: number;

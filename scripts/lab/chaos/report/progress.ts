@@ -40,6 +40,6 @@ function formatLine(
   const countsText = `${counts.writes} writes (${perSecond}/s), ${counts.reads} reads, ${counts.errors} errors`;
   const leadership = leader === null ? "no leader" : `node${leader + 1} leads term ${term}`;
   const faultText =
-    fault === null ? "quiet" : `${fault.number}. ${fault.fault.name}, ${describeTarget(fault)}`;
+    fault === null ? "no fault" : `${fault.number}. ${fault.fault.name}, ${describeTarget(fault)}`;
   return `${timestamp} ${countsText} | ${leadership} | ${faultText}`;
 }

@@ -43,7 +43,7 @@ function formatAvailability({ evidence, lengthNs }: Report): string {
   const share = ((100 * servedSeconds) / Math.max(1, runSeconds)).toFixed(1);
   return (
     `${writesAcknowledged} writes acknowledged, in ${servedSeconds} of ${runSeconds} seconds ` +
-    `(${share} %); the longest silence was ${formatSeconds(longestSilenceMs)} s`
+    `(${share} %); the longest gap between writes was ${formatSeconds(longestSilenceMs)} s`
   );
 }
 
@@ -51,12 +51,33 @@ function describeUnreachedFaults({ schedule, evidence }: Report): readonly strin
   const missing = schedule.slice(evidence.strikes.length);
   if (missing.length === 0) return [];
   const names = missing.map(({ fault }) => fault.name).join(", ");
-  return [`not reached in the time: ${names}`];
+  return [`not injected before the run ended: ${names}`];
 }
 
 export function decideVerdict({ findings, unknown }: Judgement): "passed" | "failed" | "unknown" {
   if (findings.length > 0) return "failed";
   return unknown.length > 0 ? "unknown" : "passed";
+}
+
+/** The titles under which checks are printed. The keys are the checks' names in `report.json` and `--json`, which do not change. */
+const checkTitles: Readonly<Record<string, string>> = {
+  "reads show a state there was": "reads return a committed state",
+  "watches tell each revision once": "watches deliver each revision once",
+  "reads at old revisions have all keys": "reads at old revisions return all keys",
+  "leases keep their time, and end at once": "leases expire on time and atomically",
+  "a service's changes have one history": "each feature flag has a single history",
+  "each job ends once, in its time": "each job ends once, by its deadline",
+  "claims get higher fences": "fencing tokens of claims increase",
+  "reputation and totals equal the history": "reputations and totals match the history",
+  "as many replicas as asked for, and none left": "replica count is correct, and none is leaked",
+  "one leader a term": "at most one leader per term",
+  "no node gave up": "no node exited with a fatal error",
+  "writes go on where promised": "writes continue during tolerated faults",
+  "well again after each fault": "cluster recovers after each fault",
+};
+
+function formatCheckTitle(check: string): string {
+  return checkTitles[check] ?? check;
 }
 
 /** Lists every check, and then all violations and unknown results. */
@@ -65,11 +86,11 @@ export function describeJudgement(judgement: Judgement): readonly string[] {
   const hasFinding = (findingList: readonly Finding[], name: string) =>
     findingList.some(({ check }) => check === name);
   const rows = checks.map(({ check, on }) => {
-    if (hasFinding(findings, check)) return ["  VIOLATED", check, on];
-    return [hasFinding(unknown, check) ? "  NOT KNOWN" : "  ok", check, on];
+    if (hasFinding(findings, check)) return ["  VIOLATED", formatCheckTitle(check), on];
+    return [hasFinding(unknown, check) ? "  NOT KNOWN" : "  ok", formatCheckTitle(check), on];
   });
   const formatFindings = (findingList: readonly Finding[]) =>
-    findingList.map(({ check, text }) => `  ${check}: ${text}`);
+    findingList.map(({ check, text }) => `  ${formatCheckTitle(check)}: ${text}`);
   const unknownLines = ["Not everything could be checked:", ...formatFindings(unknown)];
   return [
     ...columns(rows),

@@ -120,7 +120,7 @@ export function formatRecoveryTable(recoveries: readonly Recovery[]): string {
     "times",
     "start → write",
     "heal → write",
-    "longest silence",
+    "longest write gap",
     "heal → healthy",
   ];
   return columns([head, ...rows]).join("\n");

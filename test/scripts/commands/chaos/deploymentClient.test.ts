@@ -21,8 +21,8 @@ test("a removal whose response was lost counts as done once nothing is left", as
   const workloads: Partial<Workloads> = {
     name: "hello",
     image: "hello",
-    containers: () => Promise.resolve([...containers] as never),
-    left: () => Promise.resolve([...containers] as never),
+    listRunningContainers: () => Promise.resolve([...containers] as never),
+    listAllContainers: () => Promise.resolve([...containers] as never),
   };
   const shutdown = new AbortController();
   const client = startDeploymentClient({

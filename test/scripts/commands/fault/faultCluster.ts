@@ -42,5 +42,5 @@ export function parseNodeRows(output: string): readonly string[] {
 
 /** The number of the leader that was seen; 0 if there was none. */
 export function findLeader({ after }: Pick<FaultResult, "after">): number {
-  return after.findIndex((row) => row.startsWith("after runs leader")) + 1;
+  return after.findIndex((row) => row.startsWith("after running leader")) + 1;
 }

@@ -44,7 +44,7 @@ test("no service is expected if too few nodes stayed up, and the missing members
       }),
       {
         sides,
-        doubtful: [],
+        unchecked: [],
         leader: null,
       },
     ),

@@ -32,7 +32,7 @@ test("nodes that serve under a reverted mandate have not settled", () => {
 test("a quorum that lost its leader has settled only once it has a new one", () => {
   const killed = withNode(healthyObservation, 1, down);
   expect(findUnmetExpectation(killed, withAnyLeader([2, 3]))).toBe(
-    "node2 has no leader that is in reach; node3 has no leader that is in reach",
+    "node2 has no reachable leader; node3 has no reachable leader",
   );
   const elected = withNode(killed, 2, { status: leaderStatus(2, 2) });
   expect(findUnmetExpectation(elected, withAnyLeader([2, 3]))).toBe(
@@ -89,7 +89,7 @@ test("an old leader that still thinks it leads does not hide the new one", () =>
 
 test("a hand-over is complete once the successor leads", () => {
   expect(findUnmetExpectation(healthyObservation, { ...withAnyLeader([1, 2, 3]), leader: 2 })).toBe(
-    "node2 does not lead yet",
+    "node2 is not the leader yet",
   );
   expect(
     findUnmetExpectation(healthyObservation, { ...withAnyLeader([1, 2, 3]), leader: 1 }),

@@ -19,15 +19,15 @@ test("each node is shown before and after", () => {
   expect(formatComparisonTable(healthyObservation, { ...after, head: null })).toBe(
     [
       "  member          process  role      term  leader  commit  health",
-      "  node1   before  runs     leader    1     node1   10      serves",
+      "  node1   before  running  leader    1     node1   10      healthy",
       "          after   down     -         -     -       -       -",
-      "  node2   before  runs     follower  1     node1   10      serves",
-      "          after   runs     leader    2     node2   20      serves",
-      "  node3   before  runs     follower  1     node1   10      serves",
-      "          after   runs     follower  1     node1   10      serves",
+      "  node2   before  running  follower  1     node1   10      healthy",
+      "          after   running  leader    2     node2   20      healthy",
+      "  node3   before  running  follower  1     node1   10      healthy",
+      "          after   running  follower  1     node1   10      healthy",
       "",
       "  chain  before  block 7",
-      "         after   does not answer",
+      "         after   unreachable",
     ].join("\n"),
   );
 });
@@ -40,9 +40,9 @@ test("the status shows the token and wallet of each member, also of one that is 
   expect(formatStatusTable(withNode(healthyObservation, 2, down), identities)).toBe(
     [
       "  member  token  wallet  slot  process  role      term  leader  commit  health",
-      "  node1   1      0xa1    2     runs     leader    1     node1   10      serves",
+      "  node1   1      0xa1    2     running  leader    1     node1   10      healthy",
       "  node2   2      0xa2    0     down     -         -     -       -       -",
-      "  node3   -      -       -     runs     follower  1     node1   10      serves",
+      "  node3   -      -       -     running  follower  1     node1   10      healthy",
     ].join("\n"),
   );
 });
@@ -63,6 +63,6 @@ test("an unhealthy node's row shows its reason and faults, and a long reason fol
 test("a node that has left meanwhile is shown as such", () => {
   const after = { ...healthyObservation, nodes: healthyObservation.nodes.slice(0, 2) };
   expect(formatComparisonTable(healthyObservation, after)).toMatch(
-    /node3 +before +runs .*\n +after +has left\n/,
+    /node3 +before +running .*\n +after +has left\n/,
   );
 });

@@ -9,7 +9,7 @@ const findViolations = (...watches: readonly (readonly (readonly Event[])[])[]) 
     const follower = changes.follow(`watch ${nth}`, 1);
     for (const events of responses) follower.addEvents(events, 0);
   });
-  return changes.wrong;
+  return changes.violations;
 };
 
 test("watches pass if all see each revision once, in order, with the same changes", () => {
@@ -18,16 +18,16 @@ test("watches pass if all see each revision once, in order, with the same change
 });
 
 test.each([
-  ["a gap", [[put(2)], [put(4)]], "watch 0 was told 4 after 2"],
-  ["a duplicate", [[put(2)], [put(2), put(3)]], "watch 0 was told 2 after 2"],
-  ["a revision in two responses", [[put(2)], [put(2, "b")]], "watch 0 was told 2 after 2"],
-  ["an older one", [[put(2), put(3), put(2)]], "watch 0 was told 2 after 3"],
+  ["a gap", [[put(2)], [put(4)]], "watch 0 received revision 4 after 2"],
+  ["a duplicate", [[put(2)], [put(2), put(3)]], "watch 0 received revision 2 after 2"],
+  ["a revision in two responses", [[put(2)], [put(2, "b")]], "watch 0 received revision 2 after 2"],
+  ["an older one", [[put(2), put(3), put(2)]], "watch 0 received revision 2 after 3"],
 ])("%s is detected", (_what, responses, text) => {
   expect(findViolations(responses)).toContain(text);
 });
 
 test("two watches that see different changes for one revision are detected", () => {
   expect(findViolations([[put(2)]], [[put(2, "a", "other")]])).toEqual([
-    'watch 1 was told [{"key":"a","value":"other"}] of 2, another [{"key":"a","value":"1"}]',
+    'watch 1 received [{"key":"a","value":"other"}] for revision 2, but another watch received [{"key":"a","value":"1"}]',
   ]);
 });

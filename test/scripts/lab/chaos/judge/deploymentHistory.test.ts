@@ -13,7 +13,7 @@ test("an extra replica, a missing replica and leftover containers are violations
   expect(checkDeployment(deployment)).toEqual({ violations: [], unknown: [] });
   const broken = { ...deployment, running: 3, left: ["shop/1-0 abc"] };
   expect(judge({ ...validEvidence, deployment: broken }).findings.map(({ text }) => text)).toEqual([
-    "3 of it run in the end, not 2",
+    "3 replicas were running at the end, expected 2",
     "shop/1-0 abc was left behind",
   ]);
   expect(checkDeployment({ ...deployment, running: 1 }).violations).toHaveLength(1);
@@ -21,12 +21,16 @@ test("an extra replica, a missing replica and leftover containers are violations
 
 test("a deployment or removal that no member accepted is reported as unknown", () => {
   const unasked = ["deployment", "removal"] as const;
-  expect(checkDeployment({ ...deployment, running: 0, left: ["shop/1-0"], unasked })).toEqual({
+  expect(
+    checkDeployment({ ...deployment, running: 0, left: ["shop/1-0"], unacceptedRequests: unasked }),
+  ).toEqual({
     violations: [],
-    unknown: ["no member took the deployment", "no member took the removal"],
+    unknown: ["no member accepted the deployment", "no member accepted the removal"],
   });
 });
 
 test("a deployment's availability is the share of requests that some replica answered", () => {
-  expect(describeAvailability(deployment)).toBe("a deployment answered 3 of 4 requests (75.00 %)");
+  expect(describeAvailability(deployment)).toBe(
+    "the deployment responded to 3 of 4 requests (75.00 %)",
+  );
 });

@@ -11,6 +11,6 @@ test("concurrent changes may take effect in any order", () => {
 
 test("a duplicate or decreasing version is a violation", () => {
   expect(findFlagViolations([change(1, 0, 1), change(1, 2, 3)])).toEqual(["a got version 1 twice"]);
-  const back = ["a had version 2 before 1 was asked for"];
+  const back = ["a had version 2 before version 1 was requested"];
   expect(findFlagViolations([change(2, 0, 1), change(1, 2, 3)])).toEqual(back);
 });

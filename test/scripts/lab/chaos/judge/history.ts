@@ -92,7 +92,7 @@ export const validEvidence: Evidence = {
     refused: new Set(),
     leases: [],
     observed: new Map(),
-    wrong: [],
+    violations: [],
     watchGap: null,
   },
   longReads: [],

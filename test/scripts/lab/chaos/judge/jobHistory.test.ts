@@ -66,9 +66,11 @@ test("a correct job history passes all checks", () => {
 
 test("a lost job or a changed final status is a violation", () => {
   const lost = { ...validHistory, created: [{ id: "j3", creator }] };
-  expect(checkJobEndings(lost).violations).toEqual(["j3 was taken from 0xc1, and is not there"]);
+  expect(checkJobEndings(lost).violations).toEqual(["j3 was accepted from 0xc1, but is missing"]);
   const other = { ...validHistory, endings: [{ id: "j1", status: "failed" }] };
-  expect(checkJobEndings(other).violations).toEqual(["j1 was failed, and is confirmed"]);
+  expect(checkJobEndings(other).violations).toEqual([
+    "j1 was reported as failed, but is confirmed",
+  ]);
 });
 
 test("a job that ends twice or has gaps in its history is a violation", () => {
@@ -83,7 +85,7 @@ test("a job that ends twice or has gaps in its history is a violation", () => {
 
 test("a job past its deadline or a claim past its lease is a violation", () => {
   expect(checkJobEndings(withRecords({ chainNow: 20 })).violations).toEqual([
-    "j2 is open still: its time was over at 20",
+    "j2 is still open, although it is overdue: its deadline is 20",
   ]);
   const silent = job({ id: "j2", status: "open", events: 1, leaseEndsMs: 9_000 });
   const jobs = new Map([...records.jobs, ["j2", silent]]);
@@ -100,23 +102,25 @@ test("the job checks are unknown if no node returns its records", () => {
 test("fences must increase, and only a result under the latest fence counts", () => {
   expect(
     findFenceViolations({ ...validHistory, claims: [claim(7, 0), claim(6, 5)], submissions: [] }),
-  ).toEqual(["j1 had version 7 before 6 was asked for"]);
+  ).toEqual(["j1 had version 7 before version 6 was requested"]);
   const late = { ...validHistory, claims: [claim(7, 0), claim(9, 2)], submissions: [claim(7, 5)] };
-  expect(findFenceViolations(late)).toEqual(["j1 was submitted under 7, after 9 was given"]);
+  expect(findFenceViolations(late)).toEqual([
+    "j1 was submitted with the fencing token 7, after 9 was issued",
+  ]);
   const twice = { ...validHistory, submissions: [claim(7, 2), claim(7, 5)] };
-  expect(findFenceViolations(twice)).toEqual(["j1 was submitted under 7 and 7"]);
+  expect(findFenceViolations(twice)).toEqual(["j1 was submitted with the fencing tokens 7 and 7"]);
 });
 
 test("reputation, completed jobs and totals must match the histories", () => {
   const entry = { address: worker, reputation: 540, jobsCompleted: 2 } as Worker;
   expect(checkJobTotals(withRecords({ workers: new Map([[worker, entry]]) })).violations).toEqual([
-    "0xa1 has the reputation 540, by its history 520",
-    "0xa1 is said to have done 2 jobs, and did 1",
+    "0xa1 has the reputation 540, but its history adds up to 520",
+    "0xa1 is recorded with 2 completed jobs, but completed 1",
   ]);
   expect(
     checkJobTotals(withRecords({ totals: { ...noTotals, jobs: 2, attempts: 1 } })).violations,
   ).toEqual([
-    "the totals say undefined for confirmed, the history 1",
-    "the totals say undefined for open, the history 1",
+    "the total for confirmed is undefined, but the history has 1",
+    "the total for open is undefined, but the history has 1",
   ]);
 });

@@ -35,13 +35,13 @@ test("an acknowledged write at another log index counts as lost", () => {
 
 test("a read that misses an earlier acknowledged write is stale", () => {
   expect(listFindings(withOperation(1_001, { value: 0, index: 2 }))).toEqual([
-    "linearizable: it went back: operation 2 (increment to 2) ended before operation 1001 (read to 0) began",
+    "linearizable: the counter went backwards: operation 2 (increment to 2) ended before operation 1001 (read to 0) began",
   ]);
 });
 
 test("a read of a value that never existed is a violation, even if it is local", () => {
   expect(listFindings(withOperation(1_003, { value: 4 }))).toEqual([
-    "reads show a state there was: local-read 1003 at node 3 showed 4 as of 5: it was 5",
+    "reads show a state there was: local-read 1003 at node 3 returned 4 at index 5, expected 5",
   ]);
 });
 
@@ -59,20 +59,20 @@ test("two increments from the same value are a lost update", () => {
   const twice = increment(4, [30, 35], { value: 6, index: 7 });
   const evidence = { ...validEvidence, operations: [...validEvidence.operations, twice] };
   expect(listFindings(evidence)).toContain(
-    "linearizable: two increments took the same step: operation 3 (increment to 5) ended before operation 4 (increment to 6) began",
+    "linearizable: two increments overlap: operation 3 (increment to 5) ended before operation 4 (increment to 6) began",
   );
 });
 
 test("a write that was definitely rejected must not be applied", () => {
   expect(listFindings(withOperation(30, { outcome: "failed", error: "leader.unknown" }))).toEqual([
-    "each write at most once: write 30 was refused for good (leader.unknown), but stands at 6",
+    "each write at most once: write 30 was reported as definitely failed (leader.unknown), but is in the log at 6",
   ]);
 });
 
 test("an entry that no client requested is a violation", () => {
   const operations = validEvidence.operations.filter(({ id }) => id !== 30);
   expect(listFindings({ ...validEvidence, operations })).toContain(
-    "each write at most once: entry 6 adds 30, which nobody asked for",
+    "each write at most once: entry 6 adds 30, which no client requested",
   );
 });
 
@@ -98,7 +98,7 @@ test("nodes whose logs differ are named", () => {
 
 test("a term that decreases along the log is a violation", () => {
   expect(listFindings(withEntry(3, { term: 2 }))).toEqual([
-    "logs equal: the term falls from 2 to 1 at 4",
+    "logs equal: the term decreases from 2 to 1 at 4",
   ]);
 });
 
@@ -108,10 +108,10 @@ test("a node that ends with a different state or checkpoint, or lags behind, is 
   const judgeFinalStates = (...finals: typeof validEvidence.finals) =>
     listFindings({ ...validEvidence, finals });
   expect(judgeFinalStates(first, { ...second, value: 34 }, third)).toEqual([
-    "states equal: node2 ends with 34, not 35",
+    "states equal: node2 ends with the counter at 34, expected 35",
   ]);
   expect(judgeFinalStates(first, second, { ...third, appliedIndex: 5 })).toEqual([
-    "states equal: node3 ends at 5, others at 6",
+    "states equal: node3 ends at index 5, the others at 6",
   ]);
   const other = { index: 4, logRoot: "0x11", stateHash: "0x33" };
   expect(judgeFinalStates(first, second, { ...third, checkpoint: other })).toEqual([
@@ -132,7 +132,7 @@ test("two leaders in one term are a violation, even if they are two boots of one
 
 test("a term that the chain skips or repeats is caught", () => {
   expect(listFindings({ ...validEvidence, mandates: [1, 3] })).toEqual([
-    "mandates in order on-chain: 2 was to begin, not 3",
+    "mandates in order on-chain: expected mandate 2, found 3",
   ]);
 });
 
@@ -142,7 +142,7 @@ test("a node that exits for a broken invariant is a violation, and a replaced on
     { node: "node1", exitCode: 70, why: "two logs differ" },
   ];
   expect(listFindings({ ...validEvidence, endings })).toEqual([
-    "no node gave up: node1 ended with exit code 70: two logs differ",
+    "no node gave up: node1 exited with code 70: two logs differ",
   ]);
 });
 

@@ -17,16 +17,16 @@ test("a lease whose keys are all deleted at once and on time passes", () => {
 
 test("a lease that expires early, in parts, or never is a violation", () => {
   expect(findViolations([[90, deletions("a", "b")]])).toEqual([
-    "lease 1 ended 10 too early, at revision 2",
+    "lease 1 expired 10 too early, at revision 2",
   ]);
   expect(
     findViolations([
       [100, deletions("a")],
       [101, deletions("b")],
     ]),
-  ).toEqual(["the keys of lease 1 went at 2 and 3"]);
+  ).toEqual(["the keys of lease 1 were deleted at revisions 2 and 3"]);
   expect(findViolations([[100, deletions("a")]])).toEqual([
-    "the keys of lease 1 went at 2 and never",
+    "the keys of lease 1 were deleted at revisions 2 and never",
   ]);
-  expect(findViolations([[100, deletions("c")]])).toEqual(["lease 1 never ended"]);
+  expect(findViolations([[100, deletions("c")]])).toEqual(["lease 1 never expired"]);
 });

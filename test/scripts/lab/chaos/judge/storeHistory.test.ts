@@ -89,7 +89,7 @@ test("a response older than an earlier acknowledged write is a violation", () =>
 
 test("an ignored guard is detected in responses and in writes", () => {
   expect(findStoreViolations(withResponse(reading, { succeeded: true }))).toEqual([
-    "reading was told yes against its guard, at 4",
+    "reading returned succeeded=true at revision 4, which contradicts its guard",
   ]);
   const blind = { ...second, input: { ...second.input, guard: { key: "k/b", modRevision: 0 } } };
   expect(findStoreViolations({ ...validHistory, operations: [first, blind, reading] })).toEqual([
@@ -105,24 +105,24 @@ test("a partly applied transaction is a violation", () => {
 
 test("a write that is duplicated, was rejected or was never requested is a violation", () => {
   expect(findStoreViolations(withWatchEvents(5, [put("k/a", "second")]))).toEqual([
-    "second wrote 3, and 5 again",
+    "second was applied twice, at revisions 3 and 5",
   ]);
   expect(findStoreViolations(withWatchEvents(5, [put("k/a", "never")]))).toEqual([
-    "never was refused for good, but wrote revision 5",
+    "never was reported as definitely failed, but wrote revision 5",
   ]);
   expect(findStoreViolations(withWatchEvents(5, [put("k/a", "who")]))).toEqual([
-    "nobody asked for who at 5",
+    "no client requested who, which was written at revision 5",
   ]);
   expect(findStoreViolations(withWatchEvents(5, [{ key: "k/a", value: null }]))).toEqual([
-    "nobody asked for the deletions at 5",
+    "no client requested the deletions at revision 5",
   ]);
 });
 
 test("an acknowledged write that no watch reports is a violation", () => {
   expect(findStoreViolations(withWatchEvents(2, [put("counter", "1")]))).toContain(
-    "first was told yes at 2: the watches say otherwise",
+    "first returned succeeded=true at revision 2, which contradicts the watch events",
   );
   expect(findStoreViolations(withResponse(first, { revision: 9 }))).toContain(
-    "no watch reported the revision that first was answered with",
+    "no watch reported the revision in the response to first",
   );
 });

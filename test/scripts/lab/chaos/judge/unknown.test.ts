@@ -36,7 +36,7 @@ test("a lagging node's state is unknown if the cluster has no leader", () => {
   expect(findings.map(({ check }) => check)).toEqual(["well again after each fault"]);
   expect(unknown).toContainEqual({
     check: "states equal",
-    text: "node3 ends at 5, others at 6",
+    text: "node3 ends at index 5, the others at 6",
   });
 });
 
@@ -47,8 +47,8 @@ test("an acknowledged write may be in the part of a log that was not read", () =
   ];
   const why = "the log of node 3 could not be read to its end (client.timeout)";
   expect(listUnknowns({ operations, unread: [{ node: 2, ...timeout }] })).toEqual([
-    `no acknowledged write lost: 1 of the acknowledged writes, as of entry 7 or later: ${why}`,
-    `each write at most once: what entries from 7 on did: ${why}`,
+    `no acknowledged write lost: 1 of the acknowledged writes could not be checked, at entry 7 or later: ${why}`,
+    `each write at most once: entries from 7 on could not be checked: ${why}`,
     `logs equal: ${why}`,
   ]);
   expect(judge({ ...validEvidence, operations }).findings).toHaveLength(1);
@@ -62,9 +62,9 @@ test("entries after a gap in the log are reported as unchecked", () => {
     operations: validEvidence.operations.filter(({ id }) => id !== 30),
   });
   expect(unknowns).toEqual([
-    "each write at most once: what entries from 5 on did: no node showed entry 5",
-    "reads show a state there was: 2 of the reads, as of entry 5 or later: no node showed entry 5",
-    "logs equal: no node showed entry 5",
+    "each write at most once: entries from 5 on could not be checked: no node returned entry 5",
+    "reads show a state there was: 2 of the reads could not be checked, at entry 5 or later: no node returned entry 5",
+    "logs equal: no node returned entry 5",
   ]);
 });
 
@@ -81,9 +81,9 @@ test("revisions that the watches did not receive are unknown, not violations", (
   expect(judge({ ...validEvidence, store }).findings).toHaveLength(2);
   const watchGap = "the watch of node2 received events up to revision 0 of 9";
   expect(listUnknowns({ store: { ...store, watchGap } })).toEqual([
-    `transactions linearizable: 1 of the transactions, after revision 0, which no watch reported: ${watchGap}`,
+    `transactions linearizable: 1 of the transactions could not be checked, because no watch reported revisions after 0: ${watchGap}`,
     `watches tell each revision once: ${watchGap}`,
-    `leases keep their time, and end at once: the end of 1 of the leases, which no watch reported: ${watchGap}`,
+    `leases keep their time, and end at once: no watch reported the expiry of 1 of the leases: ${watchGap}`,
   ]);
 });
 
@@ -96,9 +96,9 @@ test("delays on an overloaded machine are unknown, not violations", () => {
     });
   expect(judge({ ...validEvidence, ...run, processor: spans(0.3) }).findings).toHaveLength(2);
   const why =
-    "the machine was too busy to tell: meanwhile chaos itself waited 80 % of the time for a processor";
+    "inconclusive, because the machine was overloaded: chaos itself spent 80 % of that time waiting for a CPU";
   expect(listUnknowns({ ...run, processor: spans(0.8) })).toEqual([
-    "each write at most once: what entries from 7 on did: the cluster was unhealthy at the end",
+    "each write at most once: entries from 7 on could not be checked: the cluster was unhealthy at the end",
     `writes go on where promised: fault 1, kill: no write for 10.0 s; ${why}`,
     `well again after each fault: after kill: node1 does not answer; ${why}`,
   ]);
@@ -113,8 +113,14 @@ test("recovery is unknown after a fault that could not be healed", () => {
 
 test("the mandate check is unknown if the chain is unreachable", () => {
   expect(listUnknowns({ mandates: timeout })).toEqual([
-    "mandates in order on-chain: the chain could not be asked (client.timeout)",
+    "mandates in order on-chain: the chain could not be queried (client.timeout)",
   ]);
+});
+
+test("a check is printed under its title, and keeps its name for the JSON output", () => {
+  const judgement = judge(validEvidence);
+  expect(judgement.checks.map(({ check }) => check)).toContain("well again after each fault");
+  expect(describeJudgement(judgement).join("\n")).toContain("cluster recovers after each fault");
 });
 
 test("an unknown result is reported as neither passed nor failed", () => {
