@@ -8,6 +8,7 @@ import {MandateReason} from "./interfaces/MembershipTypes.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 
 /// @title Changes of leader and of members
+/// @notice A vote of no confidence by a quorum of the members replaces the leader.
 abstract contract Mandates is Checkpoints, IMandates {
     using SlotBitmap for uint256;
 

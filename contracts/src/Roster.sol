@@ -7,7 +7,7 @@ import {KmsSignatureChain} from "./libraries/KmsSignatureChain.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 import {RegistrationPolicy} from "./RegistrationPolicy.sol";
 
-/// @title Registration, departure and revocation of nodes
+/// @title NFT registration, departure and revocation of nodes
 /// @notice Before mandate 1 every registered node is an active member; later ones wait as pending.
 /// The set of active members never changes within a mandate.
 abstract contract Roster is RegistrationPolicy {

@@ -4,7 +4,7 @@ pragma solidity 0.8.37;
 import {KeyProof} from "../interfaces/MembershipTypes.sol";
 import {Signatures} from "./Signatures.sol";
 
-/// @title dstack's signature chain from the KMS root to a node's key
+/// @title Checks dstack's key derivation: the signature chain from the KMS root to a node's key
 /// @notice The KMS signs `"dstack-kms-issued:" + app id + app key`; the app key signs
 /// `purpose + ":" + hex(node key)`. Both are raw keccak256 messages over compressed keys, without
 /// Ethereum's prefix. The purpose binds the instance, which the derivation path would not: dstack
