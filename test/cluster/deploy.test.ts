@@ -131,7 +131,7 @@ test("allowlist entries that members use are not removed, and members keep servi
   const other = `0x${"d2".repeat(32)}`;
   const added = await deploy("--dry-run", "--device", other);
   expect(added).toMatchObject({ code: 0, stdout: expect.stringContaining("allowed already") });
-  expect(added.stdout).toContain("Nothing is missing");
+  expect(added.stdout).toContain("No transactions are needed");
 
   const before = await readFile(join(deployment, "deployment.json"), "utf8");
   const narrowed = await deploy("--no-any-device", "--device", other);
@@ -146,7 +146,10 @@ test("allowlist entries that members use are not removed, and members keep servi
     ),
   );
   const refused = await deploy("--os-image", other);
-  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("lets nobody boot") });
+  expect(refused).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("does not allow the OS image"),
+  });
   expect(await readFile(join(deployment, "deployment.json"), "utf8")).toBe(before);
 
   const lists = ["--no-any-device", "--device", kms.deviceId, "--os-image", kms.osImageHash];
@@ -169,7 +172,7 @@ test("a member that lost its disk is replaced by one command", async () => {
   await machines?.loseDisk("node3");
   const replaced = await deploy("--member", `node3=${instanceId}`);
   expect(replaced).toMatchObject({ code: 0, stderr: "" });
-  expect(replaced.stdout).toContain(`ask for the removal of ${wallet}`);
+  expect(replaced.stdout).toContain(`request the removal of ${wallet}`);
   await waitUntilAllServe(machines);
   await expectTokenReclaimed(3);
 });
@@ -225,7 +228,7 @@ test("doctor reports each failed check on one line with a remedy, also in a node
 test("a removed member cannot come back, and the others keep serving", async () => {
   const removed = await deploy("--remove", "node3");
   expect(removed).toMatchObject({ code: 0, stderr: "" });
-  expect(removed.stdout).toContain("ask for the removal of");
+  expect(removed.stdout).toContain("request the removal of");
   expect(removed.stdout).toMatch(/Once the leader has removed 0x\w{40}, run this again: /);
   const names = async () => {
     const diagnosis = await run("doctor", "--dir", deployment, "--json");

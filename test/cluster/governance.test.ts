@@ -61,7 +61,7 @@ test("members refuse a governance contract of another chain, and switch governan
   const elsewhere = await startAnvil({ chainId: 777 });
   const follow = (...args: readonly string[]) => governanceCommand([...args, ...at]);
   await expect(follow(governance, "--rpc", elsewhere.url)).rejects.toThrow(
-    "is of chain 777: expected the cluster's, 31337",
+    "is on chain 777: expected the cluster's, 31337",
   );
   await elsewhere.stop();
 

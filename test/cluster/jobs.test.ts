@@ -77,23 +77,23 @@ test("a job's environment variables reach its worker, and stay encrypted in tran
   });
   const module = join(cluster.layout.dataDir, "variables.wasm");
   await writeFile(module, Buffer.from(printsVariables, "base64"));
-  const say = () => undefined;
+  const log = () => undefined;
   const needs = { cpu: 1, memoryMb: 64, verifiedOnly: false, network: false };
   const program = { module, inputs: [], command: ["none"], env: { TOKEN: "hidden" } };
   const reward = 10n ** 17n;
   const terms = { reward, hours: 2, review: 1, replication: 1, tier: "fast" } as const;
-  const { id } = await postJob(creator, { ...program, ...needs, ...terms }, say);
+  const { id } = await postJob(creator, { ...program, ...needs, ...terms }, log);
   const params = { id };
-  const shown = await market.ask<object>("GET /api/v1/jobs/:id", { params });
+  const shown = await market.call<object>("GET /api/v1/jobs/:id", { params });
   expect(shown).toMatchObject({ env: expect.stringMatching(/^[0-9a-f]{608}$/) });
 
   const { signal } = new AbortController();
   const outcomes = await runWorker({
     market,
     content,
-    say,
-    finishing: signal,
-    leaving: signal,
+    log,
+    drainSignal: signal,
+    abortSignal: signal,
     contact: null,
     minReward: 0n,
     policy: null,
@@ -102,20 +102,20 @@ test("a job's environment variables reach its worker, and stay encrypted in tran
     capabilities: { ...capabilities, gpuModel: null, vramMb: 0, network: false },
   });
   expect(outcomes).toEqual(["completed"]);
-  const { output } = await market.ask<{ output: string }>("GET /api/v1/jobs/:id/output", {
+  const { output } = await market.call<{ output: string }>("GET /api/v1/jobs/:id/output", {
     params,
   });
   expect(output).toBe("TOKEN=hidden\0");
   await act(creator.market, "confirm", id, { quality: 90 });
   const before = await account.balance();
   const messages: string[] = [];
-  const earnings = { market, account, rpc, say: (sentence: string) => messages.push(sentence) };
+  const earnings = { market, account, rpc, log: (sentence: string) => messages.push(sentence) };
   await settleEarnings(earnings, AbortSignal.abort());
   expect(messages).toEqual([`${id}: its reward is paid`]);
   expect(await account.balance()).toBeGreaterThan(before + reward / 2n);
   // The remaining tests are for other workers: this one has said that it takes no more jobs.
   const itself = { params: { address: market.address } };
-  expect(await market.ask("GET /api/v1/workers/:address", itself)).toMatchObject({ free: false });
+  expect(await market.call("GET /api/v1/workers/:address", itself)).toMatchObject({ free: false });
 });
 
 test("a job's variables are encrypted only to a key that a member has signed", async () => {
@@ -158,7 +158,7 @@ test("a job abandoned in any state is finished elsewhere or refunded, and settle
 
   // A new worker has one job at a time.
   const vouchFor = ({ address }: Market) =>
-    creator.ask("POST /api/v1/workers/:address/verify", { params: { address } });
+    creator.call("POST /api/v1/workers/:address/verify", { params: { address } });
   await ann.signedCall("POST /api/v1/workers/register", { capabilities });
   await vouchFor(ann);
   const [tooLate = "", unanswered = "", ...others] = await post([soon, ...Array(7).fill(late)]);
@@ -173,7 +173,7 @@ test("a job abandoned in any state is finished elsewhere or refunded, and settle
   await chain.call("evm_increaseTime", [soon]);
   await chain.call("anvil_mine", ["0x3"]);
   const expireJob = async (id: string) =>
-    (await creator.ask<Job>("POST /api/v1/jobs/:id/expire", { params: { id } })).status;
+    (await creator.call<Job>("POST /api/v1/jobs/:id/expire", { params: { id } })).status;
   await expect.poll(() => expireJob(tooLate), patience).toBe("expired");
   await expect.poll(() => expireJob(unanswered), patience).toBe("confirmed");
 
@@ -211,7 +211,7 @@ test("with authentication enabled, a user without permissions can still post and
     expect((await fetch(`${member}/v3/auth/${path}`, request)).status).toBe(200);
   }
   const stranger = await openJobs({ ...target, key: join(cluster.layout.dataDir, "stranger.key") });
-  const request = stranger.market.ask("GET /api/v1/content");
+  const request = stranger.market.call("GET /api/v1/content");
   await expect(request).rejects.toThrow("no token");
   const module = "scripts/commands/demo/words.wasm";
   const needs = { cpu: 1, memoryMb: 64, verifiedOnly: false, network: false, env: {} };
@@ -235,12 +235,12 @@ function act<Result>(by: Market, what: string, id: string, body: object = {}): P
 }
 
 const shown = (market: Market, id: string) =>
-  market.ask<Job>("GET /api/v1/jobs/:id", { params: { id } });
+  market.call<Job>("GET /api/v1/jobs/:id", { params: { id } });
 
 /** Makes a worker do the jobs that it is offered. @returns the status of the given jobs after that */
 async function doOffered(by: Market, ids: readonly string[]): Promise<readonly string[]> {
   const query = { worker: by.address };
-  for (const { id } of await by.ask<readonly Job[]>("GET /api/v1/jobs/available", { query })) {
+  for (const { id } of await by.call<readonly Job[]>("GET /api/v1/jobs/available", { query })) {
     const { fence } = await act<Claimed>(by, "claim", id);
     await act(by, "complete", id, { fence, ...done });
   }
@@ -257,7 +257,7 @@ async function createFixture() {
   const { jobBook: book } = computeJobAddresses(creator.contract);
   await fundOnDevelopmentChain(account, rpc);
   const source = { address: book, events: bookEvents, startBlock: 0 };
-  await creator.ask("PUT /api/v1/events/sources/:name", {
+  await creator.call("PUT /api/v1/events/sources/:name", {
     params: { name: "jobbook" },
     body: source,
   });
@@ -284,7 +284,7 @@ async function createFixture() {
     for (const [at, id] of ids.entries()) {
       await waitUntilKnown(creator, id);
       const request = { params: { id }, body: jobs[at] };
-      await creator.ask("POST /api/v1/jobs/:id/description", request);
+      await creator.call("POST /api/v1/jobs/:id/description", request);
     }
     return ids;
   }

@@ -55,7 +55,7 @@ afterAll(() => {
 
 const local = () => ["--data-dir", oldCluster.layout.dataDir];
 const put = (etcd: Etcd, key: string, value: string, lease = "0") =>
-  etcd.ask("kv/put", { key: btoa(key), value: btoa(value), lease });
+  etcd.request("kv/put", { key: btoa(key), value: btoa(value), lease });
 
 async function move(...args: readonly string[]) {
   const targetArgs = ["--from", oldUrl, "--to", nextUrl, "--rpc", oldCluster.rpcUrl];
@@ -80,7 +80,7 @@ async function pass(seconds: number): Promise<void> {
 /** The clients' keys with their values. */
 async function readKeys(etcd: Etcd): Promise<Readonly<Record<string, string>>> {
   const all = { key: btoa("\0"), range_end: btoa("\0") };
-  const { kvs = [] } = (await etcd.ask("kv/range", all)) as {
+  const { kvs = [] } = (await etcd.request("kv/range", all)) as {
     kvs?: { key: string; value: string }[];
   };
   const pairs = kvs.map(({ key, value }) => [atob(key), atob(value)] as const);
@@ -90,9 +90,9 @@ async function readKeys(etcd: Etcd): Promise<Readonly<Record<string, string>>> {
 /** @returns root's access from then on */
 async function turnPermissionsOn(etcd: Etcd, url: string, password: string): Promise<Etcd> {
   const user = { name: "root", password };
-  await etcd.ask("auth/user/add", user);
-  await etcd.ask("auth/user/grant", { user: "root", role: "root" });
-  await etcd.ask("auth/enable", {});
+  await etcd.request("auth/user/add", user);
+  await etcd.request("auth/user/grant", { user: "root", role: "root" });
+  await etcd.request("auth/enable", {});
   etcd.close();
   return await openEtcd({ url, user, pin: null });
 }
@@ -137,7 +137,7 @@ test("a move in the wrong direction is refused", async () => {
   await put(next, "in use", "1");
   await expect(move("--overwrite")).rejects.toThrow("only the cluster in --to has keys of clients");
   expect(await readKeys(next)).toEqual({ "in use": "1" });
-  await next.ask("kv/deleterange", { key: btoa("in use") });
+  await next.request("kv/deleterange", { key: btoa("in use") });
 });
 
 test("`move` warns that secrets will change, and that no member follows the governance contract", async () => {
@@ -184,13 +184,14 @@ test("`move` does not copy keys protected by authentication to a cluster without
     body: '{"on": true}',
     headers: { "content-type": "application/json" },
   });
-  await old.ask("lease/grant", { ID: "7", TTL: "3600" });
+  await old.request("lease/grant", { ID: "7", TTL: "3600" });
   await put(old, "lock", "held", "7");
-  await old.ask("auth/role/add", { name: "shop" });
+  await old.request("auth/role/add", { name: "shop" });
   const perm = { permType: "READWRITE", key: btoa("shop/"), range_end: btoa("shop0") };
-  await old.ask("auth/role/grant", { name: "shop", perm });
-  for (const name of ["anna", shop]) await old.ask("auth/user/add", { name, password: "secret" });
-  await old.ask("auth/user/grant", { user: "anna", role: "shop" });
+  await old.request("auth/role/grant", { name: "shop", perm });
+  for (const name of ["anna", shop])
+    await old.request("auth/user/add", { name, password: "secret" });
+  await old.request("auth/user/grant", { user: "anna", role: "shop" });
   old = await turnPermissionsOn(old, oldUrl, passwords.old);
 
   await expect(move()).rejects.toThrow("--from-token, or its password in FROM_PASSWORD");
@@ -200,7 +201,10 @@ test("`move` does not copy keys protected by authentication to a cluster without
     toDo: [expect.stringContaining("Turn permissions on")],
   });
   next = await turnPermissionsOn(next, nextUrl, passwords.next);
-  const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
+  const { token } = await next.request("auth/authenticate", {
+    name: "root",
+    password: passwords.next,
+  });
   vi.stubEnv("TO_TOKEN", String(token));
 });
 
@@ -218,7 +222,7 @@ test("a move resumes after an interruption at any write, and detects writes to t
 
   const writeMeanwhile = async () => {
     await put(old, "shop/1", "closed");
-    await old.ask("kv/deleterange", { key: btoa("gone") });
+    await old.request("kv/deleterange", { key: btoa("gone") });
     return true;
   };
   expect(await moveThroughProxy(writeMeanwhile)).toMatchObject({
@@ -238,7 +242,10 @@ test("a move resumes after an interruption at any write, and detects writes to t
 });
 
 test("after a move, the new cluster has the counter, the flags, the users' permissions and the stakes", async () => {
-  const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
+  const { token } = await next.request("auth/authenticate", {
+    name: "root",
+    password: passwords.next,
+  });
   const get = async (path: string) =>
     (await fetch(nextUrl + path, { headers: { authorization: `Bearer ${token}` } })).json();
   expect(await get("/counter")).toMatchObject({ value: 7 });
@@ -248,15 +255,15 @@ test("after a move, the new cluster has the counter, the flags, the users' permi
     .toMatchObject({ staked: `${200_000n * 10n ** 18n}` });
   // The old contract gave it a role. Only the new contract may do so here.
   await expect
-    .poll(() => old.ask("auth/user/get", { name: shop }))
+    .poll(() => old.request("auth/user/get", { name: shop }))
     .toMatchObject({ roles: ["shop"] });
-  expect(await next.ask("auth/user/get", { name: shop })).not.toHaveProperty("roles");
+  expect(await next.request("auth/user/get", { name: shop })).not.toHaveProperty("roles");
 
   const user = { name: "anna", password: "" };
   await expect(openEtcd({ url: nextUrl, user, pin: null })).rejects.toThrow(
     "authentication failed",
   );
-  await next.ask("auth/user/changepw", { ...user, password: "another" });
+  await next.request("auth/user/changepw", { ...user, password: "another" });
   const anna = await openEtcd({ url: nextUrl, user: { ...user, password: "another" }, pin: null });
   await put(anna, "shop/2", "new");
   await expect(put(anna, "other", "new")).rejects.toThrow("permission denied");
@@ -293,8 +300,11 @@ test("a move is complete once the new contract has the workloads and is owned by
 });
 
 test("repeating `move` still reports merged users, extra permissions, and contracts that the new cluster must follow", async () => {
-  await next.ask("auth/role/add", { name: "extra" });
-  const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
+  await next.request("auth/role/add", { name: "extra" });
+  const { token } = await next.request("auth/authenticate", {
+    name: "root",
+    password: passwords.next,
+  });
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
   const source = `${nextUrl}/api/v1/events/sources/governor`;
   const body = await (await fetch(source, { headers })).text();
@@ -310,8 +320,8 @@ test("repeating `move` still reports merged users, extra permissions, and contra
 });
 
 test("repeating a finished move overwrites nothing in the new cluster, and reports late writes to the old cluster", async () => {
-  await next.ask("kv/deleterange", { key: btoa("shop/1") });
-  await next.ask("auth/user/delete", { name: "anna" });
+  await next.request("kv/deleterange", { key: btoa("shop/1") });
+  await next.request("auth/user/delete", { name: "anna" });
   expect(await move("--overwrite")).toMatchObject({ exitCode: 0 });
   await put(old, "late", "write");
   expect(await move("--overwrite")).toMatchObject({
@@ -320,5 +330,5 @@ test("repeating a finished move overwrites nothing in the new cluster, and repor
     lateKeys: ["late"],
   });
   expect(await readKeys(next)).toEqual({ "shop/2": "new" });
-  expect(await next.ask("auth/user/list", {})).toMatchObject({ users: [shop, "root"] });
+  expect(await next.request("auth/user/list", {})).toMatchObject({ users: [shop, "root"] });
 });

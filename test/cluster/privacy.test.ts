@@ -186,7 +186,7 @@ test("a relay that substitutes its own key for a member's is detected", async ()
     log: pino({ level: "silent" }),
   });
   const forged = signedBy(stolen.wallet, statement.member);
-  await expect(check(forged, relay)).rejects.toThrow("its quote is over another text");
+  await expect(check(forged, relay)).rejects.toThrow("its quote attests a different statement");
 });
 
 test("a member's own web page makes oblivious calls", async ({ skip }) => {

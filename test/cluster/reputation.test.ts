@@ -43,14 +43,14 @@ beforeAll(async () => {
 
 type Worker = { readonly active: boolean; readonly capabilities: object };
 const fetchWorker = ({ address }: Market) =>
-  creator.ask<Worker>("GET /api/v1/workers/:address", { params: { address } });
+  creator.call<Worker>("GET /api/v1/workers/:address", { params: { address } });
 
 test("a worker registered on the chain is listed, and becomes active once it contacts the cluster", async () => {
   const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const { jobBook } = computeJobAddresses(ann.contract);
   const source = { address: jobBook, events: bookEvents, startBlock: 0 };
   const params = { name: "jobbook" };
-  await creator.ask("PUT /api/v1/events/sources/:name", { params, body: source });
+  await creator.call("PUT /api/v1/events/sources/:name", { params, body: source });
   const register = AbiFunction.fromAbi(jobBookAbi, "registerWorker");
   const its = { cpu: 4, memoryMb: 8_192, gpuModel: "", vramMb: 0, docker: false, wasm: true };
   for (const byte of ["a1", "b0"]) {
@@ -100,7 +100,7 @@ async function readClusterScores(): Promise<readonly string[]> {
   const route = "GET /api/v1/workers/:address/reputation-history";
   const rows: string[] = [];
   for (const { address } of [ann, bob]) {
-    for (const { job, reason, reputation } of await creator.ask<readonly Change[]>(route, {
+    for (const { job, reason, reputation } of await creator.call<readonly Change[]>(route, {
       params: { address },
     })) {
       if (job !== null) rows.push(`${address} ${job} ${reason === "confirmed"} ${reputation}`);

@@ -55,12 +55,12 @@ test("the image is reproducible from another checkout, at a later time and with 
     revision: "HEAD",
     source: { kind: "build", name: "example.org/node", oci: null },
     base: null,
-    note,
+    log: note,
   });
 
   // Only the owner may read the files that git writes into the second build's folder.
   await git(folder, "clone", "--quiet", "--config", "tar.umask=0077", here, there);
-  const checks = await checkRelease({ repository: there, record, version, oci: null, note });
+  const checks = await checkRelease({ repository: there, record, version, oci: null, log: note });
 
   const [, connectDigest] = release.connect?.image.split("example.org/node@") ?? [];
   expect(connectDigest).not.toBe(release.imageDigest);

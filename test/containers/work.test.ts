@@ -112,7 +112,7 @@ test.each([{ "a\nHOME": "" }, { "#a": "" }, { "": "a" }, { a: "b\nHOME" }])(
   "a variable that docker would misread is refused: %j",
   async (env) => {
     const { start } = await prepareJob("exit 0", { env });
-    await expect(start()).rejects.toThrow("docker takes no variable such as");
+    await expect(start()).rejects.toThrow("docker does not accept the variable");
   },
 );
 

@@ -40,7 +40,7 @@ const advice: Readonly<Record<string, string>> = {
 
 export const foreignNames: readonly string[] = [...Object.keys(aliases), ...Object.keys(advice)];
 
-export type Translated = { readonly set: Environment; readonly warnings: readonly string[] };
+export type ResolvedVariables = { readonly set: Environment; readonly warnings: readonly string[] };
 
 /**
  * Copies the value of each alias to our own variable, unless that variable is already set. An alias with an invalid
@@ -50,24 +50,25 @@ export type Translated = { readonly set: Environment; readonly warnings: readonl
 export function resolveAliases(
   environment: Environment,
   isValid: (name: string, value: string) => boolean,
-): Translated {
-  const set = { ...environment };
+): ResolvedVariables {
+  const variables = { ...environment };
   const warnings: string[] = [];
   for (const [alias, canonical] of Object.entries(aliases)) {
     const value = environment[alias];
-    if (value === undefined || value === set[canonical]) continue;
-    if (set[canonical] !== undefined) warnings.push(`${alias}: ignored, as ${canonical} is set`);
+    if (value === undefined || value === variables[canonical]) continue;
+    if (variables[canonical] !== undefined)
+      warnings.push(`${alias}: ignored, as ${canonical} is set`);
     else if (!isValid(canonical, value))
       warnings.push(`${alias}: ignored; expected a value for ${canonical}`);
     else {
-      set[canonical] = value;
+      variables[canonical] = value;
       warnings.push(`${alias}: read as ${canonical}`);
     }
   }
   for (const [name, hint] of Object.entries(advice)) {
     if (environment[name] !== undefined) warnings.push(`${name}: ignored; ${hint}`);
   }
-  return { set, warnings };
+  return { set: variables, warnings };
 }
 
 const options: Readonly<Record<string, string>> = {
@@ -77,19 +78,19 @@ const options: Readonly<Record<string, string>> = {
 };
 
 /** Returns the variables that a node's command line sets. They take precedence over the environment. */
-export function parseArguments(args: readonly string[]): Translated {
-  const set: Record<string, string> = {};
+export function parseArguments(args: readonly string[]): ResolvedVariables {
+  const variables: Record<string, string> = {};
   const warnings: string[] = [];
   const words = args.flatMap((arg) => /^(--[^=]+)=(.*)$/s.exec(arg)?.slice(1) ?? arg);
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     const name = Object.hasOwn(options, word) ? options[word] : undefined;
-    if (name !== undefined) set[name] = words.shift() ?? "";
-    else if (word === "--debug") Object.assign(set, { LOG_LEVEL: "debug" });
+    if (name !== undefined) variables[name] = words.shift() ?? "";
+    else if (word === "--debug") Object.assign(variables, { LOG_LEVEL: "debug" });
     else if (word.startsWith("-")) {
       warnings.push(
         `${word}: unknown option; expected ${Object.keys(options).join(", ")} or --debug`,
       );
     }
   }
-  return { set, warnings };
+  return { set: variables, warnings };
 }

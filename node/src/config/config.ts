@@ -172,10 +172,10 @@ export function readConfig(
     Object.entries(environment).filter(([, value]) => value !== ""),
   );
   const options = parseArguments(args);
-  const translated = resolveAliases({ ...nonEmpty, ...options.set }, isValidValue);
-  const environmentVariables = withGatewayDomain(translated.set);
+  const resolved = resolveAliases({ ...nonEmpty, ...options.set }, isValidValue);
+  const environmentVariables = withGatewayDomain(resolved.set);
   const parsed = schema.safeParse(environmentVariables);
-  const unknown = findUnknownVariables(
+  const unknownVariables = findUnknownVariables(
     Object.keys(environmentVariables).filter((name) => !foreignNames.includes(name)),
     variableNames,
   );
@@ -183,9 +183,9 @@ export function readConfig(
     ...(parsed.error?.issues ?? []).map(({ path, message }) => `${path.join(".")}: ${message}`),
     ...findPlaceholderProblems(environmentVariables),
     ...findConflicts(schema, environmentVariables),
-    ...unknown.problems,
+    ...unknownVariables.problems,
   ];
-  const warnings = [...options.warnings, ...translated.warnings, ...unknown.warnings];
+  const warnings = [...options.warnings, ...resolved.warnings, ...unknownVariables.warnings];
   if (!parsed.success || problems.length > 0) {
     // Include the warnings: an unknown variable may be a misspelling of one that is missing.
     return {

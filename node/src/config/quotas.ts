@@ -48,12 +48,13 @@ const quotaBytesMin = 32 * mebibyte;
 /** Below this limit even the smallest quota is not safe. */
 export const memoryLimitBytesMin = 1_024 * mebibyte;
 /**
- * The log quota is `share` of the memory above `from`, clamped between `least` and `most`. Small nodes retain less log,
- * because the heap may take half of the memory, and freed buffers are not returned to the operating system.
+ * The log quota is `share` of the memory above `thresholdBytes`, clamped between `minBytes` and `maxBytes`. Small nodes
+ * retain less log, because the heap may take half of the memory, and freed buffers are not returned to the operating
+ * system.
  */
 const logQuotaRule = {
-  least: 8 * mebibyte,
-  most: 64 * mebibyte,
+  minBytes: 8 * mebibyte,
+  maxBytes: 64 * mebibyte,
   from: 768 * mebibyte,
   share: 1 / 16,
 };
@@ -121,8 +122,11 @@ function safeMemoryQuota(memoryLimitBytes: number, heapLimitBytes: number): numb
 }
 
 function chooseLogBytes(memoryLimitBytes: number): number {
-  const { least, most, from, share } = logQuotaRule;
-  return Math.min(most, Math.max(least, Math.floor((memoryLimitBytes - from) * share)));
+  const { minBytes, maxBytes, from: thresholdBytes, share } = logQuotaRule;
+  return Math.min(
+    maxBytes,
+    Math.max(minBytes, Math.floor((memoryLimitBytes - thresholdBytes) * share)),
+  );
 }
 
 function heapQuotaBytes(heapLimitBytes: number): number {

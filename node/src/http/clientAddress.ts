@@ -50,7 +50,7 @@ function parseForwardedAddress(entry: string): string | null {
 
 const clientAddresses = new WeakMap<IncomingMessage, string>();
 
-/** Called for each request, before anything asks for its network. */
+/** Called for each request, before `getClientNetwork`. */
 export function recordClientAddress(request: IncomingMessage, findClient: FindClient): void {
   const client = findClient(
     request.socket.remoteAddress,
@@ -59,7 +59,7 @@ export function recordClientAddress(request: IncomingMessage, findClient: FindCl
   if (client !== undefined) clientAddresses.set(request, client);
 }
 
-/** "" if the request came over no connection. */
+/** Returns "" if the request did not arrive over a connection. */
 export function getClientNetwork(request: IncomingMessage | undefined): string {
   return toClientNetwork(request && (clientAddresses.get(request) ?? request.socket.remoteAddress));
 }

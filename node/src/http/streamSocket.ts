@@ -35,7 +35,7 @@ export type Http1 = {
 export function passToHttp1({ serve, requestsMax }: Http1): (call: NewCall) => void {
   const openCalls = createOpenCalls(requestsMax);
   return ({ stream, headers }) => {
-    const hasBody = !stream.hasReceivedEnd || stream.unread !== null || stream.held !== null;
+    const hasBody = !stream.hasReceivedEnd || stream.unread !== null || stream.buffered !== null;
     const head = toHttp1RequestHead(headers, hasBody);
     if (head === null) {
       reset(stream, codes.protocol);
@@ -97,7 +97,7 @@ class StreamSocket extends Duplex {
   /** The whole response is sent. */
   hasResponded = false;
   /** The callback that completes a write that is waiting for the client. */
-  #taken: (() => void) | null = null;
+  #onWritten: (() => void) | null = null;
 
   constructor(stream: Stream) {
     super();
@@ -112,8 +112,8 @@ class StreamSocket extends Duplex {
   }
 
   drained(): void {
-    const onWritten = this.#taken;
-    this.#taken = null;
+    const onWritten = this.#onWritten;
+    this.#onWritten = null;
     onWritten?.();
   }
 
@@ -124,7 +124,7 @@ class StreamSocket extends Duplex {
   override _write(bytes: Buffer, _encoding: string, onWritten: () => void): void {
     const body = this.stream.hasHead ? bytes : this.#sendHead(bytes);
     if (send(this.stream, body)) onWritten();
-    else this.#taken = onWritten;
+    else this.#onWritten = onWritten;
   }
 
   /**

@@ -61,7 +61,7 @@ export function serveTls(
     // If an authority's name matches but its signature does not, OpenSSL keeps the error, and Node.js attributes it to
     // the client's next bytes: that would end a request in flight. Reading the certificate clears the error.
     socket.getPeerX509Certificate();
-    if (socket.alpnProtocol === "h2") options.http2.connection(socket);
+    if (socket.alpnProtocol === "h2") options.http2.serveConnection(socket);
     else for (const listener of listeners) listener.call(server, socket);
   });
   tlsServer.on("tlsClientError", ({ code }: NodeJS.ErrnoException, socket) => {

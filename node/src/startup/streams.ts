@@ -23,7 +23,7 @@ export function startStreams(context: NodeContext, member: Member, access: Strea
     count: metrics.count,
   });
   signal.addEventListener("abort", streams.close, { once: true });
-  const { failed } = access.rejections;
+  const { logFailure: failed } = access.rejections;
   nodeState.streams = {
     host: config.httpHost,
     offer: streams.offer,
@@ -37,7 +37,7 @@ export function startStreams(context: NodeContext, member: Member, access: Strea
     self,
     members: () => replica().view?.roster.members ?? [],
     streams,
-    failed,
+    logFailure: failed,
     signal,
   });
 }

@@ -90,7 +90,7 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     // A proof is never older than its block. Where blocks are frequent, this check is enough.
     const isRecentBlock = headBlock.timestampMs - block.timestampMs <= ageMsMax;
     const byChainMs = isRecentBlock ? 0 : await ageByChain(proofBlockNumber, headBlock, blockAt);
-    const ageMs = Math.max(byChainMs, Math.round(heights.knownFor(outdatedBy(proofBlockNumber))));
+    const ageMs = Math.max(byChainMs, Math.round(heights.knownForMs(outdatedBy(proofBlockNumber))));
     if (ageMs <= ageMsMax) return;
     throw new QuoteError(
       { code: "quote.stale", ageMs, ageMsMax },
@@ -168,7 +168,7 @@ type KnownHeights = {
   /** Call this with every newest block. */
   record(height: bigint): void;
   /** For how many milliseconds the chain has been known to have this height, accurate to `stepMs`; at least 0. */
-  knownFor(height: bigint): number;
+  knownForMs(height: bigint): number;
 };
 
 /**
@@ -189,7 +189,7 @@ function createKnownHeights(stepMs: number, clockMs: () => number): KnownHeights
         clampedSamples[0] === undefined || atMs - clampedSamples[0].atMs >= stepMs;
       samples = needsNewSample ? [{ height, atMs }, ...clampedSamples.slice(0, 1)] : clampedSamples;
     },
-    knownFor(height) {
+    knownForMs(height) {
       const earliest = samples.findLast((sample) => sample.height >= height);
       return earliest === undefined ? 0 : clockMs() - earliest.atMs;
     },

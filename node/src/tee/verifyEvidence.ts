@@ -36,7 +36,7 @@ export async function verifyEvidence(
   requireAllPassed(platformChecks(evidence));
   // Do this before fetching collateral for whatever model the evidence names.
   expectPck(pck, root);
-  const usable = await collateral.usable(pck, freshness.timeMs());
+  const usable = await collateral.getUsable(pck, freshness.timeMs());
   const trustRequest = { ...usable, quote: proof.quote, root: root.x509.toString() };
   const trust = await verifyChainOfTrust(trustRequest, verifySignatures);
   const { composeHash, osImageHash } = log.facts;

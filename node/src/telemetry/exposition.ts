@@ -23,7 +23,7 @@ export function createCounter(descriptor: MetricDescriptor, type: "gauge" | "cou
   const series = createSeries(descriptor, () => ({ value: 0 }));
   return {
     add(by, labels) {
-      series.at(labels).value += by;
+      series.get(labels).value += by;
     },
     text() {
       const { name } = descriptor;
@@ -76,7 +76,7 @@ export function createHistogram(
 
   return {
     observe(value, labels) {
-      const distribution = series.at(labels);
+      const distribution = series.get(labels);
       let bucket = 0;
       while (value > (bounds[bucket] ?? 0)) bucket += 1;
       distribution.counts[bucket] = (distribution.counts[bucket] ?? 0) + 1;
@@ -89,37 +89,37 @@ export function createHistogram(
 }
 
 /**
- * A tree with one level per label: `by` maps a label value to a child, and `seriesValue` is the metric's value. Joining the
+ * A tree with one level per label: `children` maps a label value to a child, and `value` is the metric's value. Joining the
  * label values into one key would take more than twice as long.
  */
-type LabelNode<Value> = { readonly by: Map<string, LabelNode<Value>>; held: Value | null };
+type LabelNode<Value> = { readonly children: Map<string, LabelNode<Value>>; value: Value | null };
 
 /** The values of a metric for each set of labels. */
 function createSeries<Value>({ labels: names = [] }: MetricDescriptor, createValue: () => Value) {
-  const all: (readonly [labels: string, held: Value])[] = [];
-  const root: LabelNode<Value> = { by: new Map(), held: null };
+  const all: (readonly [labels: string, value: Value])[] = [];
+  const root: LabelNode<Value> = { children: new Map(), value: null };
   /** Caches the last lookup, because frequent callers pass the same labels object repeatedly. */
-  let lastLookup: { readonly labels: Labels | undefined; readonly held: Value } | null = null;
+  let lastLookup: { readonly labels: Labels | undefined; readonly value: Value } | null = null;
 
-  function at(labels: Labels | undefined): Value {
+  function get(labels: Labels | undefined): Value {
     if (lastLookup === null || lastLookup.labels !== labels)
-      lastLookup = { labels, held: find(labels) };
-    return lastLookup.held;
+      lastLookup = { labels, value: find(labels) };
+    return lastLookup.value;
   }
 
   function find(labels: Labels | undefined): Value {
     let branch = root;
     for (const name of names) {
       const value = labels?.[name] ?? "";
-      let next = branch.by.get(value);
+      let next = branch.children.get(value);
       if (next === undefined) {
-        next = { by: new Map(), held: null };
-        branch.by.set(value, next);
+        next = { children: new Map(), value: null };
+        branch.children.set(value, next);
       }
       branch = next;
     }
-    branch.held ??= addSeries(labels);
-    return branch.held;
+    branch.value ??= addSeries(labels);
+    return branch.value;
   }
 
   function addSeries(labels: Labels | undefined): Value {
@@ -132,8 +132,8 @@ function createSeries<Value>({ labels: names = [] }: MetricDescriptor, createVal
   }
 
   // A metric without labels is 0 from the start.
-  if (names.length === 0) at(undefined);
-  return { at, all };
+  if (names.length === 0) get(undefined);
+  return { get, all };
 }
 
 function escapeLabel(value: string): string {

@@ -62,7 +62,7 @@ function registerStoreGauges({ gauge }: Metrics, nodeState: NodeState): void {
     "raised_alarms",
     () =>
       nodeState.member?.replicated.read(
-        (_store, _at, lookup) => readAlarmedMembers(lookup).length,
+        (_store, _revisions, lookup) => readAlarmedMembers(lookup).length,
       ) ?? null,
   );
   gauge("etcd_server_quota_backend_bytes", () => size()?.quotaBytes ?? null);

@@ -15,21 +15,21 @@ export type MemberDirectory = {
  * @param isDebug if false, debug lines are dropped before any work is done for them
  */
 export function withMemberNames(log: Log, directory: MemberDirectory, isDebug = true): Log {
-  const { ownWallet, findName: nameOf, findSlot: slotOf } = directory;
+  const { ownWallet, findName, findSlot } = directory;
 
   function addNames(fields: object): object {
     const added = Object.entries(fields).flatMap(([field, value]) => {
       if (typeof value !== "string") return [];
       const nameAndSlot = [
-        [`${field}Name`, nameOf(value)],
-        [`${field}Slot`, slotOf(value)],
+        [`${field}Name`, findName(value)],
+        [`${field}Slot`, findSlot(value)],
       ] as const;
       return nameAndSlot.filter(([, fieldValue]) => fieldValue !== undefined);
     });
     const ownWalletAddress = ownWallet() ?? "";
     return {
-      node: nameOf(ownWalletAddress),
-      slot: slotOf(ownWalletAddress),
+      node: findName(ownWalletAddress),
+      slot: findSlot(ownWalletAddress),
       ...fields,
       ...Object.fromEntries(added),
     };

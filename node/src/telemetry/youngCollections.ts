@@ -11,10 +11,10 @@ import { runInNewContext } from "node:vm";
 
 const growthBytesMax = 12 * 2 ** 20;
 /**
- * The short interval (`busy`) applies for a while after each collection. Otherwise the long interval (`calm`) applies,
+ * The short interval (`busy`) applies for a while after each collection. Otherwise the long interval (`idle`) applies,
  * so that an idle node is woken less often.
  */
-const checkMs = { busy: 20, calm: 500 };
+const checkMs = { busy: 20, idle: 500 };
 const busyChecks = 100;
 
 export type YoungCollectionOptions = {
@@ -41,10 +41,10 @@ export function collectYoungBuffers(
       lowestBytes = bytes;
       busyChecksLeft = busyChecks;
     }
-    setTimeout(check, busyChecksLeft > 0 ? checkMs.busy : checkMs.calm).unref();
+    setTimeout(check, busyChecksLeft > 0 ? checkMs.busy : checkMs.idle).unref();
   }
 
-  setTimeout(check, checkMs.calm).unref();
+  setTimeout(check, checkMs.idle).unref();
 }
 
 type Collect = (options: { readonly type: "minor" }) => void;

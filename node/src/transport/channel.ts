@@ -11,7 +11,7 @@ import { createWriter, type Drop } from "./writer.ts";
 
 export type Channel = {
   /** The first frame; `null` if the channel ended before it came. */
-  readonly first: Promise<Uint8Array | null>;
+  readonly firstFrame: Promise<Uint8Array | null>;
   /** Call it once the other side is verified: from then on, `onFrame` gets its frames. */
   listen(onFrame: (body: Uint8Array) => Rejection | null): void;
   /** Never blocks. Returns `null`, or why the frame was dropped. */
@@ -30,7 +30,7 @@ export function openChannel(
   limits: Limits,
   onRejected: (rejection: Rejection) => void,
 ): Channel {
-  const { promise: first, resolve: resolveFirst } = Promise.withResolvers<Uint8Array | null>();
+  const { promise: firstFrame, resolve: resolveFirst } = Promise.withResolvers<Uint8Array | null>();
   const { promise: closed, resolve: resolveClosed } = Promise.withResolvers<void>();
   let hasHello = false;
   let listener: ((body: Uint8Array) => Rejection | null) | null = null;
@@ -79,10 +79,10 @@ export function openChannel(
   }
 
   return {
-    first,
+    firstFrame,
     listen: (onFrame) => {
       listener = onFrame;
-      reader.allow(limits.frameBytesMax);
+      reader.setBytesMax(limits.frameBytesMax);
     },
     send: writer.write,
     countSilence: () => {

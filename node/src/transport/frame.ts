@@ -60,7 +60,7 @@ export type FrameReader = {
   /** Takes the next bytes of the stream. `onFrame` gets each whole frame, without its length. */
   push(chunk: Uint8Array): Rejection | null;
   /** Allows longer frames from now on. */
-  allow(bytesMax: number): void;
+  setBytesMax(bytesMax: number): void;
 };
 
 /**
@@ -119,7 +119,7 @@ export function createFrameReader(
 
   return {
     push,
-    allow: (next) => {
+    setBytesMax: (next) => {
       bytesMax = next;
     },
   };
@@ -138,7 +138,7 @@ export type Attachments = {
   /** `null` if there is no further attachment, or if the attachment claims more bytes than the frame has. */
   next(): Uint8Array | null;
   /** True once every byte of the frame was read. */
-  ended(): boolean;
+  isExhausted(): boolean;
 };
 
 /** Splits a frame, without its length, into header and attachments. */
@@ -170,6 +170,6 @@ function createAttachmentReader(bytes: Buffer, start: number): Attachments {
       // A plain view, because a Buffer's `slice` does not copy, which would surprise callers.
       return new Uint8Array(bytes.buffer, offset, length);
     },
-    ended: () => position === bytes.length,
+    isExhausted: () => position === bytes.length,
   };
 }

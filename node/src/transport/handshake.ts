@@ -51,7 +51,7 @@ export function createHandshake(options: {
       (await awaitVerification(options.verify(proof), options.verifyMs));
     // The roster may have changed during the verification.
     if (!isListed(proof.wallet)) return refusal ?? notListed(proof.wallet);
-    if (refusal !== null) return { ...refusal, named: proof.wallet };
+    if (refusal !== null) return { ...refusal, claimedMember: proof.wallet };
     return { member: proof.wallet, bootKey: proof.bootKey };
   }
 

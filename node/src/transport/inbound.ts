@@ -76,7 +76,7 @@ export function createInbound(context: TransportContext): Inbound {
       // The dialling side sends a ping every sweep.
       if (link.countSilence() <= sweepsPerSilence) continue;
       const reason = `nothing heard for ${limits.silenceMs} ms`;
-      rejections.failed("keeping a channel", boot.member, reason);
+      rejections.logFailure("keeping a channel", boot.member, reason);
       link.destroy();
     }
   }
@@ -112,7 +112,7 @@ function createFrameHandler(
       respond(id, await events.request(boot, request));
     } catch (error) {
       respond(id, toFailedResponse(error));
-      rejections.failed("answering a peer", boot.member, String(error));
+      rejections.logFailure("answering a peer", boot.member, String(error));
     } finally {
       inFlight -= 1;
     }

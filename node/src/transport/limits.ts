@@ -1,9 +1,6 @@
 import { commandBytesMax, entryBytesMax } from "../stateMachine/limits.ts";
 
-/**
- * Limits on the resources that peers and strangers (connections that are not verified yet) may use. Tests can override
- * each limit.
- */
+/** Limits on the resources that peers and unverified connections may use. Tests can override each limit. */
 export type Limits = {
   /**
    * Largest frame between verified peers: the largest entry, plus headroom. Usual writes and snapshot chunks are far
@@ -23,7 +20,7 @@ export type Limits = {
   /** Time to verify the attestation in a hello. */
   readonly verifyMs: number;
   /** Maximum number of connections that are not verified yet. */
-  readonly strangersMax: number;
+  readonly unverifiedConnectionsMax: number;
   /** Maximum number of verified inbound channels from one member, because its host may run any number of clones. */
   readonly bootsPerMemberMax: number;
   /** Unsent bytes of one channel. */
@@ -56,7 +53,7 @@ export type Limits = {
   readonly streamsMax: number;
   /**
    * Maximum number of concurrent TLS handshakes for streams to one member. At that member they count towards
-   * `strangersMax`.
+   * `unverifiedConnectionsMax`.
    */
   readonly streamDialsMax: number;
   /** How often open streams are checked. */
@@ -77,7 +74,7 @@ export const defaultLimits: Limits = {
   connectMs: 1_500,
   helloMs: 5_000,
   verifyMs: 10_000,
-  strangersMax: 64,
+  unverifiedConnectionsMax: 64,
   bootsPerMemberMax: 8,
   bufferBytesMax: 16 * mebibyte,
   // Channels are pinged several times within this time. After a network outage, TCP retransmits only after a further

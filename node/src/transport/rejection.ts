@@ -30,7 +30,7 @@ export type Rejection = {
   /** The fault of a rejected proof, with the check, the expected and the actual value. */
   readonly fault?: unknown;
   /** For a hello: the member on the roster that it named. Somebody else may have sent it. */
-  readonly named?: MemberId;
+  readonly claimedMember?: MemberId;
 };
 
 const detailCharactersMax = 200;

@@ -15,7 +15,7 @@ export type Rejections = {
    * Logs the failure of an operation that is retried repeatedly, such as a dial.
    * @param member the other side's wallet, if known
    */
-  failed(what: string, address: string, reason: string, member?: string): void;
+  logFailure(operation: string, address: string, reason: string, member?: string): void;
   /**
    * The protocol version that a peer of another release announced recently; null if none did. The claim is not
    * authenticated.
@@ -70,10 +70,10 @@ export function createRejections(log: Log, count: Count, nowMs: () => number): R
       const faultFields = fault == null ? {} : { fault };
       log.warn({ address, reason, detail, ...faultFields, suppressed }, "peer rejected");
     },
-    failed: (what, address, reason, member) => {
-      const suppressed = mayLog(`${what} ${address}`);
+    logFailure: (operation, address, reason, member) => {
+      const suppressed = mayLog(`${operation} ${address}`);
       if (suppressed === null) return;
-      log.info({ member, address, reason, suppressed }, `${what} failed`);
+      log.info({ member, address, reason, suppressed }, `${operation} failed`);
     },
     otherVersion() {
       const isRecent = otherVersion !== null && nowMs() - otherVersion.atMs < versionShownMs;

@@ -40,12 +40,12 @@ export async function openAdapter(options: AdapterOptions, log: (sentence: strin
       payments,
       log,
     }),
-    onPoll: leases.showPresence,
+    onPoll: leases.sendWorkerHeartbeat,
     stopSignal: ending.signal,
   });
   await reportHalfPostedJobs(budgetedContext.market, log);
   await listen(server, options.port);
-  const settling = settleEarnings({ ...budgetedContext, say: log }, ending.signal);
+  const settling = settleEarnings({ ...budgetedContext, log }, ending.signal);
   return {
     url: `http://${host}:${options.port}`,
     address: budgetedContext.market.address,

@@ -96,10 +96,10 @@ async function runScenario(
     contact: null,
     minReward: 0n,
     policy: null,
-    say: log,
+    log,
     jobsMax: 1,
-    finishing: workerAbort.signal,
-    leaving: workerAbort.signal,
+    drainSignal: workerAbort.signal,
+    abortSignal: workerAbort.signal,
     capabilities: {
       cpu: 1,
       memoryMb: 512,
@@ -116,7 +116,7 @@ async function runScenario(
   });
   await killLeader(cluster, log);
   await workerFinished;
-  const { result } = await creator.market.ask<{ readonly result: readonly [string] }>(
+  const { result } = await creator.market.call<{ readonly result: readonly [string] }>(
     "GET /api/v1/jobs/:id",
     { params: { id } },
   );

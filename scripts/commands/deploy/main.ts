@@ -109,11 +109,11 @@ async function deploy(options: DeployOptions): Promise<Result> {
     );
   }
   const exitCode = problems.length === 0 ? exitCodes.success : exitCodes.failure;
-  const founderSigns = await findFounderSigner(rpc, deployment.founder, {
+  const founderSigner = await findFounderSigner(rpc, deployment.founder, {
     options,
     signer: signer?.address ?? null,
   });
-  const voter = { deployment, rpc: rpcUrl, founderSigns };
+  const voter = { deployment, rpc: rpcUrl, founderSigner };
   const {
     governanceSteps: forVotes,
     otherSteps: others,

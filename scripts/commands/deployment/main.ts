@@ -101,11 +101,11 @@ async function deploy(
   const requests = await buildRequests(cluster, deployments);
   if (requests.length > 1) await requireAccepted(cluster, requests);
   for (const line of findHostNameWarnings(requests)) printError(line);
-  for (const { name, body, whole, kept, changes, isWhole } of requests) {
+  for (const { name, body, fullSpec, kept, changes, isCompleteSpec } of requests) {
     if (changes !== null) printError(formatDiff(name, changes));
     reportKeptSettings(name, kept);
-    if (isWhole && changes !== null) {
-      await cluster.call("PUT /api/v1/deployments/:name", { params: { name }, body: whole });
+    if (isCompleteSpec && changes !== null) {
+      await cluster.call("PUT /api/v1/deployments/:name", { params: { name }, body: fullSpec });
     } else await cluster.call("POST /deploy", { body: { ...body, name } });
     const output = await waitForDeployment(cluster, name, timeout);
     outputs.push(output);
@@ -123,7 +123,7 @@ function mergeOutputs(
   outputs: readonly CommandOutput[],
 ): CommandOutput {
   const [first] = outputs;
-  if (first !== undefined && deployments[0]?.isWhole !== true) return first;
+  if (first !== undefined && deployments[0]?.isCompleteSpec !== true) return first;
   return {
     document: { deployments: outputs.map(({ document }) => document) },
     text: outputs.map(({ text }) => text).join("\n\n"),
@@ -136,7 +136,7 @@ async function dryRun(cluster: Cluster, task: Extract<Task, { kind: "plan" | "di
     await parseDeploymentRequests(task.image, task.specOptions),
   );
   const outputs: CommandOutput[] = [];
-  for (const { name, whole: body, kept, changes } of requests) {
+  for (const { name, fullSpec: body, kept, changes } of requests) {
     const text = formatDiff(name, changes);
     if (task.kind === "diff") outputs.push({ document: { name, changes }, text });
     else {
@@ -171,7 +171,7 @@ async function showLogs(
   if (task.follow === true) {
     // This request fails if the replica is unknown. Without it, an unknown replica would look like one that has exited.
     if (replica !== undefined) await cluster.text(`${path}/output?${query}`);
-    const following = follow(cluster, { ...task, say: printLine, complain: printError });
+    const following = follow(cluster, { ...task, print: printLine, warn: printError });
     return { document: { name }, ongoingWork: Promise.race([following, stopRequested()]) };
   }
   const text = await cluster.text(`${path}/logs?${query}`);
@@ -254,7 +254,7 @@ async function waitForDeployment(
   name: string,
   timeout: number,
 ): Promise<CommandOutput> {
-  const waitOptions = { timeoutMs: timeout * 1_000, say: printError };
+  const waitOptions = { timeoutMs: timeout * 1_000, log: printError };
   const { shown, problem } = await waitUntilHealthy(cluster, name, waitOptions);
   const text = formatDeployment(shown, await cluster.names());
   if (problem === null) return { document: shown, text };
@@ -269,12 +269,12 @@ async function waitForDeployment(
 async function showEvidence(
   cluster: Cluster,
   clusterOptions: OpenClusterOptions,
-  { name, policy: standards }: Extract<Task, { kind: "evidence" }>,
+  { name, policy: attestationOptions }: Extract<Task, { kind: "evidence" }>,
 ): Promise<CommandOutput> {
   const { rpc, contract, dataDir, compose } = clusterOptions;
   const members = namedMembers(clusterOptions);
   const options = await resolveTarget({
-    ...standards,
+    ...attestationOptions,
     rpc: rpc === undefined ? [] : [rpc],
     dataDir,
     compose,

@@ -14,7 +14,7 @@ export function parseDoctorOptions(args: readonly string[]): DoctorOptions {
   );
   if (explicitTargets.length > 1)
     throw new UsageError("--dir, --data-dir and --compose: expected one of them");
-  return { ...doctor.opts<DoctorOptions>(), named: explicitTargets[0] ?? null };
+  return { ...doctor.opts<DoctorOptions>(), selectedBy: explicitTargets[0] ?? null };
 }
 
 export function command(): Command {

@@ -59,7 +59,7 @@ export async function showGovernance(
 ): Promise<Result> {
   const { rpc, address } = await resolveGovernance(clusterOptions, governance);
   if (clusterOptions.rpc === undefined) await mine(rpc);
-  const context = { rpc, parts: await readGovernanceAddresses(rpc, address) };
+  const context = { rpc, addresses: await readGovernanceAddresses(rpc, address) };
   if (look.kind === "list") return await showOverview(context);
   const { idOrAddress: what } = look;
   if (what.startsWith("0x")) return await showAccount(what as Address, context);
@@ -67,15 +67,15 @@ export async function showGovernance(
 }
 
 async function showOverview(context: GovernanceContext): Promise<Result> {
-  const { rpc, parts } = context;
+  const { rpc, addresses } = context;
   const now = await readChainTime(rpc);
   const proposals = await Promise.all(
     (await listProposals(context)).map((proposal) => readProposalStatus(proposal, context)),
   );
-  const rawParameters = await readView(rpc, parts.clusterparams, views.parameters);
+  const rawParameters = await readView(rpc, addresses.clusterparams, views.parameters);
   const parameters = rawParameters.map(({ name, its: bounded }) => ({ name, ...bounded }));
-  const supply = await readView(rpc, parts.clustertoken, views.supply);
-  const staked = await readView(rpc, parts.staking, views.staked);
+  const supply = await readView(rpc, addresses.clustertoken, views.supply);
+  const staked = await readView(rpc, addresses.staking, views.staked);
   const rows = proposals.map((proposal) => [
     `  ${proposal.id.slice(0, idDigits)}`,
     `${proposal.phase}${formatTime(proposal, now)}`,
@@ -110,11 +110,19 @@ async function showProposal(proposal: Proposal, context: GovernanceContext): Pro
   return { exitCode: exitCodes.success, document: status, text };
 }
 
-async function showAccount(account: Address, { rpc, parts }: GovernanceContext): Promise<Result> {
-  const balance = await readView(rpc, parts.clustertoken, views.balanceOf, account);
-  const { staked, cooling, readyAt } = await readView(rpc, parts.staking, views.stakeOf, account);
-  const votes = await readView(rpc, parts.staking, views.votesOf, account);
-  const rewardWei = await readView(rpc, parts.staking, views.rewardOf, account);
+async function showAccount(
+  account: Address,
+  { rpc, addresses }: GovernanceContext,
+): Promise<Result> {
+  const balance = await readView(rpc, addresses.clustertoken, views.balanceOf, account);
+  const { staked, cooling, readyAt } = await readView(
+    rpc,
+    addresses.staking,
+    views.stakeOf,
+    account,
+  );
+  const votes = await readView(rpc, addresses.staking, views.votesOf, account);
+  const rewardWei = await readView(rpc, addresses.staking, views.rewardOf, account);
   const secondsLeft = Number(readyAt) - (await readChainTime(rpc));
   const when = secondsLeft > 0 ? `in ${formatDuration(secondsLeft)}` : "now";
   const rows = [
@@ -131,13 +139,13 @@ async function showAccount(account: Address, { rpc, parts }: GovernanceContext):
 type ProposalStatus = Awaited<ReturnType<typeof readProposalStatus>>;
 
 async function readProposalStatus({ id, ...rest }: Proposal, context: GovernanceContext) {
-  const { rpc, parts } = context;
+  const { rpc, addresses } = context;
   const phase = await readPhase(id, context);
-  const [against, supporting, abstain] = await readView(rpc, parts.governor, views.votes, id);
+  const [against, supporting, abstain] = await readView(rpc, addresses.governor, views.votes, id);
   // The quorum depends on the stakes at the start of the vote, so the contract cannot report it earlier.
   const hasVoteStarted = rest.startsAt < (await readChainTime(rpc));
   const quorum = hasVoteStarted
-    ? await readView(rpc, parts.governor, views.quorum, rest.startsAt)
+    ? await readView(rpc, addresses.governor, views.quorum, rest.startsAt)
     : null;
   const votes = { for: supporting, against, abstain };
   return { id: `${id}`, ...rest, phase, votes, quorum };

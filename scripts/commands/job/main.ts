@@ -40,7 +40,9 @@ async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOut
     }
     case "logs": {
       const { market } = await openReadOnly(options);
-      return { document: await showLog(market, task, { print: printLine, remark: printError }) };
+      return {
+        document: await showLog(market, task, { print: printLine, printStatus: printError }),
+      };
     }
     case "schedules":
       return listSchedules((await openReadOnly(options)).market);

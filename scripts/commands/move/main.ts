@@ -135,7 +135,7 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
 
   printProgress("Copying.");
   for (const { path, body } of missingGrants(sourceContent.access, targetContent.access)) {
-    await next.etcd.ask(path, body);
+    await next.etcd.request(path, body);
   }
   const guarded = await copyKeys(
     next.etcd,
@@ -177,7 +177,7 @@ async function readContent(cluster: Cluster): Promise<ClusterContent> {
 }
 
 async function readRecord({ etcd }: Cluster): Promise<MoveRecord | null> {
-  const { kvs = [] } = (await etcd.ask("kv/range", { key: btoa(recordKey) })) as {
+  const { kvs = [] } = (await etcd.request("kv/range", { key: btoa(recordKey) })) as {
     readonly kvs?: readonly { readonly value?: string }[];
   };
   const [stored] = kvs;
@@ -192,5 +192,5 @@ async function readRecord({ etcd }: Cluster): Promise<MoveRecord | null> {
 
 async function writeRecord({ etcd }: Cluster, record: Omit<MoveRecord, "format">): Promise<void> {
   const value = Buffer.from(JSON.stringify({ format: 1, ...record })).toString("base64");
-  await etcd.ask("kv/put", { key: btoa(recordKey), value });
+  await etcd.request("kv/put", { key: btoa(recordKey), value });
 }

@@ -58,7 +58,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     market,
     content,
     contact,
-    say: printLine,
+    log: printLine,
     shareFailures: options.shareFailures,
     shareOutput: options.shareOutput,
     jobsMax: jobs,
@@ -103,7 +103,7 @@ async function settle(options: WorkOptions, market: Market, ending: AbortSignal)
   }
   const rpc = await findChain(options, callTimeoutMs);
   const account = createAccount(await loadOrCreateKey(options.key), rpc);
-  await settleEarnings({ market, rpc, account, say: printLine }, ending);
+  await settleEarnings({ market, rpc, account, log: printLine }, ending);
 }
 
 function toPolicy(options: WorkOptions): Policy | null {
@@ -112,7 +112,10 @@ function toPolicy(options: WorkOptions): Policy | null {
 }
 
 /** After the first Ctrl-C the worker finishes its running jobs. A second Ctrl-C releases them. */
-function listenForInterrupts(): { readonly finishing: AbortSignal; readonly leaving: AbortSignal } {
+function listenForInterrupts(): {
+  readonly drainSignal: AbortSignal;
+  readonly abortSignal: AbortSignal;
+} {
   const [finishing, leaving] = [new AbortController(), new AbortController()];
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
@@ -121,5 +124,5 @@ function listenForInterrupts(): { readonly finishing: AbortSignal; readonly leav
       finishing.abort();
     });
   }
-  return { finishing: finishing.signal, leaving: leaving.signal };
+  return { drainSignal: finishing.signal, abortSignal: leaving.signal };
 }

@@ -38,7 +38,7 @@ await runWorker({
   minReward: 0n,
   policy: null,
   jobsMax: null,
-  finishing: shutdown.signal,
-  leaving: shutdown.signal,
-  say: printLine,
+  drainSignal: shutdown.signal,
+  abortSignal: shutdown.signal,
+  log: printLine,
 });

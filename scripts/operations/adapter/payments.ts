@@ -57,7 +57,7 @@ export function createPayments(account: Account, log: Log) {
      * Funds and posts a job at most once.
      * @param names the client's identifiers for this submission
      */
-    once(names: readonly string[], post: PostJob): Promise<Job> {
+    payOnce(names: readonly string[], post: PostJob): Promise<Job> {
       const paid = pay(names, post);
       postsInFlight.add(paid);
       return paid.finally(() => postsInFlight.delete(paid));
@@ -78,7 +78,7 @@ export async function reportHalfPostedJobs(market: Pick<Market, "ask" | "address
     for (let skip = 0; ; skip += pageSize) {
       const page = { skip: `${skip}`, limit: `${pageSize}` };
       const query = { creator: market.address, status: "open", ...page };
-      const jobs = await market.ask<readonly JobView[]>("GET /api/v1/jobs", { query });
+      const jobs = await market.call<readonly JobView[]>("GET /api/v1/jobs", { query });
       for (const { id, kind, isPostponed } of jobs) {
         if (kind !== null || isPostponed) continue;
         log(

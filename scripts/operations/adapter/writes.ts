@@ -23,7 +23,7 @@ type Adapter = {
   readonly jobContext: JobContext;
   readonly program: Program;
   readonly leases: Pick<Leases, "renew">;
-  readonly payments: Pick<Payments, "once">;
+  readonly payments: Pick<Payments, "payOnce">;
   readonly log: (sentence: string) => void;
 };
 type Job = ReturnType<typeof toJobView>;
@@ -168,7 +168,7 @@ function createPostHandler({
       ...(key === undefined ? [] : [`Idempotency-Key ${key}`]),
     ];
     const funded = { body, reward, files: new Map() };
-    return await payments.once(names, async (account) => {
+    return await payments.payOnce(names, async (account) => {
       const { id } = await postFunded({ ...jobContext, account }, funded, log);
       // An error here would make the client pay again.
       return await fetchJob(market, id).catch(() => ({ id, jobId: id }));
@@ -177,7 +177,7 @@ function createPostHandler({
 }
 
 const fetchJob = (market: Market, id: string): Promise<Job> =>
-  market.ask("GET /api/v1/jobs/:id", { params: { id } });
+  market.call("GET /api/v1/jobs/:id", { params: { id } });
 
 /** A status change translates to different calls for the job's creator and for its worker. The adapter may be both. */
 async function changeJobStatus(
@@ -243,7 +243,7 @@ async function changeJobStatus(
     case "disputed":
       return await setStatus(status, { quality });
     case "expired":
-      return await market.ask<Job>("POST /api/v1/jobs/:id/expire", { params: { id } });
+      return await market.call<Job>("POST /api/v1/jobs/:id/expire", { params: { id } });
     default:
       return await setStatus(status);
   }

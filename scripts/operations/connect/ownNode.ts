@@ -77,7 +77,7 @@ export async function connectToOwn(
   }
 
   while (!(await trySignIn())) await pause(retryMs);
-  const trusted = { members: [{ endpoint: node.origin, pin: anyKey }], againMs: reverifyAfterMs };
+  const trusted = { members: [{ endpoint: node.origin, pin: anyKey }], reverifyAfterMs };
   const reverify = () => trySignIn().then(() => trusted);
   const server = await openTunnel(port, trusted, reverify, () => identity);
   return server.on("connection", (client) => {

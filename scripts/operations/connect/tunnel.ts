@@ -26,7 +26,7 @@ export type Member = {
 export type TrustedMembers = {
   readonly members: readonly Member[];
   /** Maximum time until the members are verified again. */
-  readonly againMs: number;
+  readonly reverifyAfterMs: number;
 };
 
 export type HealthChecks = {
@@ -60,7 +60,7 @@ export async function openTunnel(
   const rotation = createRotation((message) => health?.report(message));
   /** The last unexpected TLS key of each member. Each such key triggers only one verification. */
   const unexpectedKeys = new Map<string, string>();
-  let { members, againMs: reverifyAfterMs } = initialMembers;
+  let { members, reverifyAfterMs } = initialMembers;
   let roundRobinIndex = 0;
   let verifying: Promise<void> | null = null;
   let timer = setTimeout(reverify, reverifyAfterMs).unref();
@@ -80,7 +80,7 @@ export async function openTunnel(
   }
 
   function updateTrusted(trusted: TrustedMembers): void {
-    ({ members, againMs: reverifyAfterMs } = trusted);
+    ({ members, reverifyAfterMs } = trusted);
     for (const [socket, { pin }] of openConnections) if (!isTrusted(pin)) socket.destroy();
   }
 

@@ -54,6 +54,6 @@ function selectTrusted({ verdict }: Report, previousMembers: readonly Member[]):
   });
   return {
     members: logs.forks.length === 0 ? trusted : [],
-    againMs: members.every(({ passes }) => passes) ? reverifyAfterMs : retryMs,
+    reverifyAfterMs: members.every(({ passes }) => passes) ? reverifyAfterMs : retryMs,
   };
 }

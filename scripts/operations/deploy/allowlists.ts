@@ -27,7 +27,7 @@ export type Measurements = {
 export type RunningMember = {
   /** The user's name for the member. */
   readonly name: string;
-  readonly runs: Measurements | { readonly unknown: string };
+  readonly measurements: Measurements | { readonly unknown: string };
 };
 
 /** The lists after the deployment's changes. */
@@ -78,7 +78,7 @@ export function findMembersAtRisk(
   members: readonly RunningMember[],
 ): readonly string[] {
   if (!isNarrower(after, before)) return [];
-  return members.flatMap(({ name, runs: measurements }) => {
+  return members.flatMap(({ name, measurements }) => {
     if ("unknown" in measurements) {
       return [
         `${name} does not report what it runs, and an allowlist would get shorter: ${measurements.unknown}; ` +

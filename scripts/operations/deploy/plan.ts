@@ -207,7 +207,7 @@ function ownerStep(
 
 function findRefusals(desired: DesiredState, chainState: ChainState): readonly string[] {
   const { membership, osImagesRefused, runningMembers } = chainState;
-  const responding = runningMembers.filter(({ runs }) => !("unknown" in runs));
+  const responding = runningMembers.filter(({ measurements }) => !("unknown" in measurements));
   const refusedNewImages = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
   return [
     ...refusedNewImages.map(imageRefusal),

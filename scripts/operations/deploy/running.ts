@@ -26,14 +26,14 @@ export async function fetchRunningMembers(
   return await Promise.all(
     staying.map(async (node) => ({
       name: memberName(names, node.wallet) ?? `token-${node.tokenId}`,
-      runs: await fetchMeasurements(node),
+      measurements: await fetchMeasurements(node),
     })),
   );
 }
 
 export async function fetchMeasurements({
   endpoint,
-}: Pick<RegisteredNode, "endpoint">): Promise<RunningMember["runs"]> {
+}: Pick<RegisteredNode, "endpoint">): Promise<RunningMember["measurements"]> {
   const response = await createNodeClient(endpoint, responseTimeoutMs).fetchJson(
     z.unknown(),
     "/attestation",

@@ -31,7 +31,7 @@ export type Voter = {
   /** The chain's URL. */
   readonly rpc: string;
   /** The signer options of the account with the voting tokens; null if that account is not the signer of this run. */
-  readonly founderSigns: Partial<SignerOptions> | null;
+  readonly founderSigner: Partial<SignerOptions> | null;
 };
 
 /** The timelock owns the contract once a vote has accepted it. This gives the command that proposes exactly that. */
@@ -77,10 +77,7 @@ export function splitStepsBySender(voter: Voter, steps: readonly Step[]): StepsB
   };
 }
 
-function formatVoterOptions(
-  { rpc, founderSigns: founderSigner }: Voter,
-  governance: Address,
-): string {
+function formatVoterOptions({ rpc, founderSigner }: Voter, governance: Address): string {
   const options = formatFollowUpOptions({ rpc, dataDir: "" }, { governance, ...founderSigner });
   return `${options}${founderSigner === null ? " --account …" : ""}`;
 }

@@ -25,7 +25,7 @@ export type Wallets = {
   readonly unknown: Readonly<Record<string, string>>;
 };
 
-type WalletLookup = { readonly wallet: Address } | { readonly why: string };
+type WalletLookup = { readonly wallet: Address } | { readonly reason: string };
 
 const responseTimeoutMs = 5_000;
 const statusSchema = z.object({
@@ -55,7 +55,7 @@ export async function findWallets(
     return [name, "wallet" in lookup ? lookup.wallet : (deployment.members[name] ?? null)];
   });
   const reasons = lookups.flatMap(([name, lookup]) =>
-    "reason" in lookup ? [[name, lookup.why]] : [],
+    "reason" in lookup ? [[name, lookup.reason]] : [],
   );
   const members = Object.fromEntries(wallets);
   requireDistinct(members);
@@ -83,22 +83,23 @@ async function resolveMemberUrl(
   { contract, gateway }: Deployment,
   name: string,
   instanceId: string | undefined,
-): Promise<{ readonly url: string } | { readonly why: string }> {
+): Promise<{ readonly url: string } | { readonly reason: string }> {
   const environment = withGatewayDomain(await resolveEnvironment(folder, name, gateway));
   const { ENDPOINT = "" } = environment;
   const ids = { instanceId: instanceId ?? "{instanceId}", appId: contract?.slice(2) ?? "{appId}" };
   const url = fillPlaceholders(ENDPOINT, ids);
   if (url !== "" && !hasPlaceholders(url)) return { url };
-  if (instanceId === undefined) return { why: "its CVM is not known yet" };
+  if (instanceId === undefined) return { reason: "its CVM is not known yet" };
   const [problem = "ENDPOINT: not set"] = findPlaceholderProblems(environment);
-  return { why: `${join(folder, `${name}.env`)} does not give its URL: ${problem}` };
+  return { reason: `${join(folder, `${name}.env`)} does not give its URL: ${problem}` };
 }
 
 async function fetchWallet(url: string): Promise<WalletLookup> {
   const status = await createNodeClient(url, responseTimeoutMs).fetchJson(statusSchema, "/status");
-  if (status.kind === "none") return { why: `${url} does not report its wallet: ${status.reason}` };
+  if (status.kind === "none")
+    return { reason: `${url} does not report its wallet: ${status.reason}` };
   const { node, waitingFor = "its guest agent" } = status.value;
   if (node.wallet === null)
-    return { why: `${url} has no wallet yet: it is waiting for ${waitingFor}` };
+    return { reason: `${url} has no wallet yet: it is waiting for ${waitingFor}` };
   return { wallet: node.wallet };
 }

@@ -30,7 +30,7 @@ export async function followBook(
   const developmentBook = (await findDevelopmentBook(rpc, market.contract)).address;
   if (creation.address !== developmentBook) await unfollowUnusedBook(market, developmentBook);
   // Register the event source before creating the contract, so that no gas is spent if the cluster refuses.
-  await market.ask("PUT /api/v1/events/sources/:name", {
+  await market.call("PUT /api/v1/events/sources/:name", {
     params: { name: "deploymentbook" },
     body: { address: creation.address, events, startBlock: 0 },
   });
@@ -47,14 +47,14 @@ const unfollowTimeoutMs = 30_000;
 async function unfollowUnusedBook(market: Pick<Market, "ask">, book: string): Promise<void> {
   const params = { name: "deploymentbook" };
   const fetchFollowedAddress = () =>
-    market.ask<{ readonly address: string }>("GET /api/v1/events/sources/:name", { params }).then(
+    market.call<{ readonly address: string }>("GET /api/v1/events/sources/:name", { params }).then(
       ({ address }) => address,
       () => null,
     );
   if ((await fetchFollowedAddress()) !== book.toLowerCase()) return;
   const deployments =
-    await market.ask<readonly { readonly by: unknown }[]>("GET /api/v1/deployments");
+    await market.call<readonly { readonly by: unknown }[]>("GET /api/v1/deployments");
   if (deployments.some(({ by }) => by === "contract")) return;
-  await market.ask("DELETE /api/v1/events/sources/:name", { params });
+  await market.call("DELETE /api/v1/events/sources/:name", { params });
   await pollUntil(async () => (await fetchFollowedAddress()) === null, unfollowTimeoutMs);
 }

@@ -6,7 +6,7 @@ type Service = {
   /** The other services of its Compose file. */
   readonly neighbours?: readonly string[];
   /** The service's complete spec. */
-  readonly whole: SpecInput;
+  readonly fullSpec: SpecInput;
 };
 
 /**
@@ -16,9 +16,7 @@ type Service = {
 export function findHostNameWarnings(services: readonly Service[]): readonly string[] {
   const mentions = services.flatMap(findHostMentions);
   const hasNeighbours = services.some(({ neighbours = [] }) => neighbours.length > 0);
-  const isLinked = services.some(
-    ({ whole: fullSpec }) => fullSpec.front?.length || fullSpec.uses?.length,
-  );
+  const isLinked = services.some(({ fullSpec }) => fullSpec.front?.length || fullSpec.uses?.length);
   if (mentions.length === 0 && (isLinked || !hasNeighbours)) return [];
   return [
     "Services do not find each other by their Compose names.",
@@ -28,7 +26,7 @@ export function findHostNameWarnings(services: readonly Service[]): readonly str
   ];
 }
 
-function findHostMentions({ name, neighbours = [], whole: fullSpec }: Service): readonly string[] {
+function findHostMentions({ name, neighbours = [], fullSpec }: Service): readonly string[] {
   const { env = {}, entrypoint = [], command = [] } = fullSpec;
   const texts = [...Object.entries(env), ["its command", [...entrypoint, ...command].join(" ")]];
   return texts.flatMap(([setting = "", text = ""]) =>

@@ -36,7 +36,7 @@ const evidenceSchema = z.object({
 });
 type MemberStatement = z.output<typeof evidenceSchema>["members"][number];
 
-/** A member's statement in its quote. @see told.ts of the service */
+/** A member's statement in its quote, as the deployments service writes it. */
 const statementSchema = z.object({
   chainId: z.number(),
   contract: z.string(),
@@ -67,7 +67,7 @@ const deploymentRowSchema = z.object({
 
 export type VerificationContext = {
   readonly cluster: ClusterOnChain;
-  readonly standards: AttestationPolicy;
+  readonly attestationPolicy: AttestationPolicy;
   readonly roster: SavedRoster;
   readonly names: NamesByWallet;
 };
@@ -84,7 +84,7 @@ export async function verifyDeployment(
   const { desired, members } = parsed.value;
   const count = new Set(members.map(({ member }) => member)).size;
   if (count === 0 || count < members.length) {
-    return [failed("answer", "expected members, and each of them once")];
+    return [failed("answer", "expected at least one member, without duplicates")];
   }
   const { steps, wanted } = await readDesiredSpec(desired, name, context.roster);
   if (wanted === null) return steps;
@@ -93,7 +93,7 @@ export async function verifyDeployment(
     members.map((report) => verifyMemberStatement(report, { ...context, ...wanted, name, nonce })),
   );
   const running = memberResults.reduce((sum, { count }) => sum + count, 0);
-  const summary = `${running} of ${replicas} run ${image} with the settings that are wanted`;
+  const summary = `${running} of ${replicas} run ${image} with the requested settings`;
   const replicasStep = running >= replicas ? ok("replicas", summary) : failed("replicas", summary);
   return [...steps, ...memberResults.flatMap((each) => each.steps), replicasStep];
 }
@@ -113,7 +113,7 @@ async function readDesiredSpec(proof: unknown, name: string, roster: SavedRoster
   const parsed = readJson(bytes.toString("utf8"), deploymentRowSchema);
   const image = parsed.ok ? parsed.value.image : null;
   if (!parsed.ok || image === null) {
-    const reason = parsed.ok ? "its image is still looked for" : "it is not there";
+    const reason = parsed.ok ? "its image is still being resolved" : "it does not exist";
     return { wanted: null, steps: [...steps, failed("deployment", reason)] };
   }
   const { spec } = parsed.value;
@@ -134,7 +134,7 @@ type ExpectedRun = VerificationContext & {
 
 async function verifyMemberStatement(
   report: MemberStatement,
-  { cluster, standards, names, ...expected }: ExpectedRun,
+  { cluster, attestationPolicy, names, ...expected }: ExpectedRun,
 ): Promise<{ readonly steps: readonly VerificationStep[]; readonly count: number }> {
   const member = cluster.members.find(({ id }) => id === report.member);
   const step = memberName(report, names);
@@ -142,7 +142,11 @@ async function verifyMemberStatement(
   if ("problem" in report) return refused(report.problem);
   if (member === undefined) return refused("the contract does not list it");
   try {
-    await requireAttested(memberWord("deployments", report.text), { ...report, member }, standards);
+    await requireAttested(
+      memberWord("deployments", report.text),
+      { ...report, member },
+      attestationPolicy,
+    );
   } catch (error) {
     return refused(describeError(error));
   }
@@ -175,7 +179,7 @@ export function checkStatement(
   if (!isDeepStrictEqual(deployment, { name, image, replicas, template })) {
     const currentSpec =
       deployment === null ? "none" : `${deployment.replicas} of ${deployment.image}`;
-    const reason = `now ${currentSpec} are wanted, or with other settings: the proof is an old one`;
+    const reason = `the proof is outdated: the current spec is ${currentSpec}, or has other settings`;
     return { steps: [failed(step, reason)], count: 0 };
   }
   const deploymentRuns = runs.filter(({ replica }) => replica.startsWith(`${name}/`));
@@ -186,7 +190,10 @@ export function checkStatement(
       replica.image === digest || replica.digests.some((each) => each.endsWith(`@${digest}`));
     if (!isExpectedImage) return failed(step, `${description}, expected ${image}`);
     if (replica.template === template) return ok(step, description);
-    return failed(step, `${description} with other settings than are wanted, such as its command`);
+    return failed(
+      step,
+      `${description} with settings that differ from the requested ones, such as its command`,
+    );
   });
   return {
     steps: deploymentRuns.length > 0 ? steps : [ok(step, "it runs none of them now")],

@@ -10,9 +10,9 @@ type FollowLogsOptions = {
   readonly name: string;
   readonly tail: number;
   readonly replica?: string;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   /** Reports why a replica's output is unavailable. Each lasting reason is reported once. */
-  readonly complain: (line: string) => void;
+  readonly warn: (line: string) => void;
 };
 
 /** Shorter than the pause before a restart, which removes the old container's output. */
@@ -25,13 +25,13 @@ const linesMax = 10_000;
  * unreachable.
  */
 export async function follow(cluster: Pick<Cluster, "call" | "text">, options: FollowLogsOptions) {
-  const { name, replica, complain } = options;
+  const { name, replica, warn } = options;
   const readers = new Map<string, ReturnType<typeof createLogReader>>();
   for (let tail = options.tail; ; tail = linesMax) {
     const deployment = await fetchDeployment(cluster, name).catch((error: unknown) => {
       if (error instanceof RefusedError && error.status === 404) return null;
       if (error instanceof RefusedError && error.status < 429) throw error;
-      complain(describeError(error));
+      warn(describeError(error));
       return undefined;
     });
     if (deployment === null) return;
@@ -53,7 +53,7 @@ function createLogReader(
   id: string,
   initialTail: number,
 ) {
-  const { name, say, complain } = options;
+  const { name, print, warn } = options;
   let [tail, isBusy] = [initialTail, false];
   let after: string | null = null;
   let problem: string | undefined;
@@ -71,9 +71,9 @@ function createLogReader(
     if (output.problem === undefined) tail = linesMax;
     // Report a problem only when it repeats: a replica that has ended since it was listed fails once, and is not polled
     // again.
-    else if (repeats === 1) complain(`${id}: ${output.problem}`);
+    else if (repeats === 1) warn(`${id}: ${output.problem}`);
     const lines = output.text === "" ? [] : output.text.replace(/\n$/, "").split("\n");
-    for (const line of lines) say(`${id} | ${line}`);
+    for (const line of lines) print(`${id} | ${line}`);
     [after, problem, isBusy] = [output.until, output.problem, false];
   };
 }

@@ -35,7 +35,7 @@ export async function forward(
   if (port === undefined || ports.every((published) => published.port !== port)) {
     const portList = ports.map((published) => published.port).join(", ") || "none";
     throw new UsageError(
-      `--port: expected one of ${name}'s own, such as 8080:8000; it has ${portList}`,
+      `--port: expected one of ${name}'s ports, such as 8080:8000; it has ${portList}`,
     );
   }
   const localPort = requested?.published ?? port;
@@ -43,7 +43,7 @@ export async function forward(
   const address = `${host}:${localPort}`;
   return {
     document: { address, port },
-    text: `${address} leads to healthy replicas of ${name}, until Ctrl-C.`,
+    text: `${address} forwards to healthy replicas of ${name}, until Ctrl-C.`,
     ongoingWork: stopRequested(),
   };
 }

@@ -19,14 +19,14 @@ export async function removeDeployment(
     if (!(withVolumes && ids.length > 0 && isNotFound(error))) throw error;
   });
   await waitUntilGone(cluster, name, timeout * 1_000);
-  if (ids.length === 0) return { document: { name }, text: `${name} is gone.` };
+  if (ids.length === 0) return { document: { name }, text: `${name} was removed.` };
   if (withVolumes) {
     const { document, text } = await removeVolumes(cluster, { name, ids, timeout, force: true });
-    return { document, text: `${name} is gone. ${text}` };
+    return { document, text: `${name} was removed. ${text}` };
   }
   return {
     document: { name, kept: ids },
-    text: `${name} is gone. Its volumes stay for the next deployment of that name: ${ids.join(", ")}. \`deployment remove ${name} --volumes\` deletes them.`,
+    text: `${name} was removed. Its volumes stay for the next deployment of that name: ${ids.join(", ")}. \`deployment remove ${name} --volumes\` deletes them.`,
   };
 }
 
@@ -60,7 +60,7 @@ export async function removeVolumes(
       return { document, text: `Removed. Members delete these when they are back: ${locations}.` };
     }
     if (performance.now() - startMs > timeout * 1_000) {
-      throw new Error(`removed, and not deleted yet: ${locations}. Members go on trying`);
+      throw new Error(`removed, and not deleted yet: ${locations}. Members keep retrying`);
     }
   }
 }

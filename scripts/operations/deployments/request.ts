@@ -23,18 +23,19 @@ import { fetchDeployment } from "./wait.ts";
  * Returns the request with its secrets sealed.
  *
  * @throws UsageError that names each invalid field
- * @returns `body`: the given fields; `whole`: the resulting spec; `kept`: fields that keep a value other than their
+ * @returns `body`: the given fields; `fullSpec`: the resulting spec; `kept`: fields that keep a value other than their
  * default; `changes`: null if the deployment is new
  */
 export async function buildRequest(
   cluster: Pick<Cluster, "call" | "seal">,
-  { name, settings, secrets, login, isWhole = false }: DeploymentRequest,
+  { name, settings, secrets, login, isCompleteSpec = false }: DeploymentRequest,
 ) {
-  const before = await fetchSpec(cluster, name);
-  const base = before !== null && isWhole ? keepNonComposeFields(before) : before;
-  const whole =
+  const currentSpec = await fetchSpec(cluster, name);
+  const base =
+    currentSpec !== null && isCompleteSpec ? keepNonComposeFields(currentSpec) : currentSpec;
+  const fullSpec =
     base === null ? settings : { ...mergeFields(base, settings), image: settings.image };
-  const parsed = parseInput(namedSpec, "deployment", { ...whole, name });
+  const parsed = parseInput(namedSpec, "deployment", { ...fullSpec, name });
   if ("problems" in parsed) throw new UsageError(`${name}: ${parsed.problems.join("; ")}`);
   const hasSecrets = Object.keys(secrets).length > 0;
   const owner = loginOwner(name, settings.image);
@@ -44,9 +45,10 @@ export async function buildRequest(
   };
   return {
     body: { ...settings, ...sealedFields },
-    whole: { ...whole, ...sealedFields },
+    fullSpec: { ...fullSpec, ...sealedFields },
     kept: base === null ? [] : listKeptFields(base, { ...settings, ...sealedFields }),
-    changes: before && diffSpecs(before, deploymentSpec.parse({ ...whole, ...sealedFields })),
+    changes:
+      currentSpec && diffSpecs(currentSpec, deploymentSpec.parse({ ...fullSpec, ...sealedFields })),
   };
 }
 
@@ -57,9 +59,9 @@ export async function buildRequest(
  */
 export async function requireAccepted(
   { call }: Pick<Cluster, "call">,
-  requests: readonly { readonly name: string; readonly whole: SpecInput }[],
+  requests: readonly { readonly name: string; readonly fullSpec: SpecInput }[],
 ): Promise<void> {
-  for (const { name, whole: body } of requests) {
+  for (const { name, fullSpec: body } of requests) {
     await call("POST /api/v1/deployments/:name/plan", { params: { name }, body }).catch((error) => {
       if (!(error instanceof RefusedError)) throw error;
       const reason = error.problem.detail ?? error.message;
@@ -69,11 +71,11 @@ export async function requireAccepted(
 }
 
 /** Settings that a Compose file cannot express are kept. Other settings that it omits return to their defaults. */
-function keepNonComposeFields(before: DeploymentSpec): DeploymentSpec {
-  const { atMostOnce, stopAfterDisconnectMs } = before.policy;
-  const kept = Object.entries(before).filter(([field]) => !composeFields.includes(field));
+function keepNonComposeFields(currentSpec: DeploymentSpec): DeploymentSpec {
+  const { atMostOnce, stopAfterDisconnectMs } = currentSpec.policy;
+  const kept = Object.entries(currentSpec).filter(([field]) => !composeFields.includes(field));
   const policy = { atMostOnce, stopAfterDisconnectMs };
-  return storedSpec.parse({ ...Object.fromEntries(kept), image: before.image, policy });
+  return storedSpec.parse({ ...Object.fromEntries(kept), image: currentSpec.image, policy });
 }
 
 async function fetchSpec(cluster: Pick<Cluster, "call">, name: string) {
@@ -85,10 +87,10 @@ async function fetchSpec(cluster: Pick<Cluster, "call">, name: string) {
   }
 }
 
-function listKeptFields(before: DeploymentSpec, input: SpecInput): readonly string[] {
-  const defaults = flattenSpec(deploymentSpec.parse({ image: before.image }));
+function listKeptFields(currentSpec: DeploymentSpec, input: SpecInput): readonly string[] {
+  const defaults = flattenSpec(deploymentSpec.parse({ image: currentSpec.image }));
   const requested = flattenSpec(input);
-  return [...flattenSpec(before)].flatMap(([field, value]) =>
+  return [...flattenSpec(currentSpec)].flatMap(([field, value]) =>
     requested.has(field) || isDeepStrictEqual(value, defaults.get(field)) ? [] : field,
   );
 }

@@ -19,12 +19,12 @@ export function formatDeploymentList(deployments: readonly DeploymentView[]): st
 /** Old replicas are counted separately during an update: they do not show that the new ones are healthy. */
 function formatHealth({ spec, generation, replicas }: DeploymentView): string {
   const healthy = replicas.filter(({ state }) => state === "healthy");
-  const oldCount = healthy.filter((each) => each.generation !== generation).length;
+  const oldCount = healthy.filter((item) => item.generation !== generation).length;
   const doneCount = replicas.filter(
-    (each) => each.generation === generation && isDone(each, spec),
+    (item) => item.generation === generation && isDone(item, spec),
   ).length;
   const failedCount = replicas.filter(
-    (each) => each.generation === generation && each.state === "exited" && !isDone(each, spec),
+    (item) => item.generation === generation && item.state === "exited" && !isDone(item, spec),
   ).length;
   return [
     `${healthy.length - oldCount} of ${spec.replicas}${oldCount > 0 ? " new" : ""}`,
@@ -56,7 +56,7 @@ export function formatDeployment(deployment: DeploymentView, names: NamesByWalle
     `image: ${formatImage(deployment)}`,
     ...formatCommand(spec),
     ...(spec.front ?? []).map(
-      ({ at, port }) => `front: port ${at} of every member leads to port ${port}`,
+      ({ at, port }) => `front: port ${at} of every member forwards to port ${port}`,
     ),
     ...(spec.uses ?? []).map(
       (usedDeployment) => `uses: the fronts of ${usedDeployment}, at ${usedDeployment}.cluster`,
@@ -94,7 +94,7 @@ export async function showEvents(cluster: Cluster, name: string) {
   const events = await call("GET /api/v1/deployments/:name/events", { params: { name } });
   const machines = await call("GET /api/v1/machines");
   const rows = events.map(({ atMs, replica, member, state, text }) => {
-    const endpoint = machines.find((each) => each.member === member)?.endpoint ?? null;
+    const endpoint = machines.find((item) => item.member === member)?.endpoint ?? null;
     const memberLabel = member === null ? "" : memberName({ member, endpoint }, names);
     return [new Date(atMs).toISOString(), replica ?? "", memberLabel, state ?? "", text ?? ""];
   });

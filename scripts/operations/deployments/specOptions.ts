@@ -21,7 +21,7 @@ export type DeploymentRequest = {
   /** The login for the image's registry. */
   readonly login?: Login | undefined;
   /** True if the settings come from a Compose file. Settings that the file omits are then reset instead of kept. */
-  readonly isWhole?: boolean;
+  readonly isCompleteSpec?: boolean;
   /** The other services of its Compose file. */
   readonly neighbours?: readonly string[];
 };
@@ -63,7 +63,7 @@ export function addSpecOptions(command: Command): Command {
     .argument("[image]", "name@sha256:…; a tag is resolved once; sha256:… is one that members have")
     .option(
       "--file <file>",
-      "JSON: the settings, or a Compose project; - for the standard input. Other options win",
+      "JSON: the settings, or a Compose project; - for the standard input. Other options take precedence",
     )
     .option(
       "--name <name>",
@@ -73,7 +73,7 @@ export function addSpecOptions(command: Command): Command {
     .option("--port <port>", "such as 8000, or 8080:8000 for 8080 at each member; repeatable", port)
     .option(
       "--front <at:port>",
-      "9000:8000: port 9000 of every member leads to a healthy replica's 8000; repeatable",
+      "9000:8000: port 9000 of every member forwards to a healthy replica's 8000; repeatable",
       front,
     )
     .option(
@@ -157,7 +157,7 @@ export async function parseDeploymentRequests(
   }
   return chosenServices.map((service) => ({
     ...withOptions(service, image, options),
-    isWhole: true,
+    isCompleteSpec: true,
     neighbours: allServices.flatMap((other) => (other === service ? [] : other.name)),
   }));
 }
@@ -238,7 +238,7 @@ function volume(text: string, before: readonly Volume[] = []): readonly Volume[]
 
 function front(text: string, before: readonly Front[] = []): readonly Front[] {
   const [, at, port] = /^(\d+):(\d+)$/.exec(text) ?? [];
-  if (at === undefined) throw new InvalidArgumentError("Expected such as 9000:8000.");
+  if (at === undefined) throw new InvalidArgumentError("Expected a value such as 9000:8000.");
   return [...before, { port: Number(port), at: Number(at) }];
 }
 
@@ -247,7 +247,7 @@ const port = (text: string, before: readonly Port[] = []) => [...before, readPor
 export function readPort(text: string): Port {
   const [, published, containerPort] = /^(?:(\d+):)?(\d+)$/.exec(text) ?? [];
   if (containerPort === undefined)
-    throw new InvalidArgumentError("Expected such as 8000 or 8080:8000.");
+    throw new InvalidArgumentError("Expected a value such as 8000 or 8080:8000.");
   return { port: Number(containerPort), published: published ? Number(published) : null };
 }
 
@@ -257,7 +257,9 @@ function health(text: string): object {
   if (http !== undefined) return { kind: "http", port: Number(http), path, ...(host && { host }) };
   if (tcp !== undefined) return { kind: "tcp", port: Number(tcp) };
   if (command !== undefined) return { kind: "exec", command: parseCommand(command) };
-  throw new InvalidArgumentError("Expected such as http:8000/path, tcp:8000 or exec:COMMAND.");
+  throw new InvalidArgumentError(
+    "Expected a value such as http:8000/path, tcp:8000 or exec:COMMAND.",
+  );
 }
 
 function parseCommand(text: string): readonly string[] {

@@ -47,7 +47,7 @@ export async function showMembers(cluster: Pick<Cluster, "call" | "text" | "name
   ]);
   const header = ["member", "role", "attestation", "free", "containers"];
   const waiting = deployments.flatMap(({ name, waiting }) =>
-    waiting === null ? [] : `${name} waits: ${waiting}`,
+    waiting === null ? [] : `${name} is waiting: ${waiting}`,
   );
   return { document: { members }, text: [...columns([header, ...rows]), ...waiting].join("\n") };
 }
@@ -68,7 +68,7 @@ type Machine = {
 function formatFreeCapacity(machine: Machine | null): string {
   if (machine === null) return "it has reported no container engine";
   const { capacity, used, reason, sealed, lost } = machine;
-  if (lost) return "it is out of touch";
+  if (lost) return "it is unreachable";
   if (capacity === null) return sealed ? "sealed" : (reason ?? "nothing");
   const formatFree = (resource: keyof Amounts) =>
     `${Math.round(Math.max(0, capacity[resource] - used[resource]) * 100) / 100} of ${capacity[resource]}`;

@@ -13,7 +13,7 @@ export const fetchDeployment = ({ call }: Pick<Cluster, "call">, name: string) =
   call("GET /api/v1/deployments/:name", { params: { name }, consistency: "linearizable" });
 
 const pollIntervalMs = 500;
-/** After this many failures of a replica, the command stops waiting. Members go on trying. */
+/** After this many failures of a replica, the command stops waiting. Members keep retrying. */
 const restartsMax = 3;
 /** A replica without a health check counts as healthy once it has run this long. */
 const steadyMs = 3_000;
@@ -26,7 +26,7 @@ const noEngineReason = "no member can: it has no container engine (DOCKER_SOCKET
 export async function waitUntilHealthy(
   cluster: Pick<Cluster, "call" | "names">,
   name: string,
-  { timeoutMs, say }: { readonly timeoutMs: number; readonly say: (line: string) => void },
+  { timeoutMs, log }: { readonly timeoutMs: number; readonly log: (line: string) => void },
 ): Promise<{ readonly shown: DeploymentView; readonly problem: string | null }> {
   const startMs = performance.now();
   const names = await cluster.names();
@@ -36,7 +36,7 @@ export async function waitUntilHealthy(
   for (;;) {
     const shown = await fetchDeployment(cluster, name);
     const lines = formatProgress(shown, names);
-    for (const line of lines) if (!previousLines.includes(line)) say(`${elapsed()} ${line}`);
+    for (const line of lines) if (!previousLines.includes(line)) log(`${elapsed()} ${line}`);
     previousLines = lines;
     // A replica that is being restarted gives no reason for a moment.
     lastReason = findReason(shown, names) ?? lastReason;
@@ -158,7 +158,7 @@ export function formatAdvice({
   if (waiting === noEngineReason) {
     return (
       "It starts once a member has an engine: `DOCKER_SOCKET=/var/run/docker.sock npm start`, or " +
-      `\`docker compose -f compose.yaml -f compose/workloads.yaml up\`. \`dstack-cluster deployment remove ${name}\` takes it back.`
+      `\`docker compose -f compose.yaml -f compose/workloads.yaml up\`. \`dstack-cluster deployment remove ${name}\` removes it.`
     );
   }
   const hasRun = replicas.some(
@@ -166,15 +166,17 @@ export function formatAdvice({
   );
   const { restart } = spec.policy;
   const hasSucceeded = replicas.some(({ state, exitCode }) => state === "exited" && exitCode === 0);
-  const retryNote = restart === "never" ? "Nothing starts it again." : "Members go on trying.";
+  const retryNote = restart === "never" ? "It will not be restarted." : "Members keep retrying.";
   const command = (verb: string) => `\`dstack-cluster deployment ${verb} ${name}\``;
   return [
     restart === "always" && hasSucceeded
-      ? `${retryNote} A task that runs once takes \`--restart never\`.`
+      ? `${retryNote} For a task that runs once, use \`--restart never\`.`
       : retryNote,
-    ...(hasRun ? [`${command("logs")} has what it printed.`] : []),
+    ...(hasRun ? [`${command("logs")} shows its output.`] : []),
     "`run` it again to correct it,",
-    ...(formerImage === null ? [] : [`go back to what ran before by ${command("rollback")},`]),
-    `or end it by ${command("remove")}.`,
+    ...(formerImage === null
+      ? []
+      : [`return to the previous version with ${command("rollback")},`]),
+    `or remove it with ${command("remove")}.`,
   ].join(" ");
 }

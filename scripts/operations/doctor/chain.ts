@@ -17,7 +17,7 @@ const clockSkewMsMax = 15_000;
 type EndpointView = {
   readonly endpoint: Endpoint;
   readonly chainId: string;
-  readonly newest: Block;
+  readonly latestBlock: Block;
 };
 
 /**
@@ -29,10 +29,10 @@ export async function checkChain(
   quorum: number,
   rateLimitWaitMs: number,
 ): Promise<readonly Diagnosis[]> {
-  const results = await Promise.all(endpoints.map((one) => checkEndpoint(one, rateLimitWaitMs)));
-  const views = results.flatMap(({ seen: one }) => (one === null ? [] : [one]));
+  const results = await Promise.all(endpoints.map((item) => checkEndpoint(item, rateLimitWaitMs)));
+  const views = results.flatMap(({ view: item }) => (item === null ? [] : [item]));
   const [diagnosis, agreeing] = await checkAgreement(views, quorum);
-  const newest = agreeing.map((one) => one.newest.timestampMs);
+  const newest = agreeing.map((item) => item.latestBlock.timestampMs);
   return [
     ...results.map((result) => result.diagnosis),
     diagnosis,
@@ -43,7 +43,7 @@ export async function checkChain(
 async function checkEndpoint(
   rawEndpoint: Endpoint,
   rateLimitWaitMs: number,
-): Promise<{ readonly seen: EndpointView | null; readonly diagnosis: Diagnosis }> {
+): Promise<{ readonly view: EndpointView | null; readonly diagnosis: Diagnosis }> {
   const endpoint = withRateLimitRetries(rawEndpoint, rateLimitWaitMs);
   const { name } = endpoint;
   try {
@@ -51,20 +51,20 @@ async function checkEndpoint(
     const chainId = parseResult(hexNumber, await endpoint.call("eth_chainId", []), "eth_chainId");
     const ms = Math.round(performance.now() - startedMs);
     const newest = await readNewestBlock(endpoint);
-    const seen = { endpoint, chainId, newest };
+    const view = { endpoint, chainId, newest };
     const refused = await checkRateLimit(rawEndpoint);
     const summary = `chain ${BigInt(chainId)}, block ${newest.number}, ${ms} ms`;
     if (refused !== null) {
-      const remedy = "take a plan with a higher rate, or another endpoint";
-      return { seen, diagnosis: doubtful(name, `${summary}, ${refused}`, remedy) };
+      const remedy = "use a plan with a higher rate limit, or another endpoint";
+      return { view, diagnosis: doubtful(name, `${summary}, ${refused}`, remedy) };
     }
     const historyNote = (await hasOldState(endpoint, newest.number))
       ? "keeps old states"
       : "keeps recent states, which is enough";
-    return { seen, diagnosis: healthy(name, `${summary}, ${historyNote}`) };
+    return { view, diagnosis: healthy(name, `${summary}, ${historyNote}`) };
   } catch (error) {
     const remedy = "check its URL and key, or replace it in RPC_URLS";
-    return { seen: null, diagnosis: failure(name, describeError(error), remedy) };
+    return { view: null, diagnosis: failure(name, describeError(error), remedy) };
   }
 }
 
@@ -90,7 +90,7 @@ async function checkAgreement(
   quorum: number,
 ): Promise<readonly [Diagnosis, readonly EndpointView[]]> {
   const check = "endpoints";
-  const numbers = views.map(({ newest }) => Number(newest.number));
+  const numbers = views.map(({ latestBlock: newest }) => Number(newest.number));
   const commonBlock = Math.min(...numbers);
   const spreadBlocks = Math.max(...numbers) - commonBlock;
   const keys = await Promise.all(
@@ -101,10 +101,10 @@ async function checkAgreement(
   );
   const groups = [...new Set(keys)].map((key) => views.filter((_, index) => keys[index] === key));
   const [largestGroup = []] = groups.sort((a, b) => b.length - a.length);
-  const summary = `${largestGroup.length} of ${views.length} that answer agree, ${quorum} must`;
+  const summary = `${largestGroup.length} of ${views.length} responding endpoints agree, ${quorum} required`;
   if (largestGroup.length < quorum) {
     const remedy =
-      "fix or replace the others: nodes follow no change of leader or members until then";
+      "fix or replace the others: until then, nodes cannot see changes of leader or membership";
     return [failure(check, summary, remedy), largestGroup];
   }
   if (largestGroup.length < views.length || spreadBlocks > lagBlocksMax) {

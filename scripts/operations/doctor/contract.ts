@@ -22,14 +22,14 @@ export async function checkContract(
     wallets: Object.values(members).filter((wallet) => wallet !== null),
   });
   const { mandate, appId, owner } = membership;
-  const progress = mandate === 0 ? "the cluster has not begun" : `mandate ${mandate}`;
+  const progress = mandate === 0 ? "the cluster has not started" : `mandate ${mandate}`;
   return [
     appId === contract
       ? healthy("contract", `${contract}, ${progress}, owner ${owner}`)
       : failure(
           "contract",
-          `it takes keys of the app ${appId}`,
-          "expected its own: its owner sets it before the cluster begins",
+          `it accepts keys of the app ${appId}`,
+          "expected the contract's own address, which its owner can set before the cluster starts",
         ),
     ...(composeHash === null ? [] : [checkComposeHash(composeHash, membership)]),
     ...(deployment === null ? [] : [checkDevices(listedDevices, membership)]),
@@ -45,7 +45,7 @@ function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): Diagnos
 
 function checkDevices(wanted: readonly Bytes32[], membership: Membership): Diagnosis {
   const { allowAnyDevice, devices } = membership;
-  if (allowAnyDevice) return healthy("devices", "any may run it");
+  if (allowAnyDevice) return healthy("devices", "any device is allowed");
   const missingCount = wanted.length - devices.length;
   if (missingCount === 0 && devices.length > 0)
     return healthy("devices", `${devices.length} allowed`);
@@ -74,17 +74,25 @@ async function checkKms(
   const refusedImages = osImages.filter((_, index) => allowed[index] === false);
   return [
     isRegistered
-      ? healthy("KMS registration", `${kms} knows the app`)
-      : failure("KMS registration", `${kms} does not know the app: it gives no keys`, deployRemedy),
+      ? healthy("KMS registration", `the app is registered with ${kms}`)
+      : failure(
+          "KMS registration",
+          `the app is not registered with ${kms}, so it gets no keys`,
+          deployRemedy,
+        ),
     root === membership.kmsRoot
       ? healthy("KMS root", root)
       : failure(
           "KMS root",
-          `the contract takes keys of ${membership.kmsRoot}, the KMS has ${root}`,
+          `the contract accepts keys of ${membership.kmsRoot}, the KMS has ${root}`,
           deployRemedy,
         ),
     ...refusedImages.map((hash) =>
-      failure("OS image", `the KMS lets nobody boot on ${hash}`, "take an image that it allows"),
+      failure(
+        "OS image",
+        `the KMS does not allow the OS image ${hash}`,
+        "use an image that it allows",
+      ),
     ),
   ];
 }

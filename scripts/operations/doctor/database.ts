@@ -41,7 +41,7 @@ export async function checkDatabase(
       return [failure(check, `${client.user} may not write the mirror at ${hostAndPort}`, remedy)];
     }
     if (mayWrite === null)
-      return [healthy(check, `${hostAndPort} takes the mirror, and has none yet`)];
+      return [healthy(check, `${hostAndPort} is writable, and has no mirror yet`)];
     const [row] = (await client.query(`SELECT revision FROM ${schema}.mirror`)).rows;
     return [healthy(check, `${hostAndPort} has the mirror up to revision ${row?.revision ?? 0}`)];
   } catch (error) {

@@ -61,8 +61,8 @@ export function checkProcesses(
   const exitedProcesses = requiredProcesses.filter((name) => !running.includes(name));
   if (exitedProcesses.length === 0)
     return healthy("local cluster", `${running.length} processes run on ${dataDir}`);
-  return failure("local cluster", `ended: ${exitedProcesses.join(", ")}`, restartRemedy);
+  return failure("local cluster", `exited: ${exitedProcesses.join(", ")}`, restartRemedy);
 }
 
 const restartRemedy =
-  "`dstack-cluster fault heal` starts what `fault` has ended; `stop` and `start` all else";
+  "`dstack-cluster fault heal` restarts processes that `fault` has killed; for other processes, run `stop` and `start`";

@@ -16,12 +16,14 @@ export async function checkPccs(
   if (peer !== null && !peer.isVouchedFor && pccsCertificate === null) {
     const certificate = peer.certificate.raw.toString("base64");
     const remedy = `if the service is your own, set PCCS_CERTIFICATE to ${certificate}`;
-    return [failure("PCCS", `no public authority vouches for the certificate of ${url}`, remedy)];
+    return [
+      failure("PCCS", `the certificate of ${url} is not signed by a public authority`, remedy),
+    ];
   }
   if (status === 200) return [healthy("PCCS", `${url} serves collateral`)];
   const remedy =
-    "name another in PCCS_URL; nodes keep using their collateral for COLLATERAL_GRACE_MS";
-  return [doubtful("PCCS", `${url} answers ${status}`, remedy)];
+    "set PCCS_URL to another service; nodes keep using their collateral for COLLATERAL_GRACE_MS";
+  return [doubtful("PCCS", `${url} responded with status ${status}`, remedy)];
 }
 
 /** Queries the engine as a node does before it runs deployments. Nothing is created. */
@@ -49,5 +51,7 @@ export async function checkGuestAgent(
   const summary = `instance ${instanceId}, compose hash ${composeHash}`;
   if (`0x${appId}` === contract) return [healthy("guest agent", summary)];
   const remedy = `deploy the CVM with the app id ${contract.slice(2)}`;
-  return [failure("guest agent", `it is of the app ${appId}, not of the contract's`, remedy)];
+  return [
+    failure("guest agent", `it belongs to the app ${appId}, not to the contract's app`, remedy),
+  ];
 }

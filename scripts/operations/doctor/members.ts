@@ -23,7 +23,7 @@ import { createNodeClient } from "../verify/node.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 const fundedDaysMin = 30;
-const fundRemedy = "send it ether, or `dstack-cluster deploy` does";
+const fundRemedy = "send it ether, or run `dstack-cluster deploy`";
 
 export type MembersOptions = {
   readonly contract: Address;
@@ -101,17 +101,17 @@ export async function checkClientEndpoint(
     const unavailableParts = (status.kind === "none" ? [] : status.value.away).map(
       ({ part, since, reason, affects }) => `the ${part} since ${since} (${reason}): ${affects}`,
     );
-    if (unavailableParts.length === 0) return healthy(check, `${endpoint} serves`);
+    if (unavailableParts.length === 0) return healthy(check, `${endpoint} is healthy`);
     return failure(
       check,
-      `${endpoint} serves, but without ${unavailableParts.join("; and without ")}`,
+      `${endpoint} is serving, but without ${unavailableParts.join("; and without ")}`,
       "fix that, and run `doctor` again",
     );
   }
   if (status.kind === "none") return failure(check, `${endpoint}${health.reason}`, ifUnreachable);
   const { waitingFor = "", attestation = "" } = status.value;
   const furtherReasons = [
-    ...(health.reason.includes(waitingFor) ? [] : [`it waits for ${waitingFor}`]),
+    ...(health.reason.includes(waitingFor) ? [] : [`it is waiting for ${waitingFor}`]),
     ...(health.reason.includes(attestation) ? [] : [attestation]),
   ];
   const summary = [`${endpoint}${health.reason}`, ...furtherReasons].join("; ");
@@ -137,7 +137,9 @@ async function checkAllowlists(
   const check = `${name}: lists`;
   if (missingEntries.length === 0) return [healthy(check, "the contract allows what it runs")];
   const remedy = `\`dstack-cluster deploy ${missingEntries.join(" ")}\` fixes it`;
-  return [failure(check, "the contract does not allow what it runs: it is removed", remedy)];
+  return [
+    failure(check, "the contract does not allow what it runs, so it will be removed", remedy),
+  ];
 }
 
 const unreachableRemedy =
@@ -162,8 +164,13 @@ async function checkPeerEndpoint(
     await once(socket, "secureConnect", { signal: AbortSignal.timeout(timeoutMs) });
     const hasBootKey = readCertificateKey(socket.getPeerX509Certificate()) === bootKey;
     if (hasBootKey) return healthy(check, `${peerEndpoint} has its boot key`);
-    const remedy = "another machine is there, or it restarted just now: run `doctor` again";
-    return failure(check, `${peerEndpoint} has another key than the contract names`, remedy);
+    const remedy =
+      "another machine has this address, or the member has just restarted: run `doctor` again";
+    return failure(
+      check,
+      `${peerEndpoint} has a different key from the one on the contract`,
+      remedy,
+    );
   } catch (error) {
     return failure(check, `${peerEndpoint}: ${describeError(error)}`, unreachableRemedy);
   } finally {

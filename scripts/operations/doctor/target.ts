@@ -29,12 +29,12 @@ export async function findTarget(
     dir: folder,
     dataDir,
     compose: project,
-    named,
+    selectedBy,
   }: Pick<DoctorOptions, "dir" | "named" | keyof LocalOptions>,
   environment: Environment,
 ): Promise<Target> {
   const local = createLayout(dataDir);
-  if (named === "dataDir") return { local };
+  if (selectedBy === "dataDir") return { local };
   if (project !== undefined) return { compose: await openNamedProject(project) };
   const { CONTRACT_ADDRESS } = environment;
   if (CONTRACT_ADDRESS !== undefined) {
@@ -42,9 +42,9 @@ export async function findTarget(
   }
   const deployment = await readDeployment(folder);
   if (deployment === null) {
-    const compose = named === null ? await findComposeCluster({ dataDir }) : null;
+    const compose = selectedBy === null ? await findComposeCluster({ dataDir }) : null;
     if (compose !== null) return { compose };
-    if (named === null && existsSync(local.record)) return { local };
+    if (selectedBy === null && existsSync(local.record)) return { local };
     throw new UsageError(
       `there is no deployment in ${folder}: expected one of \`dstack-cluster deploy\`, a local cluster, or a node's environment`,
     );
@@ -75,7 +75,7 @@ function requireConfig(environment: Environment, sourceName: string): Config {
 export type DoctorOptions = LocalOptions & {
   readonly dir: string;
   /** The option that selects the cluster; null if none was given. */
-  readonly named: "dir" | "dataDir" | "compose" | null;
+  readonly selectedBy: "dir" | "dataDir" | "compose" | null;
   /** Whether to wait until changes on the chain are final. */
   readonly wait: boolean;
   /** Seconds. */

@@ -37,7 +37,7 @@ export async function act(
   const signerOptions = options.rpc === undefined ? localSigner(signer) : signer;
   const isDevelopment = options.rpc === undefined || signerOptions.unlocked !== undefined;
   if (isDevelopment) await mine(rpc);
-  const context = { rpc, parts: await readGovernanceAddresses(rpc, address) };
+  const context = { rpc, addresses: await readGovernanceAddresses(rpc, address) };
   const price = 2n * (await createViemActions(rpc).getGasPrice());
   const activeSigner = await openSigner(signerOptions, { rpc, priceMax: price });
   if (act.kind === "vote" && act.sign) {
@@ -51,11 +51,11 @@ export async function act(
     const proposalId = await resolveProposalId(act.id, context);
     return await executeWhenDue(proposalId, context, {
       mine: async () => (isDevelopment ? await mine(rpc) : undefined),
-      send: (step, isAgreed) =>
+      send: (step, isConfirmed) =>
         confirmAndSend(
           rpc,
           [step],
-          { signer: activeSigner, price, yes: yes || isAgreed },
+          { signer: activeSigner, price, yes: yes || isConfirmed },
           { id: String(proposalId) },
         ),
     });
@@ -64,11 +64,14 @@ export async function act(
   const about = id === undefined ? {} : { id: String(id) };
   const result = await confirmAndSend(rpc, steps, { signer: activeSigner, price, yes }, about);
   if (id === undefined || result.text !== undefined) return result;
-  const isDone = result.exitCode === exitCodes.success;
-  const again = formatFollowUpOptions(options, { ...signing, governance: address });
-  const text = await formatNextSteps({ kind: act.kind, id, isDone, again }, context).catch(
+  const isSent = result.exitCode === exitCodes.success;
+  const followUpOptions = formatFollowUpOptions(options, { ...signing, governance: address });
+  const text = await formatNextSteps(
+    { kind: act.kind, id, isSent, followUpOptions },
+    context,
+  ).catch(
     (error: Error) =>
-      `It is sent. The proposal's id is ${id}; its state is not known: ${error.message}`,
+      `The transaction was sent. The proposal's id is ${id}; its state is not known: ${error.message}`,
   );
   return { ...result, text };
 }
@@ -126,25 +129,26 @@ type NextStepsOptions = {
   readonly kind: GovernanceAction["kind"];
   readonly id: bigint;
   /** Whether the transaction was sent. */
-  readonly isDone: boolean;
+  readonly isSent: boolean;
   /** Options that the next command needs as well. */
-  readonly again: string;
+  readonly followUpOptions: string;
 };
 
 /** Describes what to do next, and when. */
 async function formatNextSteps(
-  { kind, id, isDone, again }: NextStepsOptions,
+  { kind, id, isSent, followUpOptions }: NextStepsOptions,
   context: GovernanceContext,
 ): Promise<string> {
-  const command = (subcommand: string) => `npx dstack-cluster governance ${subcommand}${again}`;
-  if (!isDone) return `The proposal's id is ${id}.`;
+  const command = (subcommand: string) =>
+    `npx dstack-cluster governance ${subcommand}${followUpOptions}`;
+  if (!isSent) return `The proposal's id is ${id}.`;
   if (kind === "carry") {
-    if ((await readPhase(id, context)) !== "queued") return "It is done.";
+    if ((await readPhase(id, context)) !== "queued") return "The proposal has been executed.";
     const timeLeft = formatDuration(Math.max(1, await readSecondsUntilReady(id, context)));
-    return `It can be done in ${timeLeft}, by the same command: ${command(`carry ${id}`)}`;
+    return `It can be executed in ${timeLeft}, by the same command: ${command(`carry ${id}`)}`;
   }
   const { beginsIn, endsIn } = await readVoteTimes(id, context);
-  const carryHint = `To have it done then: ${command(`carry ${id} --wait`)}`;
+  const carryHint = `To execute it then: ${command(`carry ${id} --wait`)}`;
   if (kind === "vote" || kind === "cast")
     return `The vote ends in ${formatDuration(endsIn)}. ${carryHint}`;
   return [

@@ -61,15 +61,17 @@ export async function signBallot(
   context: GovernanceContext,
   signer: Signer | null,
 ): Promise<Result> {
-  if (signer === null) throw new UsageError("--sign: expected who signs, as by --account");
+  if (signer === null) throw new UsageError("--sign: expected a signer, such as --account");
   const { address: voter } = signer;
   await planVote({ id, side }, context, voter);
-  const { governor } = context.parts;
+  const { governor } = context.addresses;
   const nonce = String(await readView(context.rpc, governor, functions.ballotNonce, voter));
   const chainId = await createViemActions(context.rpc).getChainId();
   const vote = { proposal: String(id), side, voter, nonce };
   const signature = await signer.signTyped(ballotToSign({ chainId, governor }, vote));
-  printError(`It is void once another ballot of ${voter} was brought: sign one after the other.`);
+  printError(
+    `This ballot becomes invalid once another ballot of ${voter} is submitted. Sign one at a time.`,
+  );
   const document = { chainId, governor, ...vote, signature };
   return { exitCode: exitCodes.success, document, text: JSON.stringify(document, null, 2) };
 }
@@ -90,9 +92,9 @@ export async function planCastBallot(
   }
   const { chainId, governor, proposal, side, voter } = parsed.value;
   const actualChainId = await createViemActions(context.rpc).getChainId();
-  if (chainId !== actualChainId || governor !== context.parts.governor) {
+  if (chainId !== actualChainId || governor !== context.addresses.governor) {
     throw new UsageError(
-      `${file} is for the governor ${governor} on chain ${chainId}: expected ${context.parts.governor} on chain ${actualChainId}`,
+      `${file} is for the governor ${governor} on chain ${chainId}: expected ${context.addresses.governor} on chain ${actualChainId}`,
     );
   }
   const signature = await verifyBallotSignature(parsed.value, context);
@@ -116,7 +118,7 @@ export async function planCastBallot(
   }
   const args = [id, sides.indexOf(side), voter, signature] as const;
   const data = AbiFunction.encodeData(functions.castVoteBySig, args);
-  return { id, step: createStep(`bring ${voter}'s vote: ${side}`, governor, data, gas.cast) };
+  return { id, step: createStep(`submit ${voter}'s vote: ${side}`, governor, data, gas.cast) };
 }
 
 /**
@@ -142,10 +144,10 @@ async function verifyBallotSignature(
 /** Stakes in a single transaction by using a permit. An approval would need a second transaction. */
 export async function planStakeWithPermit(
   amount: bigint,
-  { rpc, parts }: GovernanceContext,
+  { rpc, addresses }: GovernanceContext,
   { address: owner, signTyped }: Signer,
 ): Promise<Step> {
-  const { clustertoken: token, staking } = parts;
+  const { clustertoken: token, staking } = addresses;
   const nonce = await readView(rpc, token, functions.permitNonce, owner);
   const deadline = BigInt(await readChainTime(rpc)) + permitSeconds;
   const permitSignature = await signTyped({

@@ -11,8 +11,8 @@ import { planExecution, readSecondsUntilReady, readVoteTimes } from "./votes.ts"
 type ExecuteOptions = {
   /** For a development chain, whose time advances only when a block is requested. */
   readonly mine: () => Promise<void>;
-  /** @param isAgreed whether the user has agreed to an earlier step */
-  readonly send: (step: Step, isAgreed: boolean) => Promise<Result>;
+  /** @param isConfirmed whether the user has agreed to an earlier step */
+  readonly send: (step: Step, isConfirmed: boolean) => Promise<Result>;
 };
 
 /**
@@ -20,7 +20,7 @@ type ExecuteOptions = {
  * time.
  */
 const pollFraction = 0.1;
-const pauseSeconds = { least: 1, most: 60 } as const;
+const pauseSeconds = { min: 1, max: 60 } as const;
 /** How far the chain's clock may lag behind this machine's clock. */
 const lateSecondsMax = 300;
 
@@ -31,10 +31,11 @@ export async function executeWhenDue(
   options: ExecuteOptions,
 ): Promise<Result> {
   const document = { id: String(id) };
-  for (let isAgreed = false; ; isAgreed = true) {
+  for (let isConfirmed = false; ; isConfirmed = true) {
     const phase = await waitUntilDue(id, context, options.mine);
-    if (phase === "executed") return { exitCode: exitCodes.success, document, text: "It is done." };
-    const result = await options.send(await planExecution(document.id, context), isAgreed);
+    if (phase === "executed")
+      return { exitCode: exitCodes.success, document, text: "The proposal has been executed." };
+    const result = await options.send(await planExecution(document.id, context), isConfirmed);
     if (result.exitCode !== exitCodes.success) return result;
   }
 }
@@ -61,8 +62,8 @@ async function waitUntilDue(
     }
     if (performance.now() > deadlineMs)
       throw new Error(`${milestone} is overdue: the chain's time is not advancing`);
-    const { least, most } = pauseSeconds;
-    await delay(Math.min(most, Math.max(least, remainingSeconds * pollFraction)) * 1_000);
+    const { min, max } = pauseSeconds;
+    await delay(Math.min(max, Math.max(min, remainingSeconds * pollFraction)) * 1_000);
   }
 }
 

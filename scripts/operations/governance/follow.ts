@@ -38,13 +38,13 @@ export async function followGovernance(
   const rpc = await findChain(options, callMsMax);
   await requireSameChain(cluster, rpc);
   const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));
-  const parts = await readGovernanceAddresses(rpc, governance);
+  const addresses = await readGovernanceAddresses(rpc, governance);
   const { call } = openClient(members, token).service<typeof events>();
 
-  const isLegacy = await isLegacyGovernance({ rpc, parts });
+  const isLegacy = await isLegacyGovernance({ rpc, addresses });
   const wantedSources = sources.map((name) => ({
     name,
-    source: toEventSource(parts, name, isLegacy),
+    source: toEventSource(addresses, name, isLegacy),
   }));
   const conflictingSources = await findConflictingSources(wantedSources, call);
   if (conflictingSources.length > 0 && !replace) {
@@ -61,8 +61,8 @@ export async function followGovernance(
   }
   await followJobBook(cluster, rpc, call);
   await requireFollowed(governance, call);
-  const text = `The cluster follows ${governance}. What is to be governed belongs to its timelock, ${parts.timelock}.`;
-  return { exitCode: exitCodes.success, document: { governance, ...parts }, text };
+  const text = `The cluster follows ${governance}. To put a contract under its control, transfer ownership to its timelock, ${addresses.timelock}.`;
+  return { exitCode: exitCodes.success, document: { governance, ...addresses }, text };
 }
 
 /**
@@ -72,7 +72,7 @@ async function requireSameChain({ chainId, contract }: Domain, rpc: Endpoint): P
   const actualChainId = await createViemActions(rpc).getChainId();
   if (actualChainId !== chainId) {
     throw new UsageError(
-      `${rpc.name} is of chain ${actualChainId}: expected the cluster's, ${chainId}`,
+      `${rpc.name} is on chain ${actualChainId}: expected the cluster's, ${chainId}`,
     );
   }
   if (await hasCode(rpc, contract as `0x${string}`)) return;
@@ -146,7 +146,7 @@ async function requireFollowed(governance: string, call: Call): Promise<void> {
   }, catchUpTimeoutMs);
   if (isFollowed) return;
   throw new Error(
-    `members were told to follow ${governance}, and have heard nothing of it: they have read the chain up to block ` +
-      `${lastReadBlock}. Their logs say what is in the way, and GET /api/v1/events/summary/stats how far they are`,
+    `members were told to follow ${governance}, but have seen none of its events: they have read the chain up to block ` +
+      `${lastReadBlock}. Check their logs for the cause, and GET /api/v1/events/summary/stats for their progress`,
   );
 }

@@ -55,13 +55,13 @@ const proposalCreatedSchema = z.object({
 /** @returns seconds since the Unix epoch; 0: there is no such proposal */
 export async function readVoteStart(
   id: bigint,
-  { rpc, parts }: GovernanceContext,
+  { rpc, addresses }: GovernanceContext,
 ): Promise<number> {
-  return Number(await readView(rpc, parts.governor, views.startsAt, id));
+  return Number(await readView(rpc, addresses.governor, views.startsAt, id));
 }
 
-export async function readPhase(id: bigint, { rpc, parts }: GovernanceContext): Promise<Phase> {
-  return phases[await readView(rpc, parts.governor, views.state, id)] as Phase;
+export async function readPhase(id: bigint, { rpc, addresses }: GovernanceContext): Promise<Phase> {
+  return phases[await readView(rpc, addresses.governor, views.state, id)] as Phase;
 }
 
 /**
@@ -92,7 +92,9 @@ export async function findProposalByPrefix(
   const [firstMatch] = matches;
   if (firstMatch !== undefined && matches.length === 1) return firstMatch;
   if (firstMatch === undefined) {
-    throw new Error(`there is no proposal ${prefix}: \`governance list\` shows those of a month`);
+    throw new Error(
+      `there is no proposal ${prefix}: \`governance list\` shows the proposals of the last month`,
+    );
   }
   throw new Error(
     `${prefix}: ${matches.length} proposals have this prefix: expected more of the id`,
@@ -105,12 +107,12 @@ export async function findProposalByPrefix(
  * @param until the time at which the vote on the oldest wanted proposal began; 0 means now
  */
 export async function listProposals(
-  { rpc, parts }: GovernanceContext,
+  { rpc, addresses }: GovernanceContext,
   until = 0,
 ): Promise<readonly Proposal[]> {
   const from = (until || (await readChainTime(rpc))) - searchSeconds;
   const decodeLog = createLogDecoder(events);
-  const logs = await fetchLogs(rpc, parts.governor, from);
+  const logs = await fetchLogs(rpc, addresses.governor, from);
   return logs.map((log) => parseProposal(decodeLog(log).args)).reverse();
 }
 

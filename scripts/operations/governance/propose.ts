@@ -74,7 +74,7 @@ export async function planProposal(
   const step = {
     what: "propose it",
     by: "anyone",
-    to: context.parts.governor,
+    to: context.addresses.governor,
     data,
     value: 0n,
   } as const;
@@ -88,7 +88,7 @@ export async function planProposal(
 function chooseProposer({ proposer }: ProposalOptions, account: Address | null): Address {
   const chosenProposer = account ?? proposer;
   if (chosenProposer === undefined) {
-    throw new UsageError("nobody signs here: expected --proposer, the account that will send it");
+    throw new UsageError("no signer is given: expected --proposer, the account that will send it");
   }
   if (proposer === undefined || proposer === chosenProposer) return chosenProposer;
   throw new UsageError(`--proposer: expected the account that signs, ${chosenProposer}, or none`);
@@ -97,9 +97,9 @@ function chooseProposer({ proposer }: ProposalOptions, account: Address | null):
 /** @throws UsageError for names that the contract does not know, and for values out of bounds */
 async function planParameterCalls(
   values: ProposalOptions["values"],
-  { rpc, parts }: GovernanceContext,
+  { rpc, addresses }: GovernanceContext,
 ): Promise<Call[]> {
-  const to = parts.clusterparams;
+  const to = addresses.clusterparams;
   const parameters = await readView(rpc, to, functions.parameters);
   return Object.entries(values).map(([name, value]) => {
     const parameter = parameters.find((candidate) => candidate.name === name)?.its;
@@ -155,42 +155,46 @@ const findSignatures = (words: readonly string[]) => words.filter((word) => word
 
 /** Simulates the calls as if the timelock made them now. */
 async function simulateCalls(calls: readonly Call[], context: GovernanceContext): Promise<void> {
-  const { rpc, parts } = context;
+  const { rpc, addresses } = context;
   for (const [index, call] of calls.entries()) {
     const { to, data } = call;
     if (!(await hasCode(rpc, to))) throw new UsageError(`there is no contract at ${to}`);
-    if (to === parts.governor || to === parts.timelock) {
+    if (to === addresses.governor || to === addresses.timelock) {
       const violation = await findRuleViolation(call, context);
       if (violation !== null && index === 0) throw new UsageError(`--call: ${violation}`);
       if (violation !== null)
-        printError(`warning: as things are now, call ${index + 1} is wrong: ${violation}`);
+        printError(`warning: in the current state, call ${index + 1} is wrong: ${violation}`);
     }
     // The governor accepts calls to itself only while it executes a proposal, so these calls cannot be simulated.
-    if (to === parts.governor) continue;
+    if (to === addresses.governor) continue;
     await createViemActions(rpc)
-      .call({ account: parts.timelock, to, data })
+      .call({ account: addresses.timelock, to, data })
       .catch((error: unknown) => {
         const problem = `call ${index + 1}, of ${to}, would fail: ${describeTransactionError(error)}`;
         if (index === 0) throw new Error(problem, { cause: error });
         // This is only a warning, because the earlier calls of the proposal may make this call succeed.
-        printError(`warning: as things are now, ${problem}`);
+        printError(`warning: in the current state, ${problem}`);
       });
   }
 }
 
-async function requireVotes(proposer: Address, { rpc, parts }: GovernanceContext): Promise<void> {
-  const threshold = await readView(rpc, parts.governor, functions.threshold);
+async function requireVotes(
+  proposer: Address,
+  { rpc, addresses }: GovernanceContext,
+): Promise<void> {
+  const threshold = await readView(rpc, addresses.governor, functions.threshold);
   const previousSecond = (await readChainTime(rpc)) - 1;
   if (
-    (await readView(rpc, parts.governor, functions.votesAt, proposer, previousSecond)) >= threshold
+    (await readView(rpc, addresses.governor, functions.votesAt, proposer, previousSecond)) >=
+    threshold
   )
     return;
-  const votes = await readView(rpc, parts.staking, functions.votes, proposer);
+  const votes = await readView(rpc, addresses.staking, functions.votes, proposer);
   if (votes >= threshold) {
-    throw new Error("what was staked counts from the chain's next block on: run this again then");
+    throw new Error("the stake counts from the next block on: run this again after that block");
   }
   throw new Error(
-    `stake ${formatTokens(threshold - votes)} tokens first: to propose takes ${formatTokens(threshold)}, ` +
+    `stake ${formatTokens(threshold - votes)} tokens first: a proposal requires ${formatTokens(threshold)}, ` +
       `and ${proposer} has the votes of ${formatTokens(votes)}`,
   );
 }

@@ -11,8 +11,8 @@ const expiry = AbiFunction.fromAbi(clusterGovernorAbi, "EXPIRY");
 
 export type Address = `0x${string}`;
 
-/** The addresses of a governance's contracts (`parts`), and the RPC endpoint of their chain. */
-export type GovernanceContext = { readonly rpc: Endpoint; readonly parts: GovernanceAddresses };
+/** The addresses of a governance's contracts, and the RPC endpoint of their chain. */
+export type GovernanceContext = { readonly rpc: Endpoint; readonly addresses: GovernanceAddresses };
 
 /** @throws ChainError; Error with the contract's revert reason */
 export async function readView<const View extends AbiFunction.AbiFunction>(
@@ -37,8 +37,8 @@ export async function readView<const View extends AbiFunction.AbiFunction>(
  * enough. Contracts of earlier releases have other rules: a passed proposal never expires, and `unstake` restarts the
  * cool-down for all tokens.
  */
-export async function isLegacyGovernance({ rpc, parts }: GovernanceContext): Promise<boolean> {
-  return (await readView(rpc, parts.governor, expiry).catch(nullIfLacking)) === null;
+export async function isLegacyGovernance({ rpc, addresses }: GovernanceContext): Promise<boolean> {
+  return (await readView(rpc, addresses.governor, expiry).catch(nullIfLacking)) === null;
 }
 
 /** The timestamp of the latest block, in seconds since the Unix epoch. Votes begin and end according to this time. */

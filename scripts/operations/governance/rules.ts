@@ -25,10 +25,10 @@ const mutatingFunctions = clusterGovernorAbi.filter(
 const updateDelay = AbiFunction.from("function updateDelay(uint256 newDelay)");
 
 /** The bounds that contracts of later releases enforce. */
-const quorumPercent = { least: 1n, most: 50n };
+const quorumPercent = { min: 1n, max: 50n };
 const timelockDelayMax = 3n * 86_400n;
 
-type Bounds = { readonly least: bigint; readonly most: bigint };
+type Bounds = { readonly min: bigint; readonly max: bigint };
 
 /** @returns what is wrong with a call to the governor or the timelock, or null if no problem can be detected now */
 export async function findRuleViolation(
@@ -36,48 +36,51 @@ export async function findRuleViolation(
   context: GovernanceContext,
 ): Promise<string | null> {
   const selector = data.slice(0, 10);
-  const candidateFunctions = to === context.parts.governor ? mutatingFunctions : [updateDelay];
+  const candidateFunctions = to === context.addresses.governor ? mutatingFunctions : [updateDelay];
   const calledFunction = candidateFunctions.find(
     (item) => AbiFunction.getSelector(item) === selector,
   );
   if (calledFunction === undefined) {
-    if (to !== context.parts.governor) return null;
-    return `the governor has no function ${selector} that changes anything: expected one as 'setProposalGuardian(address)'`;
+    if (to !== context.addresses.governor) return null;
+    return `the governor has no function ${selector} that changes anything: expected one such as 'setProposalGuardian(address)'`;
   }
   const bounds = await readBounds(calledFunction.name, context);
   if (bounds === null) return null;
   const [value] = [AbiFunction.decodeData(calledFunction, data as Address) as unknown].flat();
   const requested = BigInt(value as bigint | number);
-  if (requested >= bounds.least && requested <= bounds.most) return null;
-  return `${calledFunction.name} ${requested}: expected a value from ${bounds.least} to ${bounds.most}`;
+  if (requested >= bounds.min && requested <= bounds.max) return null;
+  return `${calledFunction.name} ${requested}: expected a value from ${bounds.min} to ${bounds.max}`;
 }
 
 /** null: the setting has no bounds. Times are in seconds. */
-async function readBounds(name: string, { rpc, parts }: GovernanceContext): Promise<Bounds | null> {
-  const { governor } = parts;
+async function readBounds(
+  name: string,
+  { rpc, addresses }: GovernanceContext,
+): Promise<Bounds | null> {
+  const { governor } = addresses;
   const readSetting = async (view: typeof views.votingDelay | typeof views.votingPeriod) =>
     BigInt(await readView(rpc, governor, view));
   switch (name) {
     case "setVotingPeriod": {
-      const most = (await readVoteMax({ rpc, parts })) - (await readSetting(views.votingDelay));
+      const max = (await readVoteMax({ rpc, addresses })) - (await readSetting(views.votingDelay));
       // The minimum is a tenth of the current period, because somebody who means 5 days may write 5. A larger reduction
       // takes another vote.
       const tenthOfPeriod = (await readSetting(views.votingPeriod)) / 10n;
-      const least = (await readView(rpc, governor, views.periodMin).catch(nullIfLacking)) ?? 1n;
-      return { least: tenthOfPeriod > least ? tenthOfPeriod : least, most };
+      const min = (await readView(rpc, governor, views.periodMin).catch(nullIfLacking)) ?? 1n;
+      return { min: tenthOfPeriod > min ? tenthOfPeriod : min, max };
     }
     case "setVotingDelay": {
-      const most = (await readVoteMax({ rpc, parts })) - (await readSetting(views.votingPeriod));
-      return { least: 0n, most };
+      const max = (await readVoteMax({ rpc, addresses })) - (await readSetting(views.votingPeriod));
+      return { min: 0n, max };
     }
     case "setProposalThreshold": {
       const previousSecond = (await readChainTime(rpc)) - 1;
-      return { least: 0n, most: await readView(rpc, governor, views.quorum, previousSecond) };
+      return { min: 0n, max: await readView(rpc, governor, views.quorum, previousSecond) };
     }
     case "updateQuorumNumerator":
       return quorumPercent;
     case "updateDelay":
-      return { least: 0n, most: timelockDelayMax };
+      return { min: 0n, max: timelockDelayMax };
     default:
       return null;
   }
@@ -87,7 +90,7 @@ async function readBounds(name: string, { rpc, parts }: GovernanceContext): Prom
  * Contracts of earlier releases have no `VOTE_MAX`. For them it is a third of the cool-down, so that stakes stay locked
  * during a harmful vote and two more votes.
  */
-async function readVoteMax({ rpc, parts }: GovernanceContext): Promise<bigint> {
-  const bound = await readView(rpc, parts.governor, views.voteMax).catch(nullIfLacking);
-  return bound ?? (await readView(rpc, parts.staking, views.coolDown)) / 3n;
+async function readVoteMax({ rpc, addresses }: GovernanceContext): Promise<bigint> {
+  const bound = await readView(rpc, addresses.governor, views.voteMax).catch(nullIfLacking);
+  return bound ?? (await readView(rpc, addresses.staking, views.coolDown)) / 3n;
 }

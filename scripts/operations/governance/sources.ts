@@ -1,4 +1,4 @@
-/** The sources of governance events that members follow, as `PUT /api/v1/events/sources/…` takes them. */
+/** The sources of governance events that members follow, in the form that `PUT /api/v1/events/sources/…` accepts. */
 import {
   clusterGovernorAbi,
   clusterParamsAbi,

@@ -43,38 +43,41 @@ export async function planStakeSteps(
   context: GovernanceContext,
   account: Address | null,
 ): Promise<readonly Step[]> {
-  const { clustertoken: token, staking } = context.parts;
+  const { clustertoken: token, staking } = context.addresses;
   if (action.kind === "claim") return [await planClaim(context, action.account ?? account)];
   if (account !== null) await checkStakeAction(action, context, account);
   if (action.kind === "withdraw") {
     const data = AbiFunction.encodeData(functions.withdraw);
-    return [createStep("withdraw what has cooled down", staking, data, gas.withdraw)];
+    return [
+      createStep("withdraw the tokens whose cool-down has ended", staking, data, gas.withdraw),
+    ];
   }
   const { amount } = action;
   if (action.kind === "unstake") {
     const data = AbiFunction.encodeData(functions.unstake, [amount]);
-    const what = `end the stake of ${formatTokens(amount)} tokens, to be withdrawn after the cool-down`;
+    const what = `unstake ${formatTokens(amount)} tokens, to be withdrawn after the cool-down`;
     return [createStep(what, staking, data, gas.unstake)];
   }
   const approveData = AbiFunction.encodeData(functions.approve, [staking, amount]);
   const stakeData = AbiFunction.encodeData(functions.stake, [amount]);
   return [
-    createStep("let the stakes' contract take the tokens", token, approveData, gas.approve),
+    createStep("approve the tokens for the staking contract", token, approveData, gas.approve),
     createStep("stake them", staking, stakeData, gas.stake),
   ];
 }
 
 async function planClaim(
-  { rpc, parts }: GovernanceContext,
+  { rpc, addresses }: GovernanceContext,
   account: Address | null,
 ): Promise<Step> {
-  if (account === null) throw new UsageError("nobody signs here: expected whose reward to claim");
-  const reward = await readView(rpc, parts.staking, functions.rewardOf, account);
+  if (account === null)
+    throw new UsageError("no signer is given: expected the account whose reward to claim");
+  const reward = await readView(rpc, addresses.staking, functions.rewardOf, account);
   if (reward === 0n) throw new Error(`${account} has no reward to claim`);
   const what = `pay ${account} its reward, ${formatEther(reward)}`;
   return createStep(
     what,
-    parts.staking,
+    addresses.staking,
     AbiFunction.encodeData(functions.claim, [account]),
     gas.claim,
   );
@@ -85,16 +88,16 @@ async function checkStakeAction(
   context: GovernanceContext,
   account: Address,
 ): Promise<void> {
-  const { rpc, parts } = context;
+  const { rpc, addresses } = context;
   const secondsUntil = async (time: bigint) => Number(time) - (await readChainTime(rpc));
   if (action.kind === "stake") {
-    const balance = await readView(rpc, parts.clustertoken, functions.balanceOf, account);
+    const balance = await readView(rpc, addresses.clustertoken, functions.balanceOf, account);
     if (balance >= action.amount) return;
     throw new Error(`${account} has ${formatTokens(balance)} tokens to stake: expected no more`);
   }
   const { staked, cooling, readyAt } = await readView(
     rpc,
-    parts.staking,
+    addresses.staking,
     functions.stakeOf,
     account,
   );
@@ -102,31 +105,33 @@ async function checkStakeAction(
     if (staked < action.amount) {
       throw new Error(`${account} has staked ${formatTokens(staked)} tokens: expected no more`);
     }
-    const left = await secondsUntil(readyAt);
-    if (cooling > 0n && (left > 0 || (await isLegacyGovernance(context)))) {
-      await warnOfRestart({ cooling, left }, context);
+    const secondsLeft = await secondsUntil(readyAt);
+    if (cooling > 0n && (secondsLeft > 0 || (await isLegacyGovernance(context)))) {
+      await warnOfRestart({ cooling, secondsLeft }, context);
     }
     return;
   }
   if (cooling === 0n)
     throw new Error(`${account} has nothing to withdraw: \`unstake\` comes first`);
-  const left = await secondsUntil(readyAt);
-  if (left <= 0) return;
-  throw new Error(`${formatTokens(cooling)} tokens can be withdrawn in ${formatDuration(left)}`);
+  const secondsLeft = await secondsUntil(readyAt);
+  if (secondsLeft <= 0) return;
+  throw new Error(
+    `${formatTokens(cooling)} tokens can be withdrawn in ${formatDuration(secondsLeft)}`,
+  );
 }
 
 /** The contract has a single cool-down timer per account, so unstaking more tokens restarts it for all of them. */
 async function warnOfRestart(
-  { cooling, left }: { readonly cooling: bigint; readonly left: number },
-  { rpc, parts }: GovernanceContext,
+  { cooling, secondsLeft }: { readonly cooling: bigint; readonly secondsLeft: number },
+  { rpc, addresses }: GovernanceContext,
 ): Promise<void> {
   const coolDownText = formatDuration(
-    Number(await readView(rpc, parts.staking, functions.coolDown)),
+    Number(await readView(rpc, addresses.staking, functions.coolDown)),
   );
-  const when = left > 0 ? `in ${formatDuration(left)}` : "now, by `withdraw`";
+  const when = secondsLeft > 0 ? `in ${formatDuration(secondsLeft)}` : "now, by `withdraw`";
   printError(
-    `warning: ${formatTokens(cooling)} tokens that cool down already could be withdrawn ${when}: ` +
-      `this has them wait ${coolDownText} anew`,
+    `warning: ${formatTokens(cooling)} tokens are already cooling down, and could be withdrawn ${when}: ` +
+      `this restarts their cool-down of ${coolDownText}`,
   );
 }
 

@@ -31,7 +31,9 @@ const functions = {
 /** Seconds until the vote begins and ends, by the chain's time. */
 export async function readVoteTimes(id: bigint, context: GovernanceContext) {
   const now = await readChainTime(context.rpc);
-  const endsAt = Number(await readView(context.rpc, context.parts.governor, functions.endsAt, id));
+  const endsAt = Number(
+    await readView(context.rpc, context.addresses.governor, functions.endsAt, id),
+  );
   return { beginsIn: (await readVoteStart(id, context)) - now, endsIn: endsAt - now };
 }
 
@@ -41,7 +43,7 @@ export async function planVote(
   context: GovernanceContext,
   account: Address | null,
 ): Promise<Step> {
-  const { rpc, parts } = context;
+  const { rpc, addresses } = context;
   const phase = await readPhase(id, context);
   if (phase === "not open yet") {
     const { beginsIn } = await readVoteTimes(id, context);
@@ -49,16 +51,16 @@ export async function planVote(
   }
   if (phase !== "open") throw new Error(`the vote has ended: the proposal is ${phase}`);
   if (account !== null) {
-    if (await readView(rpc, parts.governor, functions.hasVoted, id, account)) {
+    if (await readView(rpc, addresses.governor, functions.hasVoted, id, account)) {
       throw new Error(`${account} has voted on it already`);
     }
     const start = await readVoteStart(id, context);
-    if ((await readView(rpc, parts.governor, functions.votesAt, account, start)) === 0n) {
-      throw new Error(`${account} had no stake when the vote began: its vote would count nothing`);
+    if ((await readView(rpc, addresses.governor, functions.votesAt, account, start)) === 0n) {
+      throw new Error(`${account} had no stake when the vote began: its vote would have no weight`);
     }
   }
   const data = AbiFunction.encodeData(functions.castVote, [id, sides.indexOf(side)]);
-  return createStep(`vote: ${side}`, parts.governor, data, gas.vote);
+  return createStep(`vote: ${side}`, addresses.governor, data, gas.vote);
 }
 
 /**
@@ -67,16 +69,16 @@ export async function planVote(
  */
 export async function planExecution(prefix: string, context: GovernanceContext): Promise<Step> {
   const { id, calls, descriptionHash } = await findProposalByPrefix(prefix, context);
-  const { governor } = context.parts;
+  const { governor } = context.addresses;
   const phase = await readPhase(id, context);
   if (phase !== "carried" && phase !== "queued") {
     const { endsIn } = await readVoteTimes(id, context);
     const voteEndNote = endsIn > 0 ? `, and its vote ends in ${formatDuration(endsIn)}` : "";
-    throw new Error(`the proposal is ${phase}${voteEndNote}: expected one that a vote has carried`);
+    throw new Error(`the proposal is ${phase}${voteEndNote}: expected one that has passed`);
   }
   const secondsUntilReady = await readSecondsUntilReady(id, context);
   if (secondsUntilReady > 0)
-    throw new Error(`it is queued, and can be done in ${formatDuration(secondsUntilReady)}`);
+    throw new Error(`it is queued, and can be executed in ${formatDuration(secondsUntilReady)}`);
   const args = [
     calls.map(({ to }) => to),
     calls.map(({ value }) => value),
@@ -85,8 +87,8 @@ export async function planExecution(prefix: string, context: GovernanceContext):
   ] as const;
   const [what, governorFunction] =
     phase === "carried"
-      ? (["queue it, to be done after the delay", functions.queue] as const)
-      : (["have it done", functions.execute] as const);
+      ? (["queue it, to be executed after the delay", functions.queue] as const)
+      : (["execute it", functions.execute] as const);
   const gasLimit = gas.carry + callGas * BigInt(calls.length);
   return createStep(what, governor, AbiFunction.encodeData(governorFunction, args), gasLimit);
 }
@@ -94,9 +96,10 @@ export async function planExecution(prefix: string, context: GovernanceContext):
 /** Seconds until a queued proposal can be executed. */
 export async function readSecondsUntilReady(
   id: bigint,
-  { rpc, parts }: GovernanceContext,
+  { rpc, addresses }: GovernanceContext,
 ): Promise<number> {
   return (
-    Number(await readView(rpc, parts.governor, functions.readyAt, id)) - (await readChainTime(rpc))
+    Number(await readView(rpc, addresses.governor, functions.readyAt, id)) -
+    (await readChainTime(rpc))
   );
 }

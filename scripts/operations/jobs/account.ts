@@ -90,7 +90,7 @@ export async function fundOnDevelopmentChain(
     value: developmentFundsWei,
   };
   try {
-    await waitUntilMined(rpc, "fill the account up", await viem.sendTransaction(fundingTransfer));
+    await waitUntilMined(rpc, "fund the account", await viem.sendTransaction(fundingTransfer));
   } catch (error) {
     // The transfer may have succeeded even though its response was lost.
     if ((await viem.getBalance({ address })) === 0n) throw error;

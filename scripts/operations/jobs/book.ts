@@ -19,7 +19,7 @@ const zeroAddress = `0x${"0".repeat(40)}` as const;
 /** Pays an account what it may claim, even if another account calls this. */
 const claimFor = AbiFunction.from("function claim(address token, address account)");
 
-/** In the form that `PUT /api/v1/events/sources/jobbook` takes. */
+/** In the form that `PUT /api/v1/events/sources/jobbook` accepts. */
 export const bookEvents = jobBookAbi.filter(({ type }) => type === "event");
 
 export type Funding = {
@@ -111,7 +111,7 @@ export async function settle(
   }: { readonly id: string; readonly worker: string | null; readonly proof: string },
 ): Promise<void> {
   const { held, checkpoint, ...proven }: Proof = proofSchema.parse(JSON.parse(proof));
-  if (held === null) throw new Error(`${id} is not decided yet: its settlement holds nothing`);
+  if (held === null) throw new Error(`${id} is not decided yet: it has no settlement record`);
   const { value, lease, ...rest } = held;
   const data = AbiFunction.encodeData(settleJob, [
     BigInt(id.slice(1)),
@@ -137,11 +137,11 @@ export async function settle(
 export async function claim(
   account: Account,
   book: string,
-  { whose, token }: { readonly whose: string; readonly token: string | null },
+  { recipient, token }: { readonly recipient: string; readonly token: string | null },
 ): Promise<void> {
   const data = AbiFunction.encodeData(claimFor, [
     (token ?? zeroAddress) as HexText,
-    whose as HexText,
+    recipient as HexText,
   ]);
   await account.send("claim the reward", { to: book, data });
 }
@@ -153,9 +153,9 @@ export async function claim(
 export async function readCredit(
   rpc: Endpoint,
   book: string,
-  { whose, token }: { readonly whose: string; readonly token: string | null },
+  { recipient, token }: { readonly recipient: string; readonly token: string | null },
 ): Promise<bigint> {
-  const args = [(token ?? zeroAddress) as HexText, whose as HexText] as const;
+  const args = [(token ?? zeroAddress) as HexText, recipient as HexText] as const;
   return await createViemActions(rpc).readContract({
     ...bookAt(book),
     functionName: "creditOf",

@@ -14,12 +14,12 @@ export async function cancelJob(
   const { status, chain } = await fetchJob(market, id);
   // The contract would accept the call, but it would have no effect.
   if (!cancellableStatuses.includes(status)) {
-    throw new Error(`${id} is ${status}: expected a job without a result, which is not over`);
+    throw new Error(`${id} is ${status}: expected an active job without a result`);
   }
   if (chain === null) {
     await market.signedCall("POST /api/v1/jobs/:id/cancel", {}, { id });
     return `${id} is cancelled.`;
   }
   await cancel(account, book, id);
-  return `${id} is called off: "job settle ${id}" refunds it once the cluster has heard of that.`;
+  return `${id} is being cancelled: "job settle ${id}" refunds it once the cluster has seen the cancellation.`;
 }

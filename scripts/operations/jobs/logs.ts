@@ -15,7 +15,7 @@ export type LogOutput = {
   /** Receives the job's output in whole lines, without the last line break. */
   print(lines: string): void;
   /** Receives messages that are not the job's output. */
-  remark(message: string): void;
+  printStatus(message: string): void;
 };
 
 const activeStatuses = ["open", "assigned", "preparing", "running", "paused"];
@@ -25,7 +25,7 @@ const textLengthMax = 65_536;
 export async function showLog(
   market: Pick<Market, "ask">,
   { id, follow }: { readonly id: string; readonly follow: boolean },
-  { print, remark }: LogOutput,
+  { print, printStatus }: LogOutput,
   pauseMs = 1_000,
 ): Promise<{ readonly id: string; readonly status: string; readonly text: string }> {
   let [attempt, nextOffset, text, partialLine] = [0, 0, "", ""];
@@ -43,14 +43,17 @@ export async function showLog(
   };
   for (;;) {
     const query = { from: String(nextOffset), attempt: String(attempt) };
-    const chunk = await market.ask<LogChunk>("GET /api/v1/jobs/:id/log", { params: { id }, query });
+    const chunk = await market.call<LogChunk>("GET /api/v1/jobs/:id/log", {
+      params: { id },
+      query,
+    });
     if (chunk.attempt !== attempt) {
       flushPartialLine();
-      if (chunk.attempt > 1) remark(`${id}: attempt ${chunk.attempt}`);
+      if (chunk.attempt > 1) printStatus(`${id}: attempt ${chunk.attempt}`);
       [attempt, nextOffset, text] = [chunk.attempt, 0, ""];
     }
     if (chunk.from > nextOffset)
-      remark(`${id}: ${chunk.from - nextOffset} characters are no longer kept`);
+      printStatus(`${id}: ${chunk.from - nextOffset} characters are no longer kept`);
     show(chunk.text);
     nextOffset = chunk.next;
     const { status } = chunk;
@@ -58,7 +61,7 @@ export async function showLog(
       if (text === "") show((await fetchOutput(market, id)) ?? "");
       flushPartialLine();
       const noOutputNote = "; it has printed nothing, or its worker does not share that";
-      remark(`${id} is ${status}${text === "" && attempt > 0 ? noOutputNote : ""}`);
+      printStatus(`${id} is ${status}${text === "" && attempt > 0 ? noOutputNote : ""}`);
       return { id, status, text };
     }
     await pause(pauseMs);

@@ -63,11 +63,11 @@ async function fetchFollowedBook(market: Market): Promise<string | null> {
   // book.
   const firstJobRequest = { params: { id: "c1" } };
   const source = await nullIfRefused<{ readonly address: string }>(
-    market.ask("GET /api/v1/events/sources/:name", sourceRequest),
+    market.call("GET /api/v1/events/sources/:name", sourceRequest),
   );
   if (source !== null) return source.address;
   const job = await nullIfRefused<{ readonly chain: { readonly book: string } | null }>(
-    market.ask("GET /api/v1/jobs/:id", firstJobRequest),
+    market.call("GET /api/v1/jobs/:id", firstJobRequest),
   );
   return job?.chain?.book ?? null;
 }

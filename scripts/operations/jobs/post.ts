@@ -42,7 +42,7 @@ export type JobSpec = {
   readonly tier: Tier;
   readonly cpu: number;
   readonly memoryMb: number;
-  /** Only workers that somebody vouches for may take it. */
+  /** Only verified workers, which somebody has vouched for, may take the job. */
   readonly verifiedOnly: boolean;
   readonly network: boolean;
   readonly env: Env;
@@ -119,21 +119,19 @@ export async function postFunded(
   const id = await fundJob(account, book, funding, await readFeeLimit(context.rpc, book));
   // The job is funded at this point, so nothing may throw before that is logged.
   const feePercent = await readJobFee(context.rpc, book, id).catch(() => null);
-  const feeNote = feePercent
-    ? `; of the reward, ${feePercent} % are a fee that votes have set`
-    : "";
+  const feeNote = feePercent ? `; ${feePercent} % of the reward is a fee set by governance` : "";
   log(`${id}: funded by ${account.address}${feeNote}`);
   try {
     await waitUntilKnown(market, id);
     await uploadFiles(context, id, files);
     const { size } = files;
-    if (size === 1) log("1 file is kept by the members, by its CID");
-    if (size > 1) log(`${size} files are kept by the members, by their CIDs`);
-    await market.ask("POST /api/v1/jobs/:id/description", { params: { id }, body: body });
+    if (size === 1) log("uploaded 1 file");
+    if (size > 1) log(`uploaded ${size} files`);
+    await market.call("POST /api/v1/jobs/:id/description", { params: { id }, body: body });
   } catch (error) {
-    const remedy = `"job cancel ${id}" calls it off`;
+    const remedy = `"job cancel ${id}" cancels it`;
     throw new Error(
-      `${id} is funded, and no worker can begin: ${describeError(error)}; ${remedy}`,
+      `${id} is funded, but no worker can start it: ${describeError(error)}; ${remedy}`,
       {
         cause: error,
       },
@@ -186,7 +184,7 @@ export async function readJobFiles({ module: program, inputs: names }: JobSpec):
       throw new UsageError(`${option} ${file}: ${sizeProblem}`);
     }
     if (option === "--module" && !WebAssembly.validate(bytes)) {
-      const expected = "expected a module of WebAssembly, such as compilers make for wasm32-wasip1";
+      const expected = "expected a WebAssembly module, compiled for a target such as wasm32-wasip1";
       throw new UsageError(`${option} ${file}: ${expected}`);
     }
     const cid = await computeCid(bytes);
@@ -212,7 +210,7 @@ export async function buildDescription(
   return {
     ...(hasEnv && {
       env: await verifyKeyAndSeal(
-        await market.ask<SealingKey>("GET /api/v1/jobs/env-key"),
+        await market.call<SealingKey>("GET /api/v1/jobs/env-key"),
         rpc,
         request.env,
         owner,
@@ -237,7 +235,7 @@ async function uploadFiles(
 ): Promise<void> {
   // The member that gets the files has to know their creator, and may lag behind the member that reported the job.
   await market.raw("GET", `/api/v1/jobs/${id}?consistency=linearizable`, {});
-  for (const bytes of all.values()) await content.keep(bytes);
+  for (const bytes of all.values()) await content.upload(bytes);
 }
 
 export type JobContext = {
@@ -259,7 +257,7 @@ async function followJobBook(market: Market, address: string): Promise<void> {
   const params = { name: "jobbook" };
   try {
     const route = "GET /api/v1/events/sources/:name";
-    const source = await market.ask<{ readonly address: string }>(route, { params });
+    const source = await market.call<{ readonly address: string }>(route, { params });
     if (source.address === address) return;
     throw new Error(
       `the cluster follows the jobs of ${source.address}, not of ${address}: expected an operator to delete ` +
@@ -269,7 +267,7 @@ async function followJobBook(market: Market, address: string): Promise<void> {
     if (!(error instanceof RefusedError)) throw error;
     if (error.status === 404) {
       const body = { address, events: bookEvents, startBlock: 0 };
-      await market.ask("PUT /api/v1/events/sources/:name", { params, body });
+      await market.call("PUT /api/v1/events/sources/:name", { params, body });
     } else if (!isForbidden(error) || !(await isFollowingBook(market, address))) throw error;
   }
 }
@@ -280,7 +278,7 @@ const isForbidden = ({ status }: RefusedError): boolean => status === 401 || sta
 async function isFollowingBook(market: Market, address: string): Promise<boolean> {
   const options = { params: { id: "c1" } };
   const firstJob = await market
-    .ask<{ readonly chain: { readonly book: string } | null }>("GET /api/v1/jobs/:id", options)
+    .call<{ readonly chain: { readonly book: string } | null }>("GET /api/v1/jobs/:id", options)
     .catch(() => null);
   return firstJob?.chain?.book === address;
 }
@@ -292,7 +290,7 @@ export async function waitUntilKnown(market: Market, id: string): Promise<void> 
   const deadlineMs = Date.now() + jobVisibleTimeoutMs;
   for (;;) {
     try {
-      await market.ask("GET /api/v1/jobs/:id", { params: { id } });
+      await market.call("GET /api/v1/jobs/:id", { params: { id } });
       return;
     } catch (error) {
       if (!(error instanceof RefusedError) || error.status !== 404 || Date.now() > deadlineMs)

@@ -47,7 +47,7 @@ export type ReputationContext = {
 async function fetchWriter(market: ReputationContext["market"]): Promise<string> {
   const deadlineMs = Date.now() + walletTimeoutMs;
   while (Date.now() < deadlineMs) {
-    const { wallet } = await market.ask<{ readonly wallet: string | null }>(
+    const { wallet } = await market.call<{ readonly wallet: string | null }>(
       "POST /api/v1/reputation/wallet",
     );
     if (wallet !== null) return wallet;

@@ -73,7 +73,7 @@ export async function postSeries(
     log(`${posted.id} waits until ${formatTime(notBefore * 1_000)}`);
     jobs.push({ ...posted, notBefore });
   }
-  const text = "Each run is a job of its own, to confirm, cancel and settle.";
+  const text = "Each run is a separate job, which you confirm, cancel or settle separately.";
   return { document: { jobs }, text };
 }
 
@@ -95,7 +95,7 @@ export async function schedule(
 }
 
 export async function listSchedules(market: Pick<Market, "ask">) {
-  const schedules = await market.ask<readonly ListedSchedule[]>("GET /api/v1/schedules");
+  const schedules = await market.call<readonly ListedSchedule[]>("GET /api/v1/schedules");
   const rows = schedules.map(({ name, when, timeZone, nextMs, lastJob, runs, skipped }) => [
     name,
     `${when} (${timeZone})`,
@@ -110,6 +110,6 @@ export async function listSchedules(market: Pick<Market, "ask">) {
 }
 
 export async function unschedule(market: Pick<Market, "ask">, name: string) {
-  await market.ask("DELETE /api/v1/schedules/:name", { params: { name } });
+  await market.call("DELETE /api/v1/schedules/:name", { params: { name } });
   return { document: { name }, text: `${name} posts no more jobs.` };
 }

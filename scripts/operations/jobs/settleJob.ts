@@ -34,7 +34,7 @@ export async function settleJob(
   },
   id: string,
 ): Promise<Settlement> {
-  const { creator, token, chain } = await market.ask<JobFunding>("GET /api/v1/jobs/:id", {
+  const { creator, token, chain } = await market.call<JobFunding>("GET /api/v1/jobs/:id", {
     params: { id },
   });
   if (chain === null) throw new Error(`${id} has no reward: expected a job funded on the chain`);
@@ -43,7 +43,7 @@ export async function settleJob(
   const { held } = JSON.parse(proof) as { held: { value: { base64: string } } | null };
   if (held === null)
     throw new Error(
-      `${id} is not decided yet: expected it to be confirmed or over; "job confirm ${id}" accepts its result`,
+      `${id} is not decided yet: expected it to be confirmed or closed; "job confirm ${id}" accepts its result`,
     );
   const text = Buffer.from(held.value.base64, "base64").toString("utf8");
   const { outcome, worker = null } = JSON.parse(text) as {
@@ -57,15 +57,15 @@ export async function settleJob(
         throw new Error(`${id}: its contract refunds the creator ${when}`, { cause });
       });
     }
-    const credit = { whose: creator, token };
+    const credit = { recipient: creator, token };
     if ((await readCredit(rpc, book, credit)) > 0n) await claim(account, book, credit);
     return { paid: creator, outcome: "refunded" };
   }
   // The job's worker may have settled it first.
   if (chain.closedIn === null) await settle(account, book, { id, worker, proof });
   const paid = worker ?? creator;
-  for (const whose of outcome === "halved" ? [paid, creator] : [paid]) {
-    const credit = { whose, token };
+  for (const recipient of outcome === "halved" ? [paid, creator] : [paid]) {
+    const credit = { recipient, token };
     if ((await readCredit(rpc, book, credit)) > 0n) await claim(account, book, credit);
   }
   return { paid, outcome };

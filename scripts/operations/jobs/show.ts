@@ -54,12 +54,12 @@ export type JobDetails = JobView & {
 };
 
 export const fetchJob = (market: Pick<Market, "ask">, id: string): Promise<JobView> =>
-  market.ask<JobView>("GET /api/v1/jobs/:id", { params: { id } });
+  market.call<JobView>("GET /api/v1/jobs/:id", { params: { id } });
 
 /** null if no result was submitted with its output. */
 export function fetchOutput(market: Pick<Market, "ask">, id: string): Promise<string | null> {
   return market
-    .ask<{ readonly output: string }>("GET /api/v1/jobs/:id/output", { params: { id } })
+    .call<{ readonly output: string }>("GET /api/v1/jobs/:id/output", { params: { id } })
     .then((response) => response.output)
     .catch((error: unknown) => {
       if (error instanceof RefusedError && error.status === 404) return null;
@@ -97,7 +97,7 @@ export function formatJob(job: JobDetails): string {
     ["progress", `${progress} %`],
     [
       "reward",
-      `${rewardText}${feePercent ? `, after a fee of ${feePercent} % that votes have set` : ""}`,
+      `${rewardText}${feePercent ? `, after a fee of ${feePercent} % set by governance` : ""}`,
     ],
     ["last error", lastError],
     ["dispute", disputeReason],
@@ -107,7 +107,7 @@ export function formatJob(job: JobDetails): string {
     ...unwritten.map(({ path, reason }) => ["only by CID", `${path}: ${reason}`] as const),
   ];
   const filledRows = rows.flatMap(([name, text]) => (text ? [[name, text]] : []));
-  const outputLines = output === null || output === "" ? [] : ["it printed:", output.trimEnd()];
+  const outputLines = output === null || output === "" ? [] : ["output:", output.trimEnd()];
   return [id, ...columns(filledRows), ...outputLines].join("\n");
 }
 
@@ -124,31 +124,31 @@ function formatNextStep(job: JobView): string {
   switch (status) {
     case "open": {
       if (kind === null) {
-        return `it has no description yet, so no worker can begin; "job cancel ${id}" calls it off`;
+        return `it has no description yet, so no worker can start it; "job cancel ${id}" cancels it`;
       }
       if (job.isPostponed)
-        return `it waits ${formatDependencies(job)}, and can be handed in ${until}`;
+        return `waiting ${formatDependencies(job)}; a result can be submitted ${until}`;
       const countAttempts = (worker: string) => failedBy.filter((each) => each === worker).length;
       const excludedWorkers = [...new Set(failedBy)].filter(
         (worker) => countAttempts(worker) >= attemptsMax,
       );
       const exclusionNote =
         excludedWorkers.length === 0 ? "" : ` other than ${excludedWorkers.join(", ")}`;
-      return `it waits for a worker${exclusionNote}, and can be handed in ${until}`;
+      return `waiting for a worker${exclusionNote}; a result can be submitted ${until}`;
     }
     case "submitted":
-      return `look at the result ${until}; then it is ${chain === null ? "confirmed" : "paid"} unless you dispute it`;
+      return `review the result ${until}; then it is ${chain === null ? "confirmed" : "paid"} unless you dispute it`;
     case "disputed":
-      return `an arbiter can decide ${until}; then its worker and creator have half of the reward each`;
+      return `an arbiter can decide ${until}; then the worker and the creator each get half of the reward`;
     case "confirmed":
     case "cancelled":
     case "failed":
     case "expired":
-      if (chain === null) return "it is over";
+      if (chain === null) return "the job is closed";
       return chain.closedIn === null
-        ? `"job settle ${id}" moves the money`
-        : `the money was moved in ${chain.closedIn}`;
+        ? `"job settle ${id}" pays out the reward`
+        : `the reward was paid out in ${chain.closedIn}`;
     default:
-      return `it can be handed in ${until}`;
+      return `a result can be submitted ${until}`;
   }
 }

@@ -29,16 +29,16 @@ const root = "root";
 
 /** Leaves out the user `root`: each cluster keeps its own. */
 export async function readAccess(store: Store): Promise<Access> {
-  const { ask } = store.etcd;
-  const { roles = [] } = (await ask("auth/role/list", {})) as { roles?: string[] };
-  const { users: all = [] } = (await ask("auth/user/list", {})) as { users?: string[] };
+  const { request } = store.etcd;
+  const { roles = [] } = (await request("auth/role/list", {})) as { roles?: string[] };
+  const { users: all = [] } = (await request("auth/user/list", {})) as { users?: string[] };
   const users = all.filter((name) => name !== root);
   const grants: Grant[] = [];
   for (const name of roles) {
     // The role `root` may do everything, whether it is listed or not.
     if (name === root) continue;
     grants.push({ text: `role ${name}`, path: "auth/role/add", body: { name } });
-    const { perm: permissions = [] } = (await ask("auth/role/get", { role: name })) as {
+    const { perm: permissions = [] } = (await request("auth/role/get", { role: name })) as {
       perm?: Permission[];
     };
     for (const perm of permissions) {
@@ -74,7 +74,7 @@ export function passwordUsers({ users }: Access): readonly string[] {
  * were stored in the new cluster, they would outlast a change of owner or `workload --remove`.
  */
 async function readStoredRoles({ etcd, owner, workloads }: Store, name: string): Promise<string[]> {
-  const { roles = [] } = (await etcd.ask("auth/user/get", { name })) as { roles?: string[] };
+  const { roles = [] } = (await etcd.request("auth/user/get", { name })) as { roles?: string[] };
   const user = name.toLowerCase();
   const chainRoles = workloads.filter((each) => each.user === user).map(({ role }) => role);
   for (const role of user === owner ? [root] : chainRoles) {

@@ -52,7 +52,7 @@ export async function openCluster(access: ClusterAccess, side: "from" | "to"): P
   const { id: chainId = null, contract: named = null } =
     (await call<Status>(url, "/status", {}))?.chain ?? {};
   if (chainId === null || named === null) {
-    throw new UsageError(`--${side} ${url} names no contract: expected a member that serves`);
+    throw new UsageError(`--${side} ${url} reports no contract: expected a healthy member`);
   }
   const contract = named.toLowerCase() as Address;
   const rpc = createRetryingEndpoint(rpcUrl, callMsMax);
@@ -79,7 +79,7 @@ export async function openCluster(access: ClusterAccess, side: "from" | "to"): P
   async function headers(): Promise<Record<string, string>> {
     const { token } =
       hasPermissions && password !== undefined
-        ? await etcd.ask("auth/authenticate", { name: "root", password })
+        ? await etcd.request("auth/authenticate", { name: "root", password })
         : access;
     return token === undefined ? {} : { authorization: `Bearer ${token}` };
   }
@@ -125,14 +125,14 @@ export async function isSameChain(one: Cluster, other: Cluster): Promise<boolean
 
 async function signIn({ url, token, password }: ClusterAccess, side: string) {
   const anonymous = await openEtcd({ url, user: null, pin: null });
-  const { enabled } = await anonymous.ask("auth/status", {}).finally(anonymous.close);
+  const { enabled } = await anonymous.request("auth/status", {}).finally(anonymous.close);
   const hasPermissions = enabled === true;
   const user = hasPermissions && password !== undefined ? { name: "root", password } : null;
   let etcd: Etcd | undefined;
   try {
     etcd = await openEtcd({ url, user, token: hasPermissions ? token : undefined, pin: null });
     // Only root may list users.
-    await etcd.ask("auth/user/list", {});
+    await etcd.request("auth/user/list", {});
     return { etcd, hasPermissions };
   } catch (cause) {
     etcd?.close();

@@ -78,7 +78,7 @@ export function readCarriedAt(etcd: Etcd, revision: string): Promise<KeyInventor
 }
 
 function atRevision(etcd: Etcd, revision: string): Etcd {
-  return { ...etcd, ask: (path, body) => etcd.ask(path, { ...body, revision }) };
+  return { ...etcd, request: (path, body) => etcd.request(path, { ...body, revision }) };
 }
 
 /**
@@ -202,9 +202,11 @@ function findTable(saved: ListedKey): string {
   return name.startsWith(servicesPrefix) ? name.split("/", 3).join("/") : "";
 }
 
-async function deleteKeys({ ask }: Etcd, keys: readonly ListedKey[]): Promise<void> {
+async function deleteKeys({ request }: Etcd, keys: readonly ListedKey[]): Promise<void> {
   for (let offset = 0; offset < keys.length; offset += operationsMax) {
     const batch = keys.slice(offset, offset + operationsMax);
-    await ask("kv/txn", { success: batch.map(({ key }) => ({ request_delete_range: { key } })) });
+    await request("kv/txn", {
+      success: batch.map(({ key }) => ({ request_delete_range: { key } })),
+    });
   }
 }

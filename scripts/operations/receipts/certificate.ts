@@ -82,7 +82,8 @@ async function checkSignature(
   const recover = createCheckpointSignerRecoverer({ chainId, contract, contractVersion });
   const signer = await recover(toCheckpoint(checkpoint), signature);
   if (signer === null) return failed(step, "not a signature with low s and v 27 or 28");
-  if (signer !== wallet) return failed(step, `expected it by ${wallet}, it is by ${signer}`);
+  if (signer !== wallet)
+    return failed(step, `expected a signature by ${wallet}, got one by ${signer}`);
   const member = members.find((candidate) => candidate.wallet === signer);
   if (member === undefined) return ignored(step, `by ${signer}, who is not on the roster`);
   if (member.revoked) return ignored(step, `by ${signer}, who was revoked`);
@@ -110,12 +111,22 @@ function checkBeginning(
   { checkpoint: { beginning } }: Certified,
   roster: SavedRoster,
 ): VerificationStep {
-  if (beginning === roster.beginning) return ok("beginning", `${beginning}, the contract's newest`);
+  if (beginning === roster.beginning)
+    return ok(
+      "beginning",
+      `log origin ${beginning} matches the contract's latest cold start or genesis`,
+    );
   const formerBeginnings = roster.format === 1 ? [] : roster.formerBeginnings;
   const beginnings = [...formerBeginnings, roster.beginning].map(toHash);
   return isNewestLog({ beginnings }, toHash(beginning), sha256Chain)
-    ? ok("beginning", `${beginning}, an earlier one and the contract's newest`)
-    : failed("beginning", `expected the contract's newest, ${roster.beginning}, got ${beginning}`);
+    ? ok(
+        "beginning",
+        `log origin ${beginning} combines an earlier origin with the contract's latest cold start`,
+      )
+    : failed(
+        "beginning",
+        `expected the contract's latest cold start or genesis, ${roster.beginning}, got ${beginning}`,
+      );
 }
 
 function toCheckpoint({ index, ...words }: Certified["checkpoint"]): Checkpoint {

@@ -22,7 +22,7 @@ export async function verifyOnChain(
   { certified, steps }: CertificateVerdict,
 ): Promise<VerificationStep> {
   if (certified === null)
-    return { step, result: "failed", detail: "there is no receipt to ask about" };
+    return { step, result: "failed", detail: "there is no receipt to verify" };
   const ignoredSteps = new Set(
     steps.filter(({ result }) => result === "ignored").map((one) => one.step),
   );
@@ -36,7 +36,7 @@ export async function verifyOnChain(
       await rpc.call("eth_call", [{ to: contract, data }, "latest"]),
       "eth_call",
     );
-    return { step, result: "ok", detail: "the contract takes the certificate" };
+    return { step, result: "ok", detail: "the contract accepts the signatures" };
   } catch (error) {
     const refusal = toChainError("requireCertified", error);
     if (refusal.fault.code !== "chain.reverted") throw refusal;

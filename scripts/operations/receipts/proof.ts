@@ -50,7 +50,10 @@ function checkState(proof: Proof): VerificationStep {
   const { path, checkpoint, held } = proof;
   const computedHash = stateHashFromProof(fromProofJson(proof), sha256Bytes);
   if (computedHash === null) {
-    return failed("state", held === null ? "the key's own leaf is there" : "not a key's own path");
+    return failed(
+      "state",
+      held === null ? "the key exists in the state" : "the path does not belong to the key",
+    );
   }
   const stateHash = `0x${Buffer.from(computedHash, "latin1").toString("hex")}`;
   return stateHash === checkpoint.stateHash

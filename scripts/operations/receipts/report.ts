@@ -28,8 +28,8 @@ export function formatVerdict(verdict: Verdict | ProofVerdict, names: NamesByWal
   const failures = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
   const name = "proof" in verdict ? "proof" : "receipt";
   const conclusion = holds
-    ? `The ${name} holds.`
-    : `The ${name} does not hold: ${failures.join(", ")}.`;
+    ? `The ${name} is valid.`
+    : `The ${name} is not valid: ${failures.join(", ")}.`;
   const claim = formatSummary(verdict);
   // Somebody who reads only the first line must not take an unproven claim for a fact.
   const warning = holds || claim.length === 0 ? [] : [`${conclusion} Do not rely on its claim:`];
@@ -53,7 +53,7 @@ export function withSignerNames(
 
 export function formatSteps(steps: readonly VerificationStep[]): readonly string[] {
   const rows = steps.map(({ step, result, detail }) => [step, result, detail]);
-  return columns([["step", "result", "what was found"], ...rows]);
+  return columns([["step", "result", "details"], ...rows]);
 }
 
 export function verdictToJson(verdict: Verdict | ProofVerdict): object {
@@ -73,8 +73,8 @@ function formatSummary(verdict: Verdict | ProofVerdict): readonly string[] {
 
 function describeProof({ key, held, revision, checkpoint }: Proof): string {
   const when = `At revision ${revision} (entry ${checkpoint.index} of the log)`;
-  if (held === null) return `${when} the key ${formatBytes(key)} held nothing.`;
-  return `${when} the key ${formatBytes(key)} held ${formatBytes(held.value)}, since revision ${held.modRevision}.`;
+  if (held === null) return `${when} the key ${formatBytes(key)} did not exist.`;
+  return `${when} the key ${formatBytes(key)} had the value ${formatBytes(held.value)}, since revision ${held.modRevision}.`;
 }
 
 /** Longer values are truncated in the text output. --json shows them in full. */

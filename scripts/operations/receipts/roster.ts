@@ -62,7 +62,7 @@ export type SavedRoster = Readonly<z.infer<typeof rosterSchema>>;
 const blockSchema = z.object({ number: hexNumber, hash: hexText });
 const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
 
-/** @throws Error when the chain does not answer, or the address holds no membership contract */
+/** @throws Error when the chain does not respond, or there is no membership contract at the address */
 export async function readRoster(rpc: Endpoint, contract: string): Promise<SavedRoster> {
   const method = "eth_getBlockByNumber";
   const [chainId, block] = await Promise.all([

@@ -63,7 +63,7 @@ function checkEntry({ index, term: inTerm }: Receipt, entry: Entry | null): Veri
   if (entry === null) return failed("entry", "the bytes are not a log entry");
   const actual = `entry ${entry.index} of term ${entry.term}`;
   if (entry.body.kind === "command" && !valuesMatchHashes(entry.body.payload, sha256Bytes))
-    return failed("entry", `${actual}: its values are not those it was hashed with`);
+    return failed("entry", `${actual}: its values do not match their hashes`);
   return entry.index === index && entry.term === inTerm
     ? ok("entry", `${actual}, hash ${entry.hash}`)
     : failed("entry", `expected entry ${index} of term ${inTerm}, the bytes say ${actual}`);
@@ -80,7 +80,8 @@ function checkPath(
   if (root === toHash(checkpoint.logRoot)) {
     return ok("Merkle path", `${path.length} hashes lead from ${position} to the log root ${root}`);
   }
-  const computedRoot = root === null ? `a path of ${path.length} hashes has no place there` : root;
+  const computedRoot =
+    root === null ? `a path of ${path.length} hashes, which does not fit that position` : root;
   return failed(
     "Merkle path",
     `${position}: expected root ${checkpoint.logRoot}, got ${computedRoot}`,

@@ -73,7 +73,8 @@ export function buildTemplate(composeFile: string, image: string): string {
 export function findValueProblems(values: ClusterValues): readonly string[] {
   const misplacedProblems = Object.keys(values).flatMap((name) => {
     const remedy = "expected it in the environment of its machine";
-    if (hostSettableVariables.includes(name)) return [`${name}: each member's own; ${remedy}`];
+    if (hostSettableVariables.includes(name))
+      return [`${name}: differs for each member; ${remedy}`];
     return containerVariables.includes(name)
       ? [`${name}: fixed by the rest of the compose file`]
       : [];
@@ -99,9 +100,10 @@ export function findValueProblems(values: ClusterValues): readonly string[] {
 }
 
 const secretRemedies: Readonly<Record<string, string>> = {
-  RPC_URLS: "; {key} is its place, RPC_KEYS its own",
-  REPUTATION_RPC_URLS: "; {key} is its place, RPC_KEYS its own, behind those of RPC_URLS",
-  DATABASE_URL: "; DATABASE_PASSWORD is its place",
+  RPC_URLS: "; write {key} in the URL, and put the key in RPC_KEYS",
+  REPUTATION_RPC_URLS:
+    "; write {key} in the URL, and put the key in RPC_KEYS, after the keys of RPC_URLS",
+  DATABASE_URL: "; put the password in DATABASE_PASSWORD",
 };
 const credentialPattern = /\/\/[^/]*@|[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
 
@@ -115,7 +117,9 @@ export function findSecrets(values: ClusterValues): readonly string[] {
       const pattern = name === "DATABASE_URL" ? /:[^/:@]+@/ : credentialPattern;
       if (!pattern.test(entry.trim())) return [];
       const remedy = secretRemedies[name] ?? "";
-      return [`${name}: entry ${index + 1} seems to hold a key, and the file is public${remedy}`];
+      return [
+        `${name}: entry ${index + 1} seems to contain a key, but the file is public${remedy}`,
+      ];
     }),
   );
 }

@@ -79,7 +79,7 @@ export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
   await outbox.waitUntilMined(timeoutMs);
   if ((await isAllowed(rpc, contract, composeHash)) !== shouldBeAllowed) {
     throw new Error(
-      `the transaction is mined, yet allowedComposeHashes answers ${!shouldBeAllowed}`,
+      `the transaction is mined, yet allowedComposeHashes returns ${!shouldBeAllowed}`,
     );
   }
   return { kind: "changed", chainId };

@@ -15,7 +15,7 @@ export type CheckRequest = {
   readonly version: string;
   /** Where to write the built image as an OCI archive; `null` to skip writing it. */
   readonly oci: string | null;
-  readonly note: (text: string) => void;
+  readonly log: (text: string) => void;
 };
 
 /**
@@ -24,12 +24,12 @@ export type CheckRequest = {
  * @throws Error if its commit is not here, or cannot be built
  */
 export async function checkRelease(request: CheckRequest): Promise<readonly Check[]> {
-  const { repository, record, version, oci, note } = request;
+  const { repository, record, version, oci, log } = request;
   const release = requireRelease(await readReleases(record), version);
   const commit = await readCommit(repository, release.gitCommit);
-  note(`building commit ${commit.id} on ${release.baseImage}`);
+  log(`building commit ${commit.id} on ${release.baseImage}`);
   if (!isByDigest(release.baseImage)) {
-    note(
+    log(
       `warning: ${release.baseImage} is recorded without digest: another one gives another image`,
     );
   }

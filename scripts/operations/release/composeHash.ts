@@ -88,7 +88,7 @@ function checkAllowedEnvs(allowedEnvs: unknown): readonly string[] {
   if (names.length === 0) return [];
   const expectation = `expected none but ${hostSettableVariables.join(", ")}`;
   return [
-    `allowed_envs lets the host set ${names.join(", ")}, and no node takes part then: ${expectation}`,
+    `allowed_envs lets the host set ${names.join(", ")}, so no node would join the cluster: ${expectation}`,
   ];
 }
 

@@ -120,7 +120,7 @@ function findFileProblems(file: FurtherServices): readonly string[] {
   const findReservedNames = (kind: string, reservedNames: readonly string[], input: object) =>
     reservedNames
       .filter((name) => name in input)
-      .map((name) => `${kind}.${name}: the node has it; expected another name`);
+      .map((name) => `${kind}.${name}: reserved for the node; expected another name`);
   return [
     ...(Object.keys(services).length === 0 ? ["services: expected at least one"] : []),
     ...findReservedNames("services", reservedServices, services),

@@ -32,7 +32,7 @@ export type ReleaseRequest = {
   /** `null`: the Dockerfile's own base image, by the digest that its tag has today. */
   readonly base: string | null;
   /** Progress and warnings. */
-  readonly note: (text: string) => void;
+  readonly log: (text: string) => void;
 };
 
 type MadeImage = Pick<Release, "image" | "imageDigest" | "imageId" | "connect">;
@@ -47,12 +47,12 @@ const packageSchema = z.object({ version: z.string() });
 export async function makeRelease(
   request: ReleaseRequest,
 ): Promise<{ readonly release: Release; readonly isNew: boolean }> {
-  const { repository, record, version, revision, source, note } = request;
+  const { repository, record, version, revision, source, log } = request;
   const releases = await readReleases(record);
   const commit = await readCommit(repository, revision);
   await requireVersion(repository, commit, version);
   const baseImage = await chooseBaseImage(request, commit);
-  note(`release ${version} of commit ${commit.id}, on ${baseImage}`);
+  log(`release ${version} of commit ${commit.id}, on ${baseImage}`);
 
   const image = await obtainImage(repository, commit, baseImage, source);
   const composeFile = await readFileAtCommit(repository, commit, "compose/dstack.yaml");
@@ -86,20 +86,20 @@ async function requireVersion(repository: string, commit: Commit, version: strin
   const packageVersion = packageSchema.parse(JSON.parse(text)).version;
   if (packageVersion === version) return;
   throw new Error(
-    `package.json of commit ${commit.id} is of version ${packageVersion}; expected ${version}`,
+    `package.json of commit ${commit.id} has version ${packageVersion}; expected ${version}`,
   );
 }
 
 async function chooseBaseImage(
-  { repository, base, source, note }: ReleaseRequest,
+  { repository, base, source, log }: ReleaseRequest,
   commit: Commit,
 ): Promise<string> {
   const requestedImage =
     base ?? findBaseImage(await readFileAtCommit(repository, commit, "compose/Dockerfile"));
   const pinned = source.kind === "pushed" ? requestedImage : await pinBaseImage(requestedImage);
   if (!isByDigest(pinned)) {
-    note(
-      `warning: ${requestedImage} has no digest: only an engine that holds this very image reproduces it`,
+    log(
+      `warning: ${requestedImage} has no digest: only an engine that has exactly this image can reproduce the build`,
     );
   }
   return pinned;

@@ -102,7 +102,7 @@ export function withRelease(
     (field) => `${field} ${formatField(recorded, field)}, now ${formatField(release, field)}`,
   );
   throw new RecordError(
-    `release ${release.version} is recorded otherwise: ${differences.join("; ")}; expected a new version`,
+    `release ${release.version} is already recorded with different values: ${differences.join("; ")}; expected a new version`,
   );
 }
 

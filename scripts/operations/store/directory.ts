@@ -39,7 +39,7 @@ export type DirectoryState = {
    * Loaders for the keyspaces of the folder's other data directories, which may have an intact copy of a value that is
    * damaged in this directory.
    */
-  readonly others: readonly (() => Keyspace)[];
+  readonly otherKeyspaces: readonly (() => Keyspace)[];
   /** Data of the first release, which had nothing but a counter; null for all later ones. */
   readonly counter: LegacyCounter | null;
 };

@@ -28,11 +28,13 @@ export function listKeys(
   selection: Selection,
   acceptLoss: boolean,
 ): DirectoryKeys {
-  const { directory, others } = stored;
+  const { directory, otherKeyspaces } = stored;
   const { intact = [], lost = [] } = Object.groupBy(
     selectVersions(stored.data, selection),
     (version) =>
-      version instanceof StoredVersion && readValue(version, others) === null ? "lost" : "intact",
+      version instanceof StoredVersion && readValue(version, otherKeyspaces) === null
+        ? "lost"
+        : "intact",
   );
   const damaged = lost.map((version) => formatKey(toKeyAndLease(version)));
   if (damaged.length > 0) {
@@ -54,7 +56,7 @@ export function listKeys(
     *[Symbol.iterator]() {
       for (const version of intact) {
         const { key, ...lease } = toKeyAndLease(version);
-        const value = readValue(version, others);
+        const value = readValue(version, otherKeyspaces);
         if (value === null) {
           throw new Error(
             `${directory}: the value of ${formatKey({ key })} has changed since it was checked; expected no node to use the directory`,

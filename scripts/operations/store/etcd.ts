@@ -34,7 +34,7 @@ export type Etcd = {
    * @throws Error with the server's message; UnknownOutcomeError for a write whose member failed, if there are several
    * members
    */
-  ask(path: string, body: object): Promise<Readonly<Record<string, unknown>>>;
+  request(path: string, body: object): Promise<Readonly<Record<string, unknown>>>;
   /**
    * Increments a cluster's counter.
    * @throws Error with the server's message
@@ -95,13 +95,13 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       throw new UnknownOutcomeError(message, { cause });
     }
 
-    const answer = await post(url, call, signal).catch((error: NodeJS.ErrnoException) => {
+    const response = await post(url, call, signal).catch((error: NodeJS.ErrnoException) => {
       const reason = describeError(signal.aborted ? signal.reason : error);
       return fail(`${url}: ${reason}${pinAdvice(error)}`, error);
     });
-    return unavailableStatuses.includes(answer.status)
-      ? fail(describeRefusal(answer), null)
-      : answer;
+    return unavailableStatuses.includes(response.status)
+      ? fail(describeRefusal(response), null)
+      : response;
   }
 
   function send(call: Call): Promise<HttpResponse> {
@@ -111,13 +111,13 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   async function signIn(): Promise<void> {
     if (user === null) return;
     token = "";
-    const answer = await send({ path: "/v3/auth/authenticate", body: user, isRepeatable: true });
-    ({ token } = requireSuccess(answer) as { readonly token: string });
+    const response = await send({ path: "/v3/auth/authenticate", body: user, isRepeatable: true });
+    ({ token } = requireSuccess(response) as { readonly token: string });
   }
 
-  async function ask(call: Call) {
-    const answer = await send(call);
-    if (answer.status !== unauthorized || user === null) return requireSuccess(answer);
+  async function sendAuthenticated(call: Call) {
+    const response = await send(call);
+    if (response.status !== unauthorized || user === null) return requireSuccess(response);
     // Tokens expire, on some etcd servers after five minutes.
     await signIn();
     return requireSuccess(await send(call));
@@ -125,10 +125,16 @@ export async function openEtcd(access: Access): Promise<Etcd> {
 
   await signIn();
   return {
-    ask: (path, body) => ask({ path: `/v3/${path}`, body, isRepeatable: isRead(path, body) }),
+    request: (path, body) =>
+      sendAuthenticated({ path: `/v3/${path}`, body, isRepeatable: isRead(path, body) }),
     async increment(by, key) {
       const headers = key === null ? {} : { "idempotency-key": key };
-      await ask({ path: "/increment", body: { by }, headers, isRepeatable: key !== null });
+      await sendAuthenticated({
+        path: "/increment",
+        body: { by },
+        headers,
+        isRepeatable: key !== null,
+      });
     },
     close() {
       for (const transport of transports.values()) transport.close();
@@ -142,17 +148,18 @@ function isRead(path: string, body: object): boolean {
   return [...success, ...failure].every((operation) => "request_range" in operation);
 }
 
-function requireSuccess(answer: HttpResponse): Readonly<Record<string, unknown>> {
-  const fields = parseJsonBody(answer);
+function requireSuccess(response: HttpResponse): Readonly<Record<string, unknown>> {
+  const fields = parseJsonBody(response);
   const { error } = fields ?? {};
-  if (fields !== null && answer.status === 200 && error === undefined) return fields;
-  throw new Error(describeRefusal(answer));
+  if (fields !== null && response.status === 200 && error === undefined) return fields;
+  throw new Error(describeRefusal(response));
 }
 
-function describeRefusal(answer: HttpResponse): string {
-  const { url, status } = answer;
-  const fields = parseJsonBody(answer);
-  if (fields === null) return `${url} answered ${status}, and no JSON: is it an etcd's client URL?`;
+function describeRefusal(response: HttpResponse): string {
+  const { url, status } = response;
+  const fields = parseJsonBody(response);
+  if (fields === null)
+    return `${url} responded with status ${status} and no JSON: is it an etcd client URL?`;
   const { error, message, detail } = fields;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);
   const isUnauthenticated = reason.includes("user name is empty");

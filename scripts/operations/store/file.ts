@@ -127,7 +127,7 @@ async function* readEntries(file: string, input: Input) {
     previousLine = line;
   }
   if (previousLine?.fields.keys !== count) {
-    throw new UsageError(`${file} is not whole: expected its last line to count its keys`);
+    throw new UsageError(`${file} is incomplete: expected the number of keys on its last line`);
   }
 }
 

@@ -93,13 +93,13 @@ type Counter = { readonly value?: string; readonly version: string };
 export async function restoreCounter(etcd: Etcd, legacy: LegacyCounter): Promise<void> {
   const steps = planIncrements(legacy);
   const key = base64(counterKey);
-  const { kvs = [] } = (await etcd.ask("kv/range", { key })) as { readonly kvs?: Counter[] };
+  const { kvs = [] } = (await etcd.request("kv/range", { key })) as { readonly kvs?: Counter[] };
   const [stored] = kvs;
   const completedCount = Number(stored?.version ?? 0);
   const value = Buffer.from(stored?.value ?? "", "base64").toString();
   if (completedCount > 0 && String(steps[completedCount - 1]?.value) !== value) {
     throw new RestoreError(
-      `the counter was raised to ${value} already: expected a new cluster, so that repeated increments get the answers they had`,
+      `the counter was incremented to ${value} already: expected a new cluster, so that repeated increments get their original responses`,
     );
   }
   for (const [position, step] of steps.entries()) {
@@ -107,7 +107,7 @@ export async function restoreCounter(etcd: Etcd, legacy: LegacyCounter): Promise
     try {
       await etcd.increment(step.by, step.key);
     } catch (error) {
-      const progress = `${position} of ${steps.length} increments are done: the same command again goes on from there`;
+      const progress = `${position} of ${steps.length} increments are done: run the command again to continue`;
       throw new RestoreError(`${(error as Error).message}; ${progress}`, { cause: error });
     }
   }

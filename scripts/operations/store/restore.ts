@@ -59,7 +59,7 @@ export async function restoreKeys(
   } catch (error) {
     const isFull = (error as Error).message.includes("database space exceeded");
     const quotaHint = isFull ? "raise the quota that the nodes' logs name, and " : "";
-    const resumeHint = `${quotaHint}the same command again goes on from there`;
+    const resumeHint = `${quotaHint}run the command again to continue`;
     const progress = `${processedCount} of ${saved.length} keys are done: ${resumeHint}`;
     throw new RestoreError(`${(error as Error).message}; ${progress}`, { cause: error });
   }
@@ -79,7 +79,7 @@ async function refuseConflicts(etcd: Etcd, saved: SavedKeys): Promise<void> {
   if (conflicts.length === 0) return;
   const examples = conflicts.slice(0, 3).join(", ");
   throw new RestoreError(
-    `${conflicts.length} of the keys hold other values, as ${examples}: nothing was put; --keep leaves them and puts the rest, --overwrite replaces them`,
+    `${conflicts.length} of the keys have different values, for example ${examples}: nothing was put; --keep leaves them and puts the rest, --overwrite replaces them`,
   );
 }
 
@@ -112,7 +112,7 @@ async function putBatch(
     const kept = onConflict === "keep" ? conflicts : [];
     if (toWrite.length === 0) return { put: unconfirmed, kept };
     try {
-      const { succeeded } = (await etcd.ask("kv/txn", {
+      const { succeeded } = (await etcd.request("kv/txn", {
         compare: toWrite.map(({ key, mod_revision }) => ({ key, target: "MOD", mod_revision })),
         success: toWrite.map(({ key, value }) => ({ request_put: { key, value } })),
       })) as Txn;
@@ -127,11 +127,11 @@ async function putBatch(
 
 /** The present value of each key; undefined: the key does not exist. */
 async function readCurrentValues(
-  { ask }: Etcd,
+  { request }: Etcd,
   batch: readonly SavedKey[],
 ): Promise<readonly (StoredValue | undefined)[]> {
   const success = batch.map(({ key }) => ({ request_range: { key } }));
-  const { responses = [] } = (await ask("kv/txn", { success })) as Txn;
+  const { responses = [] } = (await request("kv/txn", { success })) as Txn;
   return batch.map((_, index) => responses[index]?.response_range?.kvs?.[0]);
 }
 

@@ -41,21 +41,21 @@ export function matchesPrefix(key: string, prefix: string): boolean {
  * @param prefix selects the keys; "": all but the cluster's own
  * @returns `leftOut` is complete once `keys` have been read
  */
-export async function readKeys({ ask }: Etcd, prefix: string) {
+export async function readKeys({ request }: Etcd, prefix: string) {
   const range = prefixRange(prefix);
   // All pages are read at the revision of this first read.
-  const { revision } = (await readPage(ask, { ...range, keys_only: true }, 1)).header;
+  const { revision } = (await readPage(request, { ...range, keys_only: true }, 1)).header;
   const leftOut: LeftOut = new Map();
   // A range that spans the cluster's own keys skips them, except in earlier releases. So they are read separately.
   const spansServiceKeys = servicesPrefix.startsWith(prefix) && prefix !== servicesPrefix;
 
   async function* keys(): AsyncGenerator<SavedKey> {
-    for await (const saved of readRange(ask, { ...range, revision })) {
+    for await (const saved of readRange(request, { ...range, revision })) {
       if (!spansServiceKeys || matchesPrefix(saved.key, "")) yield saved;
     }
     if (!spansServiceKeys) return;
     const serviceRange = { ...prefixRange(servicesPrefix), revision, keys_only: prefix === "" };
-    for await (const saved of readRange(ask, serviceRange)) {
+    for await (const saved of readRange(request, serviceRange)) {
       if (prefix === "") countLeftOut(leftOut, saved.key);
       else yield saved;
     }
@@ -69,8 +69,8 @@ function prefixRange(prefix: string): Range {
   return { key: base64(from === "" ? nullByte : from), range_end: base64(to ?? nullByte) };
 }
 
-async function* readRange(ask: Etcd["ask"], range: Range): AsyncGenerator<SavedKey> {
-  let page = await readPage(ask, range, 1);
+async function* readRange(request: Etcd["request"], range: Range): AsyncGenerator<SavedKey> {
+  let page = await readPage(request, range, 1);
   let limit = 16;
   for (;;) {
     let bytes = 1;
@@ -83,15 +83,15 @@ async function* readRange(ask: Etcd["ask"], range: Range): AsyncGenerator<SavedK
     const keysThatFit = Math.floor((limit * pageBytes) / bytes);
     limit = Math.min(Math.max(keysThatFit, 1), limit * 2, keysMax);
     const nextKey = Buffer.concat([Buffer.from(lastKeyValue.key, "base64"), Buffer.alloc(1)]);
-    page = await readPage(ask, { ...range, key: nextKey.toString("base64") }, limit);
+    page = await readPage(request, { ...range, key: nextKey.toString("base64") }, limit);
   }
 }
 
-async function readPage(ask: Etcd["ask"], range: Range, limit: number): Promise<Page> {
+async function readPage(request: Etcd["request"], range: Range, limit: number): Promise<Page> {
   try {
-    return (await ask("kv/range", { ...range, limit })) as unknown as Page;
+    return (await request("kv/range", { ...range, limit })) as unknown as Page;
   } catch (error) {
     if (limit === 1 || !String(error).includes("too large")) throw error;
-    return await readPage(ask, range, Math.ceil(limit / 4));
+    return await readPage(request, range, Math.ceil(limit / 4));
   }
 }

@@ -24,5 +24,5 @@ export async function requireAttested(
   }
   const statementHash = createHash("sha256").update(statement).digest("hex");
   if (reportData !== `${statementHash}${"00".repeat(32)}`)
-    throw new DisprovedError("its quote is over another text");
+    throw new DisprovedError("its quote attests a different statement");
 }

@@ -42,7 +42,7 @@ export async function checkBootKey(input: BootKeyCheck): Promise<Finding> {
     return row === undefined ? [] : [row];
   });
   const agreeing = reportedRows.filter(({ bootKey }) => bootKey === quoted).length;
-  const agreement = `${agreeing} of ${reportedRows.length} members that answered say so`;
+  const agreement = `${agreeing} of ${reportedRows.length} responding members agree`;
   if (agreeing < quorumSize(cluster.members.length)) {
     const otherKeys = [...new Set(reportedRows.map(({ bootKey }) => bootKey))].filter(
       (key) => key !== quoted,

@@ -9,13 +9,17 @@ import { type Finding, failed, ok, skipped } from "./finding.ts";
  */
 export function checkChannel(tlsKey: string, peers: readonly (TlsPeer | null)[]): Finding {
   if (tlsKey === noTlsKey)
-    return skipped("channel", name, `not the enclave's own: ${describeTermination(peers)}`);
+    return skipped(
+      "channel",
+      name,
+      `TLS does not end in the enclave: ${describeTermination(peers)}`,
+    );
   const mismatchedPeer = peers.find((peer) => peer?.key !== tlsKey);
   if (mismatchedPeer === undefined) return ok("channel", name, formatPin(tlsKey));
   const actual = mismatchedPeer === null ? "plain HTTP" : formatPin(mismatchedPeer.key);
   return failed("channel", name, {
     expected: formatPin(tlsKey),
-    actual: `${actual}: somebody ends TLS in between`,
+    actual: `${actual}: an intermediary terminates TLS`,
   });
 }
 
@@ -29,11 +33,11 @@ export function formatPin(tlsKey: string): string {
 function describeTermination(peers: readonly (TlsPeer | null)[]): string {
   const peer = peers.find((candidate) => candidate !== null);
   if (peer === undefined || peers.includes(null)) {
-    return "over plain HTTP, whoever is in between can change answers";
+    return "over plain HTTP, an intermediary can modify responses";
   }
   // If the certificate's subject is empty, Node.js returns undefined, although its types say otherwise.
   const { subject = "", subjectAltName } = peer.certificate;
   const holder = subjectAltName ?? subject.replaceAll("\n", ", ");
-  const caveat = peer.isVouchedFor ? "" : ", for which no authority vouches,";
-  return `whoever holds the certificate of ${holder}${caveat} can change answers`;
+  const caveat = peer.isVouchedFor ? "" : ", which no trusted authority has signed,";
+  return `whoever holds the certificate of ${holder}${caveat} can modify responses`;
 }

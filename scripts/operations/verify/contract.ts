@@ -66,7 +66,8 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
         .then((response) => parseResult(hexText, response, "eth_getCode")),
     ]);
     const chainId = Number(id);
-    if (code === "0x") return { kind: "other", text: `no code lies there, on chain ${chainId}` };
+    if (code === "0x")
+      return { kind: "other", text: `there is no code at that address on chain ${chainId}` };
     const codeHash = `0x${bytesToHex(keccak_256(hexToBytes(code.slice(2))))}`;
     const identified = await identifyContract(endpoint, contract);
     if ("problem" in identified) {

@@ -46,7 +46,7 @@ export async function appraise(
   presented: PresentedEvidence,
   attestationPolicy: AttestationPolicy,
 ): Promise<Appraisal> {
-  const evidence = tryParseEvidence(presented.answer);
+  const evidence = tryParseEvidence(presented.response);
   if (evidence instanceof QuoteError) return unreadable(evidence);
   const trust = await checkChainOfTrust(evidence, attestationPolicy);
   const findings = [
@@ -100,7 +100,7 @@ export async function appraiseQuote(
 
 /** The findings for a member without evidence: every check that would have been made. */
 export function missingEvidenceFindings(reason: string): readonly Finding[] {
-  const mismatch = { expected: "an answer to GET /attestation", actual: reason };
+  const mismatch = { expected: "a response to GET /attestation", actual: reason };
   return [failed(trustGroup, "attestation", mismatch), ...skipEvidenceChecks(reason)];
 }
 
@@ -118,9 +118,9 @@ function skipEvidenceChecks(reason: string): readonly Finding[] {
   ];
 }
 
-function tryParseEvidence(answer: unknown): Evidence | QuoteError {
+function tryParseEvidence(response: unknown): Evidence | QuoteError {
   try {
-    return parseEvidence(answer as BootProof);
+    return parseEvidence(response as BootProof);
   } catch (error) {
     if (error instanceof QuoteError) return error;
     throw error;
@@ -162,7 +162,9 @@ function untrusted({
 }): Trust {
   const finding = failed(trustGroup, check, found);
   const skippedFindings =
-    check === chainCheck ? [] : [skipped(trustGroup, chainCheck, `for want of ${check}`)];
+    check === chainCheck
+      ? []
+      : [skipped(trustGroup, chainCheck, `because the ${check} check failed`)];
   return { findings: [finding, ...skippedFindings], state: null };
 }
 

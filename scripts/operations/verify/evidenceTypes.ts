@@ -30,5 +30,5 @@ export type PresentedEvidence = {
   readonly member: Pick<MemberRecord, "id" | "instanceId">;
   /** 32 bytes, hex: the value that the member was asked to put into its quote. */
   readonly nonce: string;
-  readonly answer: unknown;
+  readonly response: unknown;
 };

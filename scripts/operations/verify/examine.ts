@@ -47,33 +47,37 @@ export type Verdict = {
 };
 
 export type Examination = {
-  readonly standards: AttestationPolicy;
+  readonly attestationPolicy: AttestationPolicy;
   readonly cluster: ClusterOnChain;
   readonly nodeUrl: string | null;
   /** The signed checkpoints that were collected in earlier rounds. `examine` appends the checkpoints of this round. */
-  readonly words: MemberCheckpoint[];
+  readonly signedCheckpoints: MemberCheckpoint[];
 };
 
 export async function examine(
-  { subjects, elsewhere }: ClusterResponses,
+  { listedMembers, unlistedNode }: ClusterResponses,
   examination: Examination,
 ): Promise<Verdict> {
-  const { cluster, words, nodeUrl } = examination;
-  const unlisted = elsewhere?.kind === "member" ? [elsewhere.subject] : [];
-  const allResponses = [...subjects, ...unlisted];
+  const { cluster, signedCheckpoints, nodeUrl } = examination;
+  const unlisted = unlistedNode?.kind === "member" ? [unlistedNode.responses] : [];
+  const allResponses = [...listedMembers, ...unlisted];
   const signatureFindings = await Promise.all(
-    allResponses.map((subject) => collectCheckpoints(subject, cluster, words)),
+    allResponses.map((responses) => collectCheckpoints(responses, cluster, signedCheckpoints)),
   );
-  const responding = subjects.filter(({ attestation }) => attestation.kind === "answer");
+  const responding = listedMembers.filter(({ attestation }) => attestation.kind === "answer");
   const logs = compareLogs(
     { members: responding.map(({ member }) => member.id), rosterSize: cluster.members.length },
-    words,
+    signedCheckpoints,
     cluster.view,
   );
   const verdicts = await Promise.all(
-    allResponses.map(async (subject, index): Promise<MemberVerdict> => {
-      const { member, endpoint } = subject;
-      const { findings, ownRoot } = await examineMember(subject, { subjects, examination, logs });
+    allResponses.map(async (responses, index): Promise<MemberVerdict> => {
+      const { member, endpoint } = responses;
+      const { findings, ownRoot } = await examineMember(responses, {
+        listedMembers,
+        examination,
+        logs,
+      });
       const memberSignatureFindings = signatureFindings[index] ?? [];
       const allFindings = [...findings, ...memberSignatureFindings];
       const passes = !hasFailed(allFindings);
@@ -82,15 +86,24 @@ export async function examine(
       );
       const pin = passes ? (channelFinding?.actual ?? null) : null;
       const { slot, id: wallet } = member;
-      const answers = subject.line.peers().length > 0;
-      return { slot, wallet, endpoint, answers, passes, findings: allFindings, pin, ownRoot };
+      const hasResponded = responses.client.peers().length > 0;
+      return {
+        slot,
+        wallet,
+        endpoint,
+        answers: hasResponded,
+        passes,
+        findings: allFindings,
+        pin,
+        ownRoot,
+      };
     }),
   );
-  const members = verdicts.slice(0, subjects.length);
+  const members = verdicts.slice(0, listedMembers.length);
   const given =
-    elsewhere?.kind === "nobody"
-      ? { endpoint: nodeUrl ?? "", reason: elsewhere.reason }
-      : (verdicts[subjects.length] ?? null);
+    unlistedNode?.kind === "nobody"
+      ? { endpoint: nodeUrl ?? "", reason: unlistedNode.reason }
+      : (verdicts[listedMembers.length] ?? null);
   const { forks, common, laggards } = logs;
   return {
     cluster,
@@ -103,13 +116,13 @@ export async function examine(
 }
 
 /**
- * Appends the checkpoints with a valid signature of the member to `words`, and returns a failed finding for each other
+ * Appends the checkpoints with a valid signature of the member to `signedCheckpoints`, and returns a failed finding for each other
  * checkpoint.
  */
 async function collectCheckpoints(
   { member, attestation }: MemberResponses,
   cluster: ClusterOnChain,
-  words: MemberCheckpoint[],
+  signedCheckpoints: MemberCheckpoint[],
 ): Promise<readonly Finding[]> {
   if (attestation.kind === "none") return [];
   const recover = createCheckpointSignerRecoverer(cluster);
@@ -118,7 +131,7 @@ async function collectCheckpoints(
     attestation.value.checkpoints ?? [],
     recover,
   );
-  words.push(...verified.words);
+  signedCheckpoints.push(...verified.words);
   const expected = `checkpoints signed by ${member.id}`;
   return verified.foreign.map((actual) =>
     failed("same log root", "checkpoint signature", { expected, actual }),
@@ -126,16 +139,16 @@ async function collectCheckpoints(
 }
 
 type ExaminationContext = {
-  readonly subjects: readonly MemberResponses[];
+  readonly listedMembers: readonly MemberResponses[];
   readonly examination: Examination;
   readonly logs: LogComparison;
 };
 
 async function examineMember(
-  subject: MemberResponses,
-  { subjects, examination, logs }: ExaminationContext,
+  responses: MemberResponses,
+  { listedMembers, examination, logs }: ExaminationContext,
 ): Promise<Pick<Appraisal, "findings" | "ownRoot">> {
-  const { attestation } = subject;
+  const { attestation } = responses;
   if (attestation.kind === "none") {
     const findings = [
       ...missingEvidenceFindings(attestation.reason),
@@ -145,35 +158,39 @@ async function examineMember(
     return { findings, ownRoot: null };
   }
   try {
-    return await examineResponse(subject, attestation.value, { subjects, examination, logs });
+    return await examineResponse(responses, attestation.value, {
+      listedMembers,
+      examination,
+      logs,
+    });
   } catch (error) {
     // A bad response fails only its own member.
-    const mismatch = { expected: "answers that can be judged", actual: describeError(error) };
+    const mismatch = { expected: "responses that can be verified", actual: describeError(error) };
     return { findings: [failed("chain of trust", "examination", mismatch)], ownRoot: null };
   }
 }
 
 async function examineResponse(
-  subject: MemberResponses,
+  responses: MemberResponses,
   response: AttestationResponse,
-  { subjects, examination, logs }: ExaminationContext,
+  { listedMembers, examination, logs }: ExaminationContext,
 ): Promise<Pick<Appraisal, "findings" | "ownRoot">> {
-  const { member, nonce } = subject;
-  const { standards, cluster } = examination;
-  const appraised = await appraise({ member, nonce, answer: response }, standards);
+  const { member, nonce } = responses;
+  const { attestationPolicy, cluster } = examination;
+  const appraised = await appraise({ member, nonce, response }, attestationPolicy);
   const { proof } = appraised;
   const keyFindings =
     proof === null
       ? []
       : [
-          await examineBootKey(proof.bootKey, subject, { subjects, examination }),
+          await examineBootKey(proof.bootKey, responses, { listedMembers, examination }),
           // This check comes last, so that it covers every connection that was made to the member.
-          checkChannel(proof.tlsKey, subject.line.peers()),
+          checkChannel(proof.tlsKey, responses.client.peers()),
         ];
   const findings = [
     ...appraised.findings,
     ...keyFindings,
-    ...checkRoster(member, subject, cluster),
+    ...checkRoster(member, responses, cluster),
     ...(logs.findings.get(member.id) ?? []),
   ];
   return { findings, ownRoot: appraised.ownRoot };
@@ -181,16 +198,16 @@ async function examineResponse(
 
 async function examineBootKey(
   quoted: BootKey,
-  { member, line, status }: MemberResponses,
-  { subjects, examination }: Pick<ExaminationContext, "subjects" | "examination">,
+  { member, client, status }: MemberResponses,
+  { listedMembers, examination }: Pick<ExaminationContext, "subjects" | "examination">,
 ): Promise<Finding> {
   const { cluster } = examination;
-  const reported = subjects.flatMap(({ members }) =>
+  const reported = listedMembers.flatMap(({ members }) =>
     members.kind === "answer" ? [members.value] : [],
   );
   const node: LogClient = {
-    log: (from, limit) => line.fetchJson(logPageSchema, `/log?from=${from}&limit=${limit}`),
-    receipt: (index) => line.fetchJson(z.unknown(), `/receipts/${index}`),
+    log: (from, limit) => client.fetchJson(logPageSchema, `/log?from=${from}&limit=${limit}`),
+    receipt: (index) => client.fetchJson(z.unknown(), `/receipts/${index}`),
   };
   const lastIndex = status.kind === "answer" ? (status.value.commitIndex ?? 0) : 0;
   return await checkBootKey({ member, quoted, cluster, rosters: reported, lastIndex, node });

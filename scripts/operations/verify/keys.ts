@@ -53,20 +53,20 @@ export function checkKeysBy({
     const refuse = (reason: string): never => {
       throw new DisprovedError(`the key of ${member}: ${reason}`);
     };
-    const { chainId, contract: own, members, block } = await contract.read();
+    const { chainId, contract: contractAddress, members, block } = await contract.read();
     const listedMember = members.find(({ id, revoked }) => id === member && !revoked);
     if (listedMember === undefined) return refuse("the contract lists no such member");
     const relayMember = members.find(({ endpoint }) => isSameOrigin(endpoint, relay));
     // If the relay's URL is not listed, its host could pose as another member, and get its own response accepted.
     if (relayMember === undefined) {
       return refuse(
-        `nobody can tell it from the relay's: the contract lists no member at ${relay}`,
+        `it cannot be distinguished from the relay's key: the contract lists no member at ${relay}`,
       );
     }
     if (relayMember.id === member) refuse("it is the relay's");
     const statement = memberWord(
       "privacy",
-      keyStatementText({ chainId, contract: own, member, config }),
+      keyStatementText({ chainId, contract: contractAddress, member, config }),
     );
     const signer = recoverTextSigner(statement, signature);
     if (signer !== member) refuse(`expected that member's signature, got ${signer}'s`);

@@ -69,17 +69,17 @@ export function compareLogs(
 ): LogComparison {
   const { members } = roster;
   const isLater = createIsLater(beginnings);
-  const newest = createFindNewest(isLater);
+  const findNewest = createFindNewest(isLater);
   const groupsByPosition = groupByPosition(words);
   const forks = [...groupsByPosition.values()].filter(isFork).map(toFork);
-  const common = newest(
+  const common = findNewest(
     [...groupsByPosition.values()].filter(
       (group) => !isFork(group) && members.every((id) => signedBy(group, id)),
     ),
   );
   const findNewestSigned = (id: MemberId) =>
-    newest([...groupsByPosition.values()].filter((group) => signedBy(group, id)));
-  const latest = newest([...groupsByPosition.values()]);
+    findNewest([...groupsByPosition.values()].filter((group) => signedBy(group, id)));
+  const latest = findNewest([...groupsByPosition.values()]);
   const newestKnown =
     anchor !== null && (latest === null || isLater(anchor, latest)) ? anchor : latest;
   const laggards = members.filter((id) => {
@@ -88,8 +88,15 @@ export function compareLogs(
   });
   const findings = members.map((id) => {
     const newestSigned = findNewestSigned(id);
-    const all = { ...roster, places: groupsByPosition, anchor, common, own: newestSigned, newest };
-    return [id, [checkLogRoot(id, all), ...checkAnchor(id, all)]] as const;
+    const context = {
+      ...roster,
+      groups: groupsByPosition,
+      anchor,
+      common,
+      newestSigned,
+      findNewest,
+    };
+    return [id, [checkLogRoot(id, context), ...checkAnchor(id, context)]] as const;
   });
   return { findings: new Map(findings), forks, common, laggards };
 }
@@ -100,54 +107,56 @@ type ComparisonContext = {
   readonly members: readonly MemberId[];
   readonly rosterSize: number;
   /** All signed checkpoints, grouped by their beginning and log index. */
-  readonly places: CheckpointGroups;
+  readonly groups: CheckpointGroups;
   readonly anchor: Anchor | null;
   readonly common: Checkpoint | null;
   /** The newest checkpoint that this member signed. */
-  readonly own: Checkpoint | null;
-  readonly newest: FindNewest;
+  readonly newestSigned: Checkpoint | null;
+  readonly findNewest: FindNewest;
 };
-type FindNewest = (places: readonly CheckpointGroup[]) => Checkpoint | null;
+type FindNewest = (groups: readonly CheckpointGroup[]) => Checkpoint | null;
 
 const check = "log root";
 
 function checkLogRoot(id: MemberId, context: ComparisonContext): Finding {
-  const { members, rosterSize, places, common, own, newest } = context;
-  const fork = [...places.values()].find(
+  const { members, rosterSize, groups, common, newestSigned, findNewest } = context;
+  const fork = [...groups.values()].find(
     (group) => isFork(group) && isOutvoted(group, id, rosterSize),
   );
   if (fork !== undefined) return forkFinding(fork, id);
-  if (own === null) return uncomparedFinding(id, context, "no checkpoint that it signed");
+  if (newestSigned === null) return uncomparedFinding(id, context, "no checkpoint that it signed");
   if (common !== null && members.length > 1) {
     return sameRootFinding(
-      `${describeCheckpoint(common)}, as all ${members.length} that answered signed it`,
+      `${describeCheckpoint(common)}, signed by all ${members.length} responding members`,
     );
   }
-  const shared = [...places.values()].filter((group) => findAgreeing(group, id).length > 1);
-  const newestSoFar = newest(shared.map((group) => group.filter(({ wallet }) => wallet === id)));
+  const shared = [...groups.values()].filter((group) => findAgreeing(group, id).length > 1);
+  const newestSoFar = findNewest(
+    shared.map((group) => group.filter(({ wallet }) => wallet === id)),
+  );
   if (newestSoFar === null)
-    return uncomparedFinding(id, context, `its newest is at index ${own.index}`);
-  const otherSignerCount = findAgreeing(places.get(positionKey(newestSoFar)) ?? [], id).length - 1;
+    return uncomparedFinding(id, context, `its newest is at index ${newestSigned.index}`);
+  const otherSignerCount = findAgreeing(groups.get(positionKey(newestSoFar)) ?? [], id).length - 1;
   return sameRootFinding(
-    `${describeCheckpoint(newestSoFar)}, as ${otherSignerCount} other of ${members.length} that answered signed it`,
+    `${describeCheckpoint(newestSoFar)}, also signed by ${otherSignerCount} of ${members.length} responding members`,
   );
 }
 
 /** The finding for a member whose log cannot be compared with any other. The absence of a fork proves nothing then. */
 function uncomparedFinding(
   id: MemberId,
-  { rosterSize, places, anchor, own }: ComparisonContext,
+  { rosterSize, groups, anchor, newestSigned }: ComparisonContext,
   actual: string,
 ) {
   if (rosterSize === 1) return skipped("same log root", check, "there is no other member");
   const isAnchored =
-    own !== null &&
+    newestSigned !== null &&
     anchor !== null &&
-    positionKey(own) === positionKey(anchor) &&
-    own.logRoot === anchor.logRoot;
+    positionKey(newestSigned) === positionKey(anchor) &&
+    newestSigned.logRoot === anchor.logRoot;
   if (isAnchored)
-    return sameRootFinding(`${describeCheckpoint(own)}, as the contract's anchor has it`);
-  const otherMembersCheckpoints = [...places.values()].flat().filter(({ wallet }) => wallet !== id);
+    return sameRootFinding(`${describeCheckpoint(newestSigned)}, matching the contract's anchor`);
+  const otherMembersCheckpoints = [...groups.values()].flat().filter(({ wallet }) => wallet !== id);
   const indexes = otherMembersCheckpoints.map(({ checkpoint }) => checkpoint.index);
   const indexRange =
     indexes.length === 0 ? "none yet" : `from ${Math.min(...indexes)} to ${Math.max(...indexes)}`;
@@ -166,10 +175,10 @@ function forkFinding(group: CheckpointGroup, id: MemberId): Finding {
   });
 }
 
-function checkAnchor(id: MemberId, { places, anchor }: ComparisonContext): readonly Finding[] {
+function checkAnchor(id: MemberId, { groups, anchor }: ComparisonContext): readonly Finding[] {
   if (anchor === null) return [];
   const name = "contract's anchor";
-  const [own] = (places.get(positionKey(anchor)) ?? []).filter(({ wallet }) => wallet === id);
+  const [own] = (groups.get(positionKey(anchor)) ?? []).filter(({ wallet }) => wallet === id);
   if (own === undefined) {
     const actual = `it showed no checkpoint of its own at index ${anchor.index}`;
     return [skipped("same log root", name, actual)];
@@ -223,8 +232,8 @@ function toFork(words: CheckpointGroup): Fork {
 }
 
 function createFindNewest(isLater: IsLater): FindNewest {
-  return (places) => {
-    const checkpoints = places.flatMap(([entry]) =>
+  return (groups) => {
+    const checkpoints = groups.flatMap(([entry]) =>
       entry === undefined ? [] : [entry.checkpoint],
     );
     return checkpoints.reduce<Checkpoint | null>(

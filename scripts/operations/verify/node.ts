@@ -115,8 +115,8 @@ function parseResponse<Schema extends z.ZodType>(
   const parsed = schema.safeParse(JSON.parse(text));
   if (parsed.success) return { kind: "answer", value: parsed.data };
   const [issue] = parsed.error.issues;
-  const fieldPath = issue?.path.join(".") || "its top";
-  return none(`${pathname}: its answer cannot be used, at ${fieldPath}: ${issue?.message}`);
+  const fieldPath = issue?.path.join(".") || "the top level";
+  return none(`${pathname}: invalid response, at ${fieldPath}: ${issue?.message}`);
 }
 
 const problemSchema = z.object({ detail: z.string() });

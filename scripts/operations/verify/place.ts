@@ -137,7 +137,9 @@ function readRootFile(file: string): Certificate {
     return readRoot(bytes);
   } catch (error) {
     const reason = error instanceof CertificateError ? `it ${error.message}` : describeError(error);
-    throw new Error(`${file} is no root certificate, PEM or DER: ${reason}`, { cause: error });
+    throw new Error(`${file} is not a root certificate in PEM or DER format: ${reason}`, {
+      cause: error,
+    });
   }
 }
 

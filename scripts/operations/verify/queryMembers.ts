@@ -21,7 +21,7 @@ export type MemberResponses = {
   /** Random, and used only for this request: 32 bytes, hex. */
   readonly nonce: string;
   /** The client that sends requests to this member. */
-  readonly line: NodeClient;
+  readonly client: NodeClient;
   readonly attestation: Fetched<AttestationResponse>;
   readonly status: Fetched<StatusResponse>;
   readonly members: Fetched<MembersResponse>;
@@ -29,17 +29,17 @@ export type MemberResponses = {
 
 /** The response from a URL that the contract does not list, and the member that it claims to be. */
 export type UnlistedNode =
-  | { readonly kind: "member"; readonly subject: MemberResponses }
+  | { readonly kind: "member"; readonly responses: MemberResponses }
   | { readonly kind: "nobody"; readonly reason: string };
 
 export type ClusterResponses = {
   /** The responses of each member that the contract lists. */
-  readonly subjects: readonly MemberResponses[];
+  readonly listedMembers: readonly MemberResponses[];
   /**
    * The response of the given node if the contract does not list its URL; null if the URL is listed, or no node was
    * given.
    */
-  readonly elsewhere: UnlistedNode | null;
+  readonly unlistedNode: UnlistedNode | null;
 };
 
 export async function queryMembers(
@@ -47,7 +47,7 @@ export async function queryMembers(
   { nodeUrl, timeoutMs }: { readonly nodeUrl: string | null; readonly timeoutMs: number },
 ): Promise<ClusterResponses> {
   const isListed = members.some(({ endpoint }) => parseOrigin(endpoint) === parseOrigin(nodeUrl));
-  const [subjects, elsewhere] = await Promise.all([
+  const [listedMembers, unlistedNode] = await Promise.all([
     Promise.all(
       members.map(async (member) => {
         const { endpoint } = member;
@@ -56,7 +56,7 @@ export async function queryMembers(
     ),
     nodeUrl === null || isListed ? null : queryUnlistedNode(members, nodeUrl, timeoutMs),
   ]);
-  return { subjects, elsewhere };
+  return { listedMembers, unlistedNode };
 }
 
 async function queryUnlistedNode(
@@ -69,8 +69,9 @@ async function queryUnlistedNode(
   if (attestation.kind === "none") return { kind: "nobody", reason: attestation.reason };
   const { wallet } = attestation.value;
   const member = members.find(({ id }) => id === wallet);
-  if (member !== undefined) return { kind: "member", subject: { member, endpoint, ...responses } };
-  return { kind: "nobody", reason: `it answers for ${wallet}, whom the contract does not list` };
+  if (member !== undefined)
+    return { kind: "member", responses: { member, endpoint, ...responses } };
+  return { kind: "nobody", reason: `it claims to be ${wallet}, which the contract does not list` };
 }
 
 async function queryNode(
@@ -84,7 +85,7 @@ async function queryNode(
     client.fetchJson(statusSchema, "/status"),
     client.fetchJson(membersSchema, "/members"),
   ]);
-  return { nonce, line: client, attestation, status, members: listed };
+  return { nonce, client, attestation, status, members: listed };
 }
 
 function parseOrigin(url: string | null): string | null {

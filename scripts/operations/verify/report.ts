@@ -10,7 +10,7 @@ import type { Trust, VerifyTarget } from "./place.ts";
 export type Report = {
   readonly verdict: Verdict;
   /** The cluster that was verified. */
-  readonly place: VerifyTarget;
+  readonly target: VerifyTarget;
   readonly trust: Trust;
   /** Whether a quorum of passing members is enough for the caller. */
   readonly quorumIsEnough: boolean;
@@ -21,7 +21,7 @@ export type Report = {
 /** Whether the cluster passes verification, and is the cluster that the caller means. */
 export function isAccepted(report: Report): boolean {
   // The caller must name the contract, because any cluster would pass against a contract that it names itself.
-  return report.place.pinned && isSound(report);
+  return report.target.pinned && isSound(report);
 }
 
 /** Whether the cluster matches its contract: all members pass, or a quorum does if that is enough for the caller. */
@@ -50,16 +50,16 @@ export function formatReport(report: Report): string {
 }
 
 function formatHeader(report: Report): readonly string[] {
-  const { verdict, place, trust, isVerbose } = report;
+  const { verdict, target, trust, isVerbose } = report;
   const { cluster } = verdict;
   const { view, members, pending, block } = cluster;
   const leader = members.find(({ id }) => id === view.leader);
-  const origin = place.pinned ? "" : `, as ${place.nodeUrl} names it: not pinned`;
-  const waiting = pending.length === 0 ? "" : `, ${pending.length} waiting and not judged`;
+  const origin = target.pinned ? "" : `, as ${target.nodeUrl} names it: not pinned`;
+  const waiting = pending.length === 0 ? "" : `, ${pending.length} pending and not verified`;
   const anchor = view.anchor === null ? "none" : `index ${view.anchor.index}`;
   const details = [
     ["code", cluster.codeHash],
-    ["chain", `block ${block.number}, by ${place.endpoints.map(({ name }) => name).join(", ")}`],
+    ["chain", `block ${block.number}, by ${target.endpoints.map(({ name }) => name).join(", ")}`],
     [
       "mandate",
       `${view.mandate}, led by ${leader === undefined ? "nobody" : memberName(leader.id, report)}; anchor: ${anchor}`,
@@ -81,22 +81,22 @@ function formatRoot({ root, rootIsIntels }: Trust): string {
 
 function formatMember(member: MemberVerdict, report: Report): readonly string[] {
   const { verdict, isVerbose } = report;
-  const { wallet, endpoint, answers, passes, findings } = member;
+  const { wallet, endpoint, answers: hasResponded, passes, findings } = member;
   const leaderSuffix = verdict.cluster.view.leader === wallet ? ", leader" : "";
   const title = `${memberName(wallet, report)}${leaderSuffix}: ${wallet} at ${endpoint}: ${passes ? "ok" : "FAIL"}`;
   const failures = findings.filter(({ result }) => result === "failed");
-  if (!answers && !isVerbose) {
+  if (!hasResponded && !isVerbose) {
     const reasons = failures.map(({ actual }) => actual).join("; ");
-    return [title, `  does not answer: is it running? (${reasons})`];
+    return [title, `  does not respond: is it running? (${reasons})`];
   }
   const listed = isVerbose ? findings : failures;
   return [title, ...columns(toRows(listed)).map((line) => `  ${line}`)];
 }
 
 /** The name of the member's token, or the token's id if the name is not known. */
-function memberName(wallet: string, { verdict, place }: Report): string {
+function memberName(wallet: string, { verdict, target }: Report): string {
   const tokenId = verdict.cluster.members.find(({ id }) => id === wallet)?.tokenId;
-  return place.nodeNames.get(wallet) ?? (tokenId === undefined ? wallet : `token-${tokenId}`);
+  return target.nodeNames.get(wallet) ?? (tokenId === undefined ? wallet : `token-${tokenId}`);
 }
 
 function formatGivenNode(given: NonNullable<Verdict["given"]>, report: Report): readonly string[] {
@@ -173,10 +173,10 @@ function formatPinningHint(members: readonly MemberVerdict[]): readonly string[]
   const member = members.find(({ pin, passes }) => passes && pin !== null);
   if (member === undefined) return [];
   return [
-    "To speak to a member's enclave and nobody else, pin its TLS key; it has another after a restart:",
+    "To be sure that you connect to a member's enclave, pin its TLS key, which changes at each restart:",
     // Shows only the endpoint's host: the contract allows paths, which may contain shell commands.
     `  curl -k --pinnedpubkey '${member.pin}' ${new URL("/status", member.endpoint)}`,
-    "Each member has a key of its own: `--verbose` shows it as TLS key.",
+    "Each member has its own key: `--verbose` shows it as TLS key.",
   ];
 }
 
@@ -197,12 +197,12 @@ export function formatSummary(report: Report): string {
   const count = `${passing} of ${memberCount} members pass`;
   const reasonsText = reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
   if (isSound(report)) {
-    const { pinned, nodeUrl } = report.place;
+    const { pinned, nodeUrl } = report.target;
     const passText =
       passing === memberCount ? `all ${memberCount} members pass` : `${count}${reasonsText}`;
     if (!pinned) {
       const pin = `--contract ${cluster.contract}`;
-      return `NOT verified: ${passText}, for the contract that ${nodeUrl} names. If you mean it: ${pin}`;
+      return `NOT verified: ${passText}, for the contract that ${nodeUrl} names. To verify against that contract: ${pin}`;
     }
     return passing === memberCount
       ? `Verified: ${passText}.`
@@ -212,15 +212,15 @@ export function formatSummary(report: Report): string {
 }
 
 /** The text after the member's name. */
-function describeFailure({ answers, findings }: MemberVerdict): string {
-  if (!answers) return "does not answer";
+function describeFailure({ answers: hasResponded, findings }: MemberVerdict): string {
+  if (!hasResponded) return "does not respond";
   const failed = findings.filter(({ result }) => result === "failed").map(({ check }) => check);
   if (failed.includes("attestation")) return "shows no attestation";
   return `fails at ${failed.join(", ")}`;
 }
 
 export function reportToJson(report: Report): object {
-  const { verdict, place, trust } = report;
+  const { verdict, target, trust } = report;
   const { cluster, members, given, logs, passing, quorum } = verdict;
   const { view, block } = cluster;
   const { anchor } = view;
@@ -231,9 +231,9 @@ export function reportToJson(report: Report): object {
       address: cluster.contract,
       chainId: cluster.chainId,
       codeHash: cluster.codeHash,
-      pinned: place.pinned,
+      pinned: target.pinned,
       block: { number: Number(block.number), hash: block.hash },
-      rpc: place.endpoints.map(({ name }) => name),
+      rpc: target.endpoints.map(({ name }) => name),
     },
     root: {
       subject: trust.root.x509.subject,
@@ -253,7 +253,7 @@ export function reportToJson(report: Report): object {
     passing,
     members: members.map((member) => ({
       ...member,
-      node: place.nodeNames.get(member.wallet) ?? null,
+      node: target.nodeNames.get(member.wallet) ?? null,
     })),
     given,
     commonCheckpoint: logs.common,

@@ -34,7 +34,7 @@ function checkStatus(
   if (status.kind === "none") {
     const { reason } = status;
     return [
-      failed("roster", "cluster", { expected: "an answer", actual: reason }),
+      failed("roster", "cluster", { expected: "a response", actual: reason }),
       ...["mandate", "leader"].map((name) => skipped("roster", name, reason)),
     ];
   }
@@ -60,7 +60,7 @@ const formatLeader = (slot: number, wallet: string): string => `${wallet} (slot 
 function checkMemberList(response: Fetched<MembersResponse>, { members }: ClusterOnChain): Finding {
   const name = "members";
   if (response.kind === "none") {
-    return failed("roster", name, { expected: "an answer", actual: response.reason });
+    return failed("roster", name, { expected: "a response", actual: response.reason });
   }
   const rows = response.value.filter(({ role }) => role !== "pending");
   const expected = members.map(({ slot, tokenId, id, instanceId, endpoint }) =>

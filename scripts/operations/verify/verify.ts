@@ -49,7 +49,7 @@ export async function loadAttestationPolicy(
   options: VerifyOptions,
   target: VerifyTarget,
   trust: Trust,
-): Promise<{ readonly cluster: ClusterOnChain; readonly standards: AttestationPolicy }> {
+): Promise<{ readonly cluster: ClusterOnChain; readonly attestationPolicy: AttestationPolicy }> {
   const contract = openContract(target.endpoints, target.contract);
   const collateralFrom = createCollateralSource({ ...options, ...trust });
   const cluster = await contract.read();
@@ -57,7 +57,7 @@ export async function loadAttestationPolicy(
   // The members serve the collateral.
   const responses = await queryMembers(cluster, { nodeUrl: null, timeoutMs });
   const sources = { options, trust, contract, collateralFrom };
-  return { cluster, standards: buildAttestationPolicy(sources, cluster, responses) };
+  return { cluster, attestationPolicy: buildAttestationPolicy(sources, cluster, responses) };
 }
 
 async function verifyOnce(
@@ -70,10 +70,10 @@ async function verifyOnce(
   const responses = await queryMembers(cluster, { nodeUrl, timeoutMs });
   const attestationPolicy = buildAttestationPolicy(sources, cluster, responses);
   return examine(responses, {
-    standards: attestationPolicy,
+    attestationPolicy,
     cluster,
     nodeUrl,
-    words: signedCheckpoints,
+    signedCheckpoints,
   });
 }
 
@@ -111,9 +111,10 @@ type Sources = {
 function buildAttestationPolicy(
   { options, trust, contract, collateralFrom }: Sources,
   cluster: ClusterOnChain,
-  { subjects, elsewhere }: ClusterResponses,
+  { listedMembers, unlistedNode }: ClusterResponses,
 ): AttestationPolicy {
-  const allResponses = elsewhere?.kind === "member" ? [...subjects, elsewhere.subject] : subjects;
+  const allResponses =
+    unlistedNode?.kind === "member" ? [...listedMembers, unlistedNode.responses] : listedMembers;
   const served = allResponses.flatMap(({ attestation }) =>
     attestation.kind === "answer" ? (attestation.value.collateral ?? []) : [],
   );

@@ -21,12 +21,12 @@ export async function verifyAndNameFailures(options: VerifyOptions): Promise<Rep
 
 /** Names come from the chain, like everything else that is trusted here. */
 export async function withMemberNames(report: Report): Promise<Report> {
-  const { place, verdict } = report;
-  const [rpc] = place.endpoints;
+  const { target, verdict } = report;
+  const [rpc] = target.endpoints;
   if (rpc === undefined) return report;
-  const tokenNames = await readMemberNames(rpc, place.contract, verdict.cluster);
-  const nodeNames = new Map([...tokenNames, ...place.nodeNames]);
-  return { ...report, place: { ...place, nodeNames } };
+  const tokenNames = await readMemberNames(rpc, target.contract, verdict.cluster);
+  const nodeNames = new Map([...tokenNames, ...target.nodeNames]);
+  return { ...report, target: { ...target, nodeNames } };
 }
 
 export async function examineCluster(requested: VerifyOptions): Promise<Report> {
@@ -34,10 +34,10 @@ export async function examineCluster(requested: VerifyOptions): Promise<Report> 
     const options = await resolveTarget(requested);
     const composeTarget = await findComposeTarget(options);
     const trust = loadTrust(options, composeTarget);
-    const place = await resolveVerifyTarget(options, composeTarget);
-    const verdict = await verifyCluster(options, place, trust);
+    const target = await resolveVerifyTarget(options, composeTarget);
+    const verdict = await verifyCluster(options, target, trust);
     const { quorum: quorumIsEnough, verbose: isVerbose } = options;
-    return { verdict, place, trust, quorumIsEnough, isVerbose };
+    return { verdict, target, trust, quorumIsEnough, isVerbose };
   } catch (error) {
     // Escape the message so that it stays on one line, because much of it comes from nodes and endpoints.
     const reason = printable(describeError(error));

@@ -24,7 +24,7 @@ export type Attempt = {
   /** Never rejects. */
   readonly ended: Promise<Outcome>;
   /** Stops the job's program and releases the job. */
-  giveBack(): void;
+  release(): void;
   /** Suspends or resumes the job, as this machine's owner needs. The worker keeps its claim meanwhile. */
   suspend(isSuspended: boolean): void;
   /** Processors that the job may be using now. */
@@ -37,14 +37,14 @@ export type AttemptOptions = {
   readonly market: Market;
   readonly content: Content;
   readonly programs: Readonly<Partial<Record<Description["kind"], Program>>>;
-  readonly say: (message: string) => void;
+  readonly log: (message: string) => void;
   /** Whether creators get the output of failed jobs that have a reward. Default: no. */
   readonly shareFailures?: boolean;
   /** Whether anybody can follow the output of jobs that have a reward. Default: no. */
   readonly shareOutput?: boolean;
 };
 
-type Control = { readonly ending: AbortController; readonly resting: PauseControl };
+type Control = { readonly abortController: AbortController; readonly pauseControl: PauseControl };
 type ClaimedJob = {
   readonly fence: number;
   readonly leaseMs: number;
@@ -59,29 +59,29 @@ type ClaimedJob = {
 type HeartbeatResponse = { readonly leaseMs: number; readonly wanted: "run" | "pause" | "stop" };
 
 const route = (action: string) => `POST /api/v1/jobs/:id/${action}`;
-const outputFailure = `the result could not be handed in: expected at most ${outputMax.files} readable files and ${outputMax.bytes} bytes in /output`;
+const outputFailure = `the result could not be submitted: expected at most ${outputMax.files} readable files and ${outputMax.bytes} bytes in /output`;
 
 export function startAttempt(id: string, options: AttemptOptions): Attempt {
-  const ending = new AbortController();
-  const resting = createPauseControl();
+  const abortController = new AbortController();
+  const pauseControl = createPauseControl();
   return {
     job: id,
-    ended: runAttempt(id, options, { ending, resting }).catch((error: unknown) => {
-      options.say(`${id}: lost: ${describeError(error)}`);
+    ended: runAttempt(id, options, { abortController, pauseControl }).catch((error: unknown) => {
+      options.log(`${id}: lost: ${describeError(error)}`);
       return "lost" as const;
     }),
-    giveBack: () => ending.abort(new Error("this worker has no time for it")),
-    suspend: (isSuspended) => resting.request("owner", isSuspended),
-    cpu: resting.cpu,
+    release: () => abortController.abort(new Error("the worker released the job")),
+    suspend: (isSuspended) => pauseControl.request("owner", isSuspended),
+    cpu: pauseControl.cpu,
   };
 }
 
 async function runAttempt(
   id: string,
-  { market, content, programs, say, shareFailures = false, shareOutput = false }: AttemptOptions,
+  { market, content, programs, log, shareFailures = false, shareOutput = false }: AttemptOptions,
   control: Control,
 ): Promise<Outcome> {
-  const { ending, resting } = control;
+  const { abortController, pauseControl } = control;
   const claimed = await market.signedCall<ClaimedJob>(route("claim"), {}, { id });
   const { fence, job: description } = claimed;
   const report = (action: string, extraFields: object = {}) =>
@@ -94,7 +94,7 @@ async function runAttempt(
   const hidesOutput = description.reward !== "0" && !shareFailures;
   const streamsOutput =
     (description.reward === "0" || shareOutput) && description.replication === 1;
-  const log = streamsOutput ? createLogSender((piece) => report("log", piece)) : null;
+  const logSender = streamsOutput ? createLogSender((piece) => report("log", piece)) : null;
   /**
    * If the output is hidden, this summary is the only thing that is reported about a failure after the program has
    * started.
@@ -102,42 +102,49 @@ async function runAttempt(
   let summary: string | null = null;
   try {
     const program = programs[description.kind];
-    if (program === undefined) throw new Error(`this worker runs no ${description.kind}`);
-    say(`${id}: claimed, and fetches what it needs`);
+    if (program === undefined) throw new Error(`this worker does not run ${description.kind} jobs`);
+    log(`${id}: claimed, downloading inputs`);
     const env = await fetchEnv(market, claimed);
-    const task: Task = { name, description, env, ...folders, ...(log && { onOutput: log.add }) };
-    await fetchInputs(task.folder, description, content, ending.signal);
-    const running = await program.start(task, ending.signal);
+    const task: Task = {
+      name,
+      description,
+      env,
+      ...folders,
+      ...(logSender && { onOutput: logSender.add }),
+    };
+    await fetchInputs(task.folder, description, content, abortController.signal);
+    const running = await program.start(task, abortController.signal);
     summary = outputFailure;
-    resting.begin(running, description.requirements.cpu);
+    pauseControl.begin(running, description.requirements.cpu);
     lease.onRunning(running);
-    say(`${id}: running`);
+    log(`${id}: running`);
     const { exitCode, output } = await running.ended;
-    ending.signal.throwIfAborted();
-    await log?.flush();
+    abortController.signal.throwIfAborted();
+    await logSender?.flush();
     if (exitCode !== 0) {
       summary = `exit code ${exitCode}`;
       throw new Error(`${summary}: ${output.trim().slice(-1_000)}`);
     }
     const result: string[] = [];
     const outputFiles = await readOutput(task.output);
-    for (const { bytes } of outputFiles.files) result.push(await content.keep(bytes));
+    for (const { bytes } of outputFiles.files) result.push(await content.upload(bytes));
     const submission = { result, output: appendFileList(output, outputFiles, result), exitCode };
     const paths = outputFiles.files.map(({ path }) => path);
     await submitWithNames((names) => report("complete", { ...submission, names }), paths);
-    say(`${id}: completed${result.length > 0 ? `, with ${result.join(", ")}` : ""}`);
+    log(`${id}: completed${result.length > 0 ? `, with ${result.join(", ")}` : ""}`);
     return "completed";
   } catch (error) {
-    if (lease.isLost() || (error instanceof RefusedError && !ending.signal.aborted)) throw error;
-    const isReleased = ending.signal.aborted;
+    if (lease.isLost() || (error instanceof RefusedError && !abortController.signal.aborted))
+      throw error;
+    const isReleased = abortController.signal.aborted;
     const reason = (hidesOutput ? summary : null) ?? describeError(error);
     await (isReleased ? report("release") : report("fail", { error: reason }));
-    say(isReleased ? `${id}: given back` : `${id}: failed: ${describeError(error)}`);
+    log(isReleased ? `${id}: released` : `${id}: failed: ${describeError(error)}`);
     return isReleased ? "released" : "failed";
   } finally {
-    log?.end();
+    logSender?.end();
     lease.end();
-    resting.end();
+    pauseControl.end();
     await remove();
   }
 }
@@ -184,8 +191,8 @@ function keepLease({
   market,
   id,
   claimed: { fence, leaseMs, job },
-  ending,
-  resting,
+  abortController,
+  pauseControl,
 }: Control & {
   readonly market: Market;
   readonly id: string;
@@ -202,30 +209,30 @@ function keepLease({
       const { wanted } = await market.signedCall<HeartbeatResponse>(route("heartbeat"), heartbeat, {
         id,
       });
-      if (wanted === "stop") lose(new Error("it is wanted no more"));
-      else resting.request("creator", wanted === "pause");
+      if (wanted === "stop") lose(new Error("the cluster has asked to stop the job"));
+      else pauseControl.request("creator", wanted === "pause");
     } catch (error) {
       // A refusal means that somebody else has the job. If there is no response, the next heartbeat may still arrive in
       // time, until the job's deadline.
       if (error instanceof RefusedError) lose(error);
       else if (Date.now() > job.deadline * 1_000) {
-        lose(new Error("its deadline has passed, and no member answers"));
+        lose(new Error("its deadline has passed, and no member responds"));
       }
     }
   }
 
   function lose(reason: Error): void {
     isLost = true;
-    ending.abort(reason);
+    abortController.abort(reason);
   }
 
   const renewTimer = setInterval(renew, leaseMs / 3);
   const stop = () => void running?.stop();
-  ending.signal.addEventListener("abort", stop);
+  abortController.signal.addEventListener("abort", stop);
   return {
     onRunning(started) {
       running = started;
-      if (ending.signal.aborted) stop();
+      if (abortController.signal.aborted) stop();
       else void renew();
     },
     isLost: () => isLost,

@@ -26,15 +26,16 @@ const killedExitCode = 137;
 
 /**
  * @param owner from `workerId`
- * @param lendsNetwork whether jobs may use this machine's network
+ * @param allowsNetwork whether jobs may use this machine's network
  */
-export function createContainerProgram(owner: string, lendsNetwork = false): Program {
+export function createContainerProgram(owner: string, allowsNetwork = false): Program {
   return {
     async start(task, signal) {
       const { image, requirements } = task.description;
       if (image === undefined) throw new Error("the job names no image");
       // The cluster checks this too, but its response may come from a dishonest host.
-      if (requirements.network && !lendsNetwork) throw new Error("this worker lends no network");
+      if (requirements.network && !allowsNetwork)
+        throw new Error("this worker does not allow network access");
       const volumes = await pullImage(image, signal);
       return startContainer(task, { image, volumes, label: ownerLabel(owner) });
     },
@@ -64,7 +65,7 @@ export async function requireDocker(): Promise<void> {
   if (!components.some(({ Name }) => Name === "Engine")) {
     const engineName = components[0]?.Name ?? "another engine, such as Podman";
     throw new Error(
-      `--docker: \`docker\` leads to ${engineName}: expected Docker, which is known to confine jobs; or use --wasm`,
+      `--docker: \`docker\` is ${engineName}: expected Docker, which is known to confine jobs; or use --wasm`,
     );
   }
   if (!limitsSchema.safeParse(await query("info")).success) {
@@ -194,7 +195,7 @@ function tmpfsArguments(volumes: readonly string[]): readonly string[] {
 
 function explainKill({ exitCode, output }: ProgramExit, memoryMb: number): ProgramExit {
   if (exitCode !== killedExitCode) return { exitCode, output };
-  const explanation = `it was killed, as one is that takes more than ${memoryMb} MB, what it writes included`;
+  const explanation = `it was killed, probably for using more than ${memoryMb} MB, including the files that it wrote`;
   return { exitCode, output: `${output}\n${explanation}` };
 }
 
@@ -209,7 +210,7 @@ function formatEnvFile(env: Env): string {
   const lines = Object.entries(env).map(([name, value]) => {
     if (/^[^\s=#][^\s=]*$/.test(name) && !/[\r\n]/.test(value)) return `${name}=${value}\n`;
     const expected = "expected a name without spaces, = and #, and a value of one line";
-    throw new Error(`docker takes no variable such as ${JSON.stringify(name)}: ${expected}`);
+    throw new Error(`docker does not accept the variable ${JSON.stringify(name)}: ${expected}`);
   });
   return lines.join("");
 }

@@ -9,7 +9,7 @@ export type Content = {
    * Uploads a file.
    * @returns the file's CID
    */
-  keep(bytes: Uint8Array): Promise<string>;
+  upload(bytes: Uint8Array): Promise<string>;
 };
 
 export function createContentClient(market: Pick<Market, "raw" | "signUpload">): Content {
@@ -18,9 +18,9 @@ export function createContentClient(market: Pick<Market, "raw" | "signUpload">):
       const bytes = await market.raw("GET", `/ipfs/${cid}`, { signal });
       const actualCid = await computeCid(bytes);
       if (actualCid === cid) return bytes;
-      throw new Error(`the cluster answered with ${actualCid} in place of ${cid}`);
+      throw new Error(`the cluster responded with ${actualCid} in place of ${cid}`);
     },
-    async keep(bytes) {
+    async upload(bytes) {
       const cid = await computeCid(bytes);
       await market.raw("POST", `/api/v1/content?${market.signUpload(cid)}`, { body: bytes });
       return cid;

@@ -21,7 +21,7 @@ export type EarningsContext = {
   readonly account: Account;
   /** The cluster's chain. */
   readonly rpc: Endpoint;
-  readonly say: (message: string) => void;
+  readonly log: (message: string) => void;
 };
 
 type DecidedJob = {
@@ -48,23 +48,23 @@ export async function settleEarnings(
   ending: AbortSignal,
 ): Promise<void> {
   const reported = new Set<string>();
-  const say = (message: string) => {
-    if (!reported.has(message)) earnings.say(message);
+  const log = (message: string) => {
+    if (!reported.has(message)) earnings.log(message);
     reported.add(message);
   };
   for (let isLast = false; !isLast; ) {
     isLast = ending.aborted;
-    await settleDecided({ ...earnings, say }).catch((error: unknown) => {
-      say(`what was earned is not known: ${describeError(error)}`);
+    await settleDecided({ ...earnings, log }).catch((error: unknown) => {
+      log(`could not fetch earnings: ${describeError(error)}`);
     });
     if (!isLast) await pause(pollIntervalMs, undefined, { signal: ending }).catch(() => undefined);
   }
 }
 
 async function settleDecided(earnings: EarningsContext): Promise<void> {
-  const { market, say } = earnings;
+  const { market, log } = earnings;
   const query = { worker: market.address, unsettled: "true", limit: `${jobsMax}` };
-  const decided = await market.ask<readonly DecidedJob[]>("GET /api/v1/jobs", { query });
+  const decided = await market.call<readonly DecidedJob[]>("GET /api/v1/jobs", { query });
   for (const job of decided) {
     const isEarned = job.status === "confirmed" || job.isHalved;
     if (!isEarned || job.worker !== market.address || job.chain === null) continue;
@@ -72,12 +72,12 @@ async function settleDecided(earnings: EarningsContext): Promise<void> {
       const obstacle = await findObstacle(job, earnings);
       if (obstacle === null) {
         await settleJob({ ...earnings, book: job.chain.book }, job.id);
-        say(`${job.id}: its reward is paid`);
+        log(`${job.id}: its reward is paid`);
       } else {
-        say(`${job.id}: ${obstacle}; anyone can settle it, by "job settle ${job.id}"`);
+        log(`${job.id}: ${obstacle}; anyone can settle it, by "job settle ${job.id}"`);
       }
     } catch (error) {
-      say(`${job.id}: not settled yet: ${describeError(error)}`);
+      log(`${job.id}: not settled yet: ${describeError(error)}`);
     }
   }
 }
@@ -88,11 +88,11 @@ async function findObstacle(
   { account, rpc }: EarningsContext,
 ): Promise<string | null> {
   if (job.isHalved && job.chain !== null && !(await hasVersion(rpc, job.chain.book))) {
-    return "its contract shares no reward, and refunds the creator";
+    return "its contract cannot split a reward, and refunds the creator";
   }
   const cost = settleGas * (await createViemActions(rpc).getGasPrice());
   const earned = BigInt(job.reward) / (job.isHalved ? 2n : 1n);
-  if (job.token === null && earned < cost) return "to settle it costs more than it pays";
+  if (job.token === null && earned < cost) return "settling it would cost more than the reward";
   if ((await account.balance()) >= cost || (await fundOnDevelopmentChain(account, rpc)))
     return null;
   return `${account.address} needs ${Value.formatEther(cost)} coins to settle it`;

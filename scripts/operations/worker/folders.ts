@@ -86,7 +86,7 @@ export function requireSingleWorker(owner: string): void {
     : null;
   if (otherWorker !== null && otherWorker.pid !== process.pid && isRunning(otherWorker)) {
     throw new UsageError(
-      `process ${otherWorker.pid} is at work with this key: expected another --key`,
+      `process ${otherWorker.pid} is already running a worker with this key: expected another --key`,
     );
   }
   writeFileSync(file, JSON.stringify(identifyProcess(process.pid)), { mode: 0o600 });

@@ -16,7 +16,7 @@ export type Market = Domain & {
   /** @param route as the service declares it @throws RefusedError, UnansweredError */
   signedCall<Result>(route: string, body?: object, params?: Params): Promise<Result>;
   /** Calls without a signature. */
-  ask<Result>(
+  call<Result>(
     route: string,
     options?: { readonly params?: Params; readonly query?: Params; readonly body?: unknown },
   ): Promise<Result>;
@@ -66,7 +66,7 @@ export async function openMarket({
     ...domain,
     signedCall: (route, body = {}, params = {}) =>
       signed.call(route as `POST /${string}`, { params, body }) as Promise<never>,
-    ask: (route, options = {}) => call(route, options),
+    call: (route, options = {}) => call(route, options),
     proof: (key) => client.proof(key),
     signUpload: (cid) => signUpload(signer, domain, cid),
     raw: (method, path, options) => exchange({ failover, token }, method, path, options),

@@ -11,7 +11,7 @@ export const outputMax = { files: 256, entries: 1_024, bytes: 64 * 1_048_576 } a
 export type Output = {
   /** In the order of their paths, which are relative to the folder. */
   readonly files: readonly { readonly path: string; readonly bytes: Uint8Array }[];
-  /** The number of links, pipes and the like, which are not handed in. */
+  /** The number of links, pipes and the like, which are not submitted. */
   readonly leftOut: number;
 };
 

@@ -86,7 +86,7 @@ async function waitForExit(
   const ended = await child.ended;
   clearInterval(watch.timer);
   if (!watch.isOverLimit) return ended;
-  return { exitCode: 137, output: `${ended.output}\nit took more than ${mbMax} MB of memory` };
+  return { exitCode: 137, output: `${ended.output}\nit used more than ${mbMax} MB of memory` };
 }
 
 /** The resident memory of a process in MB, or 0 if the system does not report it as Linux does. */

@@ -1,5 +1,5 @@
 /**
- * Runs one WebAssembly module by WASI preview 1, in a process of its own: `wasmMain.js FOLDER OUTPUT WORKER`.
+ * Runs one WebAssembly module by WASI preview 1, in a process of its own: `wasmMain.js FOLDER OUTPUT PARENT_PID`.
  *
  * The module's files are in memory: none of its calls reaches the file system. The files that it leaves in /output are
  * written to disk once it has ended.
@@ -18,30 +18,30 @@ import {
 
 /** @import { Inode } from "@bjorn3/browser_wasi_shim" */
 
-const [folder = "", outputFolder = "", worker = ""] = process.argv.slice(2);
+const [folder = "", outputFolder = "", parentPid = ""] = process.argv.slice(2);
 // Exit if the parent worker dies, because nothing else enforces this process's limits. The module blocks this thread,
 // so a second thread checks.
-const end = `process.ppid === ${Number(worker)} || process.kill(process.pid, "SIGKILL")`;
-new Worker(`setInterval(() => ${end}, 1_000)`, { eval: true }).unref();
+const watchdogCode = `process.ppid === ${Number(parentPid)} || process.kill(process.pid, "SIGKILL")`;
+new Worker(`setInterval(() => ${watchdogCode}, 1_000)`, { eval: true }).unref();
 const { args, env, outputMax } = JSON.parse(await readFile(join(folder, "task.json"), "utf8"));
 /** Loaded files by inode, so that a file with two names is in memory only once. */
 const loaded = new Map();
-const inputs = await entriesOf(join(folder, "inputs"));
+const inputs = await loadDirectory(join(folder, "inputs"));
 
 /**
  * @param {string} path
  * @returns {Promise<Map<string, Inode>>}
  */
-async function entriesOf(path) {
-  const found = new Map();
-  for (const name of await readdir(path)) found.set(name, await entryAt(join(path, name)));
-  return found;
+async function loadDirectory(path) {
+  const children = new Map();
+  for (const name of await readdir(path)) children.set(name, await loadEntry(join(path, name)));
+  return children;
 }
 
 /** @param {string} path */
-async function entryAt(path) {
+async function loadEntry(path) {
   const stats = await stat(path, { bigint: true });
-  if (stats.isDirectory()) return new Directory(await entriesOf(path));
+  if (stats.isDirectory()) return new Directory(await loadDirectory(path));
   if (!loaded.has(stats.ino))
     loaded.set(stats.ino, new File(await readFile(path), { readonly: true }));
   return loaded.get(stats.ino);
@@ -82,17 +82,21 @@ const results = entries.flatMap(([path, entry]) =>
 );
 const byteCount = results.reduce((sum, { data }) => sum + data.length, 0);
 if (results.length > outputMax.files || byteCount > outputMax.bytes) {
-  const most = `${outputMax.files} files and ${outputMax.bytes} bytes`;
+  const limit = `${outputMax.files} files and ${outputMax.bytes} bytes`;
   throw new Error(
-    `/output has ${results.length} files, ${byteCount} bytes: expected at most ${most}`,
+    `/output has ${results.length} files, ${byteCount} bytes: expected at most ${limit}`,
   );
 }
-const withResults = new Set();
+const resultFolders = new Set();
 for (const { path } of results) {
-  for (let up = dirname(path); up !== "." && !withResults.has(up); up = dirname(up))
-    withResults.add(up);
+  for (
+    let parent = dirname(path);
+    parent !== "." && !resultFolders.has(parent);
+    parent = dirname(parent)
+  )
+    resultFolders.add(parent);
 }
 // A folder's path is shorter than the paths below it, so sorting by length creates each folder before its children.
-for (const path of [...withResults].sort((a, b) => a.length - b.length))
+for (const path of [...resultFolders].sort((a, b) => a.length - b.length))
   await mkdir(join(outputFolder, path));
 for (const { path, data } of results) await writeFile(join(outputFolder, path), data);

@@ -18,9 +18,9 @@ export type WorkerOptions = AttemptOptions & {
   /** The worker exits after this many jobs; null for no limit. */
   readonly jobsMax: number | null;
   /** Once aborted, the worker accepts no more jobs, and finishes its current jobs. */
-  readonly finishing: AbortSignal;
+  readonly drainSignal: AbortSignal;
   /** Once aborted, the worker releases its current jobs. */
-  readonly leaving: AbortSignal;
+  readonly abortSignal: AbortSignal;
 };
 
 type Offer = { readonly id: string; readonly description?: Description };
@@ -31,18 +31,27 @@ const lastHeartbeatTimeoutMs = 5_000;
 
 /** @returns the outcomes of its jobs */
 export async function runWorker(options: WorkerOptions): Promise<readonly Outcome[]> {
-  const { market, capabilities, contact, minReward, policy, say, finishing, leaving, jobsMax } =
-    options;
+  const {
+    market,
+    capabilities,
+    contact,
+    minReward,
+    policy,
+    log,
+    drainSignal,
+    abortSignal,
+    jobsMax,
+  } = options;
   const whenIdle = policy !== null;
   const terms = { minReward: minReward.toString(), ...(contact && { contact }) };
   const registration = { capabilities, whenIdle, ...terms };
   const register = () => market.signedCall("POST /api/v1/workers/register", registration);
   await register();
-  say(`registered as ${market.address}`);
+  log(`registered as ${market.address}`);
   const attempts = new Map<string, Attempt>();
   const outcomes: Outcome[] = [];
   const acceptsJobs = () =>
-    !finishing.aborted && (jobsMax === null || outcomes.length + attempts.size < jobsMax);
+    !drainSignal.aborted && (jobsMax === null || outcomes.length + attempts.size < jobsMax);
   const isFree = () => acceptsJobs() && (device?.isFree() ?? true);
   const sendHeartbeat = () =>
     market.signedCall("POST /api/v1/workers/heartbeat", { free: isFree() }).catch((error) => {
@@ -50,10 +59,10 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
       if (error instanceof RefusedError) register().catch(() => undefined);
     });
   const heartbeatTimer = setInterval(sendHeartbeat, heartbeatMs);
-  const watchOptions = { say, attempts: () => attempts.values(), onChange: sendHeartbeat };
+  const watchOptions = { log, attempts: () => attempts.values(), onChange: sendHeartbeat };
   const device = policy === null ? null : watchDevice({ policy, ...watchOptions });
-  leaving.addEventListener("abort", () => {
-    for (const attempt of attempts.values()) attempt.giveBack();
+  abortSignal.addEventListener("abort", () => {
+    for (const attempt of attempts.values()) attempt.release();
   });
 
   while (acceptsJobs()) {
@@ -69,7 +78,7 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
       }
     }
     if (acceptsJobs())
-      await pause(pollIntervalMs, undefined, { signal: finishing }).catch(() => undefined);
+      await pause(pollIntervalMs, undefined, { signal: drainSignal }).catch(() => undefined);
   }
   // Report that there is no free capacity from now on, so that no job is offered to this worker in vain.
   const lastHeartbeat = Promise.race([sendHeartbeat(), pause(lastHeartbeatTimeoutMs)]);
@@ -79,12 +88,12 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
   return outcomes;
 }
 
-async function fetchOffers({ market, say }: WorkerOptions): Promise<readonly Offer[]> {
+async function fetchOffers({ market, log }: WorkerOptions): Promise<readonly Offer[]> {
   const query = { worker: market.address };
   try {
-    return await market.ask<readonly Offer[]>("GET /api/v1/jobs/available", { query });
+    return await market.call<readonly Offer[]>("GET /api/v1/jobs/available", { query });
   } catch (error) {
-    say(`no offers: ${describeError(error)}`);
+    log(`could not fetch offers: ${describeError(error)}`);
     return [];
   }
 }

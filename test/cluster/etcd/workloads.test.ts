@@ -123,9 +123,9 @@ test("a worker admitted as a workload is verified by its quote, until its role i
     policy: null,
     jobsMax: null,
     programs: {},
-    say: () => undefined,
-    finishing: leaving.signal,
-    leaving: leaving.signal,
+    log: () => undefined,
+    drainSignal: leaving.signal,
+    abortSignal: leaving.signal,
     capabilities: {
       cpu: 1,
       memoryMb: 64,
@@ -137,7 +137,7 @@ test("a worker admitted as a workload is verified by its quote, until its role i
     },
   });
   const params = { address: market.address };
-  const worker = () => market.ask<object>("GET /api/v1/workers/:address", { params });
+  const worker = () => market.call<object>("GET /api/v1/workers/:address", { params });
   await expect.poll(worker, patience).toMatchObject({ verified: true, verifiedBy: user });
   await change("--remove");
   await expect.poll(worker, patience).toMatchObject({ verified: false, verifiedBy: user });

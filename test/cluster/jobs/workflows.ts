@@ -82,9 +82,9 @@ async function testPipeline(cluster: Cluster): Promise<void> {
   const outcomes = await runWorker({
     market,
     content,
-    say: () => undefined,
-    finishing: signal,
-    leaving: signal,
+    log: () => undefined,
+    drainSignal: signal,
+    abortSignal: signal,
     contact: null,
     minReward: 0n,
     policy: null,

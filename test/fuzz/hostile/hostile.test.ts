@@ -142,7 +142,7 @@ const slow: readonly Behaviour[] = [
 ];
 const nonReading: readonly (readonly [count: number, Behaviour])[] = [
   [50, { says: log.repeat(500), reads: false }],
-  [50, { says: log.repeat(httpLimits.aheadMax), reads: false }],
+  [50, { says: log.repeat(httpLimits.pipelinedMax), reads: false }],
   [200, { says: log, reads: false }],
 ];
 const unknownPeers: readonly Behaviour[] = [

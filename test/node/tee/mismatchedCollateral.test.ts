@@ -47,7 +47,7 @@ async function verifyWithTamper(change: PccsTamper): Promise<unknown> {
   const pck = readPck(parseQuote(bytes));
   const quote = Buffer.from(bytes).toString("hex");
   const verifying = createTestStore(url)
-    .usable(pck, Date.now())
+    .getUsable(pck, Date.now())
     .then((usable) => verifyChainOfTrust({ ...usable, quote, root: pki.root.pem }));
   return await catchFault(verifying);
 }
@@ -105,7 +105,7 @@ test("a stale part of the collateral does not replace a newer one, and does not 
   );
   const store = createTestStore(url, () => clock.ms);
   const issued = async () => {
-    const { collateral } = await store.usable(model, Date.now());
+    const { collateral } = await store.getUsable(model, Date.now());
     const parseIssueDate = (text: string) =>
       Date.parse((JSON.parse(text) as { issueDate: string }).issueDate);
     return {

@@ -12,7 +12,7 @@ function unpack(body: Uint8Array): unknown {
   for (let next = parts.attachments.next(); next !== null; next = parts.attachments.next()) {
     found.push(next);
   }
-  return [parts.header, found, parts.attachments.ended()];
+  return [parts.header, found, parts.attachments.isExhausted()];
 }
 
 test("frames come out whole and in order, however the stream is cut", () => {
@@ -56,7 +56,7 @@ test("a length beyond the limit is rejected before its bytes come", () => {
 
 test("a raised limit holds for the frames that follow", () => {
   const reader = createFrameReader(1, () => {
-    reader.allow(100);
+    reader.setBytesMax(100);
     return null;
   });
   expect(reader.push(Buffer.of(0, 0, 0, 1, 0))).toBeNull();
@@ -104,5 +104,5 @@ test("an attachment that claims more bytes than the frame has is not returned", 
   const parts = splitFrame(Uint8Array.from([0, 2, 0x7b, 0x7d, 0, 0, 0, 9, 1]));
   if ("kind" in parts) throw new Error(parts.detail);
   expect(parts.attachments.next()).toBeNull();
-  expect(parts.attachments.ended()).toBe(false);
+  expect(parts.attachments.isExhausted()).toBe(false);
 });

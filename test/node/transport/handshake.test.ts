@@ -242,7 +242,7 @@ test("half a frame and then silence ends the channel of a verified member", asyn
 });
 
 test("a flood of unverified connections does not block members", async () => {
-  const a = await startPeer(alice, { limits: { strangersMax: 8 } });
+  const a = await startPeer(alice, { limits: { unverifiedConnectionsMax: 8 } });
   const flood = Array.from({ length: 200 }, (_, at) => {
     const stranger = connectTcp(a);
     if (at % 2 === 0) stranger.socket.write("garbage of some length, again and again");

@@ -70,7 +70,7 @@ test("rejections from many addresses fill neither memory nor the log", () => {
 
 test("the log's back-off resets after a long quiet period", () => {
   const { lines, rejections, pass } = setUp();
-  const fail = () => rejections.failed("dialling a peer", "bob:1", "refused");
+  const fail = () => rejections.logFailure("dialling a peer", "bob:1", "refused");
   for (let second = 0; second < 10; second += 1) {
     fail();
     pass(1_000);

@@ -45,7 +45,7 @@ test("one member's sent totals equal the other's received totals, for each kind"
 test("a round trip is measured once, from the first ping to the first pong", () => {
   const metrics = createMetrics();
   const traffic = createTraffic({ ...metrics, self: alice, digest })(bob);
-  traffic.connected(true);
+  traffic.setConnected(true);
   traffic.onPong();
   traffic.onPing();
   traffic.onPing();
@@ -53,7 +53,7 @@ test("a round trip is measured once, from the first ping to the first pong", () 
   traffic.onPong();
   expect(traffic.report().roundTripMs).toBeGreaterThanOrEqual(0);
   traffic.onPing();
-  traffic.connected(false);
+  traffic.setConnected(false);
   traffic.onPong();
   expect(traffic.report().roundTripMs).toBeNull();
   expect(metrics.render()).toMatch(/_round_trip_time_seconds_count\{To="[0-9a-f]+"\} 1\n/);

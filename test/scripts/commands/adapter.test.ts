@@ -203,9 +203,9 @@ const outgoing = { to: "0xcd", data: "0x", value: 1n } as const;
 
 test("a post is retried only if nothing was sent; otherwise the error reports its outcome", async () => {
   const reports: string[] = [];
-  const { once } = createPayments(fundedAccount, (sentence) => reports.push(sentence));
+  const { payOnce } = createPayments(fundedAccount, (sentence) => reports.push(sentence));
   const post = (name: string, failsAt?: "start" | "end") =>
-    once([name], async (account) => {
+    payOnce([name], async (account) => {
       if (failsAt === "start") throw new Error("no chain");
       await account.send("fund", outgoing);
       if (failsAt === "end") throw new Error("not mined yet");
@@ -227,13 +227,13 @@ test("a post is retried only if nothing was sent; otherwise the error reports it
 
 test("a stop waits for a funded post, and funds no other", async () => {
   const stopping = new AbortController();
-  const { once, finish } = createPayments(
+  const { payOnce, finish } = createPayments(
     withBudget(fundedAccount, 100n, stopping.signal),
     () => undefined,
   );
   const described: string[] = [];
   const post = (id: string) =>
-    once([], async (account) => {
+    payOnce([], async (account) => {
       await account.send("fund", outgoing);
       stopping.abort();
       await new Promise(setImmediate);
@@ -253,7 +253,7 @@ test("a start names the jobs that are funded and have no description", async () 
     { id: "c2", kind: null },
     { id: "c3", kind: null, isPostponed: true },
   ];
-  await reportHalfPostedJobs({ address: "0xab", ask: async () => jobs as never }, (one) =>
+  await reportHalfPostedJobs({ address: "0xab", call: async () => jobs as never }, (one) =>
     reports.push(one),
   );
   expect(reports).toEqual([expect.stringContaining("job cancel c2")]);

@@ -63,8 +63,8 @@ export const fixes: readonly Fix[] = [
     edits: [
       {
         file: "http/etcd/watchProgress.ts",
-        find: "(watch) === at.data",
-        replace: "(watch) >= at.data",
+        find: "(watch) === revisions.data",
+        replace: "(watch) >= revisions.data",
       },
     ],
   },

@@ -18,10 +18,14 @@ import { RequestError } from "../message/problem.ts";
 import { createNonces } from "./nonces.ts";
 
 export type Admission = {
-  /** Returns what a proof has to contain. */
-  offer(): { readonly nonce: string; readonly chainId: number; readonly contract: string };
+  /** Returns the nonce and the cluster's identity, which a proof has to contain. */
+  createChallenge(): {
+    readonly nonce: string;
+    readonly chainId: number;
+    readonly contract: string;
+  };
   /** Rejects with RequestError; CallError command.denied, with what was wrong with the proof */
-  accept(proof: unknown): Promise<{ readonly user: string; readonly certificate: string }>;
+  verifyProof(proof: unknown): Promise<{ readonly user: string; readonly certificate: string }>;
 };
 
 /** How long a nonce is valid. It is generous, because a host generates quotes one at a time and may have a queue. */
@@ -30,15 +34,18 @@ const nonceMsMax = 300_000;
 export function createAdmission(service: NodeApi, certifyClient: CertifyClient): Admission {
   const nonces = createNonces(nonceMsMax);
   const isUser = (user: string) =>
-    service.store.read("linearizable", (_store, _at, lookup) => readRoles(lookup, user) !== null);
+    service.store.read(
+      "linearizable",
+      (_store, _revisions, lookup) => readRoles(lookup, user) !== null,
+    );
   return {
-    offer() {
+    createChallenge() {
       const { id, contract } = service.status().chain;
       if (id === null || contract === null)
         throw loginRefused("the node does not know its cluster yet");
       return { nonce: nonces.issue(), chainId: id, contract };
     },
-    async accept(proof) {
+    async verifyProof(proof) {
       const { nonce } = proof as { readonly nonce?: unknown };
       if (typeof nonce !== "string" || !nonces.consume(nonce)) {
         throw loginRefused(

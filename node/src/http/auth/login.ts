@@ -1,10 +1,11 @@
 /**
- * People sign in with their wallets: they sign a text from this node, and get a token as for a password.
+ * Users sign in with their wallets: they sign a message from this node, and receive the same kind of token as for a
+ * password.
  *
- * The text names this node, the cluster's contract and its chain, and a nonce that can be used once. So no text that a
- * wallet signed for another site or cluster is valid here.
+ * The message names this node, the cluster's contract and its chain, and a single-use nonce. So a message that a wallet
+ * signed for another site or cluster is not valid here.
  *
- * Safety assumes: for a wallet that is a contract, a quorum of this node's endpoints tells the truth.
+ * Safety assumes: for a smart-contract wallet, a quorum of this node's RPC endpoints responds honestly.
  *
  * @see EIP-4361 (Sign-In with Ethereum), EIP-55 (the address's checksum)
  */
@@ -34,9 +35,9 @@ export type Login = {
    * @param site the origin that the caller sees. Wallets warn if the text names another one
    * @throws RequestError, CallError
    */
-  offer(address: string, site: string): string;
+  createMessage(address: string, site: string): string;
   /** @returns a token. Rejects with RequestError, CallError */
-  accept(message: string, signature: string): Promise<string>;
+  verifyMessage(message: string, signature: string): Promise<string>;
   /**
    * Issues a token to a user who is already identified, for example by a certificate. It is valid until `endsMs` at
    * most.
@@ -47,10 +48,10 @@ export type Login = {
 /** Time for a person to read and sign a text. */
 const messageMsMax = 300_000;
 /**
- * Rate limit for contract calls: at most `most` calls in `withinMs`. Anybody can trigger such a call, and RPC endpoints
- * limit the number of calls.
+ * Rate limit for contract calls: at most `callsMax` calls in `windowMs`. Anybody can trigger such a call, and RPC
+ * endpoints limit the number of calls.
  */
-const contractCallLimit = { most: 6, withinMs: 60_000 } as const;
+const contractCallLimit = { callsMax: 6, windowMs: 60_000 } as const;
 
 export type LoginOptions = {
   readonly service: NodeApi;
@@ -65,7 +66,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
   const nonces = createNonces(messageMsMax, nowMs);
   const callContract = rateLimited(options.callContract, nowMs);
   return {
-    offer(address, site) {
+    createMessage(address, site) {
       if (!/^0x[0-9a-f]{40}$/i.test(address)) {
         throw invalid("address", `address: expected 0x and 40 hex digits, got ${quoted(address)}`);
       }
@@ -76,7 +77,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
         issuedAt,
       });
     },
-    async accept(message, signature) {
+    async verifyMessage(message, signature) {
       const [, address = ""] = /^(0x[0-9a-f]{40})$/im.exec(message) ?? [];
       const [, nonce = ""] = /^Nonce: ([0-9a-f]{64})$/m.exec(message) ?? [];
       const [, issuedAt = ""] = /^Issued At: (\d{4}-\d\d-\d\dT[\d:.]{8,12}Z)$/m.exec(message) ?? [];
@@ -131,12 +132,13 @@ function rateLimited(call: CallContract, nowMs: () => number): CallContract {
   const reasonPrefix =
     "the signature is not by the address's key, and a contract there cannot be asked";
   return async (to, data) => {
-    const { most, withinMs } = contractCallLimit;
-    calls = calls.filter(({ atMs }) => nowMs() - atMs < withinMs);
+    const { callsMax, windowMs } = contractCallLimit;
+    calls = calls.filter(({ atMs }) => nowMs() - atMs < windowMs);
     // An address without code returns no data, whatever the signature, so further attempts need not count towards the
     // rate limit.
     if (calls.some((earlier) => earlier.to === to && earlier.isEmpty)) return null;
-    if (calls.length >= most) throw overloaded(`${reasonPrefix} more than ${most} times a minute`);
+    if (calls.length >= callsMax)
+      throw overloaded(`${reasonPrefix} more than ${callsMax} times a minute`);
     const record = { to, atMs: nowMs(), isEmpty: false };
     calls = [...calls, record];
     const result = await call(to, data).catch((error: unknown) => {

@@ -14,7 +14,10 @@ import type { Bytes } from "../../store/bytes.ts";
 import { isUnexpired } from "./lifetime.ts";
 import { verifyWorkloadCertificate } from "./workloads.ts";
 
-/** @param socket any kind @returns null without a certificate that an accepted authority signed */
+/**
+ * @param socket any kind of socket; only a TLS socket can have a certificate
+ * @returns null unless the client has a certificate that an accepted authority signed
+ */
 export async function findCertificateUser(
   service: NodeApi,
   socket: unknown,
@@ -27,7 +30,7 @@ export async function findCertificateUser(
   if (peer.kind === "user") return peer.endsMs < nowMs ? null : peer.name;
   if (!isUnexpired(peer.endsMs, nowMs)) return null;
   const readSecret = (consistency: Consistency) =>
-    service.store.read(consistency, (_store, _at, lookup) => lookup(secretKey));
+    service.store.read(consistency, (_store, _revisions, lookup) => lookup(secretKey));
   // A node that lags may not know the members' secret yet.
   const isLastAttempt = consistency !== "local" || !mayAskLeader;
   const secret =

@@ -17,7 +17,7 @@ export async function handleAlarm(
   const { action, memberID } = request;
   await readWithRights(call, "local", (rights) => rights.requireRoot());
   if (action === "GET") {
-    // A member that is cut off responds from its own store.
+    // A partitioned member responds from its own store.
     const members = await listAlarmedMembers(call, "linearizable").catch(() =>
       listAlarmedMembers(call, "local"),
     );
@@ -30,7 +30,7 @@ export async function handleAlarm(
     const alarmedMembers = await readWithRights(
       call,
       "linearizable",
-      (_rights, _store, _at, lookup) => readAlarmedMembers(lookup),
+      (_rights, _store, _revisions, lookup) => readAlarmedMembers(lookup),
     );
     if (!alarmedMembers.includes(memberID)) return {};
   }
@@ -50,7 +50,7 @@ export async function listAlarmedMembers(
   { service }: Call,
   consistency: "linearizable" | "local",
 ): Promise<readonly bigint[]> {
-  const alarmedMembers = await service.store.read(consistency, (_store, _at, lookup) =>
+  const alarmedMembers = await service.store.read(consistency, (_store, _revisions, lookup) =>
     readAlarmedMembers(lookup),
   );
   const selfIfFull = service.store.size().isFull ? [toEtcdId(service.status().node.wallet)] : [];

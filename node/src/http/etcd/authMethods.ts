@@ -49,8 +49,8 @@ function readMethod<Request, Response extends WithHeader>(
   read: (context: ReadContext, message: Request) => Partial<Response>,
 ): Method {
   return method(request, schema, (call, message) =>
-    readWithRights(call, "linearizable", (rights, store, at, lookup) =>
-      read({ call, rights, store, at, lookup }, message),
+    readWithRights(call, "linearizable", (rights, store, revisions, lookup) =>
+      read({ call, rights, store, revisions, lookup }, message),
     ),
   );
 }
@@ -59,13 +59,13 @@ type ReadContext = {
   readonly call: Call;
   readonly rights: Rights;
   readonly store: Store;
-  readonly at: Moment;
+  readonly revisions: Moment;
   readonly lookup: Lookup;
 };
 
-function listNames({ store, at }: ReadContext, prefix: Bytes): readonly string[] {
+function listNames({ store, revisions }: ReadContext, prefix: Bytes): readonly string[] {
   const names: string[] = [];
-  visitKeys(store.system, prefixInterval(prefix), at.system, ({ key }) => {
+  visitKeys(store.system, prefixInterval(prefix), revisions.system, ({ key }) => {
     return names.push(JSON.parse(key.slice(prefix.length)) as string) > 0;
   });
   // Sorts as etcd does. The keys are in the order of the names' JSON.
@@ -78,7 +78,7 @@ export const authMethods: Readonly<Record<string, Method>> = {
   "etcdserverpb.Auth/AuthStatus": readMethod(
     schema.authStatusRequest,
     schema.authStatusResponse,
-    ({ lookup, at }) => ({ enabled: isEnabled(lookup), authRevision: at.system }),
+    ({ lookup, revisions }) => ({ enabled: isEnabled(lookup), authRevision: revisions.system }),
   ),
   "etcdserverpb.Auth/Authenticate": method(
     schema.authenticateRequest,

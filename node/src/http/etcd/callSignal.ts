@@ -1,4 +1,4 @@
-/** Signals the end of a call: its client has gone, or no longer waits. */
+/** Signals the end of a call: its client has disconnected, or no longer waits. */
 
 /** The reason for every abort. Without one, Node.js would create an error with a stack each time. */
 export const callEndedError = new Error("the call is over");

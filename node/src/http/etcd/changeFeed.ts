@@ -20,17 +20,18 @@ export type ChangeReader = {
   /** Called when the reader has changes to read, or the feed has dropped it. */
   readonly wake: () => void;
   /**
-   * The reader has read all its changes up to this revision. While it is joined, `seenBy` may return a later revision.
+   * The reader has read all its changes up to this revision. While it is joined, `getReadRevision` may return a later
+   * revision.
    */
-  seen: number;
+  readRevision: number;
   /** The reader's unread changes, complete up to the feed's `revision`; null unless the reader is joined. */
-  matched: Version[] | null;
+  pendingChanges: Version[] | null;
 };
 
 /** A reader with more unread changes than this leaves the feed. */
-const matchedMax = 128;
+const pendingChangesMax = 128;
 /** Work per step, counted in changes and in the readers that they match. It takes about 0.2 ms. */
-const matchedAtOnce = 1_000;
+const workPerStep = 1_000;
 
 const feeds = new WeakMap<StoreAccess, ChangeFeed>();
 
@@ -41,40 +42,40 @@ export function getChangeFeed(store: StoreAccess): ChangeFeed {
 }
 
 export class ChangeFeed {
-  /** All changes up to this revision are handed to the joined readers. */
+  /** All changes up to this revision have been delivered to the joined readers. */
   revision = 0;
   /** The revision up to which the current scan goes; `revision` between two scans. */
-  #target = 0;
+  #targetRevision = 0;
   /** The keyspace of the last scan. A snapshot replaces it. */
   #data: Keyspace | null = null;
   readonly #store: StoreAccess;
   readonly #readers = new Set<ChangeReader>();
   readonly #index = emptyIndex<ChangeReader>();
   /** Callbacks that are called once, when the next scan ends. */
-  #wakes = new Set<() => void>();
+  #wakeCallbacks = new Set<() => void>();
   #unsubscribe: (() => void) | null = null;
-  #isDue = false;
+  #needsScan = false;
   #isScanning = false;
 
   constructor(store: StoreAccess) {
     this.#store = store;
   }
 
-  /** Registers a reader, which may then join. `store` and `at` must be the committed state at this instant. */
-  add(reader: ChangeReader, store: Store, at: Moment): void {
-    if (this.#readers.size === 0) this.#start(store, at);
+  /** Registers a reader, which may then join. `store` and `revisions` must be the committed state at this instant. */
+  add(reader: ChangeReader, store: Store, revisions: Moment): void {
+    if (this.#readers.size === 0) this.#start(store, revisions);
     this.#readers.add(reader);
   }
 
-  #start({ data }: Store, at: Moment): void {
-    this.#unsubscribe = this.#store.subscribe(() => this.#scanSoon());
+  #start({ data }: Store, revisions: Moment): void {
+    this.#unsubscribe = this.#store.subscribe(() => this.#scheduleScan());
     if (this.#isScanning) {
       // A scan for earlier readers is still in flight, and commits may have been missed since they left.
-      this.#isDue = true;
+      this.#needsScan = true;
       return;
     }
-    this.revision = at.data;
-    this.#target = at.data;
+    this.revision = revisions.data;
+    this.#targetRevision = revisions.data;
     this.#data = data;
   }
 
@@ -92,54 +93,56 @@ export class ChangeFeed {
    * it.
    */
   advance(reader: ChangeReader, revision: number): void {
-    reader.seen = Math.max(reader.seen, revision);
-    if (reader.matched !== null) {
-      reader.matched = reader.matched.filter(({ modRevision }) => modRevision > revision);
-    } else if (reader.seen >= this.#target && this.#readers.has(reader)) {
-      reader.matched = [];
+    reader.readRevision = Math.max(reader.readRevision, revision);
+    if (reader.pendingChanges !== null) {
+      reader.pendingChanges = reader.pendingChanges.filter(
+        ({ modRevision }) => modRevision > revision,
+      );
+    } else if (reader.readRevision >= this.#targetRevision && this.#readers.has(reader)) {
+      reader.pendingChanges = [];
       for (const interval of reader.intervals) addItem(this.#index, interval, reader);
     }
   }
 
   /** Stops collecting changes for the reader. It is not woken until it has joined again. */
   leave(reader: ChangeReader): void {
-    if (reader.matched === null) return;
-    reader.seen = this.seenBy(reader);
-    reader.matched = null;
+    if (reader.pendingChanges === null) return;
+    reader.readRevision = this.getReadRevision(reader);
+    reader.pendingChanges = null;
     for (const interval of reader.intervals) removeItem(this.#index, interval, reader);
   }
 
   /** The revision up to which the reader has no unread change. */
-  seenBy({ seen, matched }: ChangeReader): number {
-    if (matched === null) return seen;
-    const first = matched[0];
-    return Math.max(seen, first === undefined ? this.revision : first.modRevision - 1);
+  getReadRevision({ readRevision, pendingChanges }: ChangeReader): number {
+    if (pendingChanges === null) return readRevision;
+    const first = pendingChanges[0];
+    return Math.max(readRevision, first === undefined ? this.revision : first.modRevision - 1);
   }
 
   /** Whether the reader has nothing to do until it is woken. */
   isIdle(reader: ChangeReader): boolean {
-    return reader.matched !== null && this.seenBy(reader) >= this.revision;
+    return reader.pendingChanges !== null && this.getReadRevision(reader) >= this.revision;
   }
 
-  /** Calls `wake` once, after the next commit is handed to the readers. */
+  /** Calls `wake` once, after the next commit has been delivered to the readers. */
   afterNextScan(wake: () => void): void {
-    this.#wakes.add(wake);
+    this.#wakeCallbacks.add(wake);
   }
 
-  #scanSoon(): void {
-    this.#isDue = true;
+  #scheduleScan(): void {
+    this.#needsScan = true;
     if (this.#isScanning) return;
     this.#isScanning = true;
     // The caller is still applying entries, so no reader may run before it returns.
-    void Promise.resolve().then(() => this.#scanWhileDue());
+    void Promise.resolve().then(() => this.#scanWhileNeeded());
   }
 
-  async #scanWhileDue(): Promise<void> {
-    while (this.#isDue) {
-      this.#isDue = false;
+  async #scanWhileNeeded(): Promise<void> {
+    while (this.#needsScan) {
+      this.#needsScan = false;
       try {
-        await this.#store.read("local", ({ data }, at) =>
-          clientWork.runSteps(this.#scan(data, at)),
+        await this.#store.read("local", ({ data }, revisions) =>
+          clientWork.runSteps(this.#scan(data, revisions)),
         );
       } catch {
         // Each reader gets the error from its own read.
@@ -150,12 +153,12 @@ export class ChangeFeed {
     this.#isScanning = false;
   }
 
-  *#scan(data: Keyspace, at: Moment): Steps<void> {
-    this.#target = at.data;
-    const hasHistory = data === this.#data && this.revision + 1 >= at.compacted;
+  *#scan(data: Keyspace, revisions: Moment): Steps<void> {
+    this.#targetRevision = revisions.data;
+    const hasHistory = data === this.#data && this.revision + 1 >= revisions.compacted;
     if (!hasHistory || !(yield* this.#matchChanges(data))) this.#dropAll();
     this.#data = this.#readers.size > 0 ? data : null;
-    this.revision = at.data;
+    this.revision = revisions.data;
     this.#wakeAll();
   }
 
@@ -164,11 +167,11 @@ export class ChangeFeed {
     if (!isKept(data, this.revision)) return false;
     let work = 0;
     for (const version of changesAfter(data, this.revision)) {
-      if (version.modRevision > this.#target) break;
+      if (version.modRevision > this.#targetRevision) break;
       const readers = itemsAt(this.#index, version.key);
-      for (const reader of readers) this.#hand(reader, version);
+      for (const reader of readers) this.#deliver(reader, version);
       work += 1 + readers.length;
-      if (work < matchedAtOnce) continue;
+      if (work < workPerStep) continue;
       work = 0;
       yield;
       if (!isKept(data, this.revision)) return false;
@@ -176,23 +179,23 @@ export class ChangeFeed {
     return true;
   }
 
-  #hand(reader: ChangeReader, version: Version): void {
-    if (reader.matched === null || version.modRevision <= reader.seen) return;
-    if (reader.matched.push(version) > matchedMax) this.leave(reader);
-    this.#wakes.add(reader.wake);
+  #deliver(reader: ChangeReader, version: Version): void {
+    if (reader.pendingChanges === null || version.modRevision <= reader.readRevision) return;
+    if (reader.pendingChanges.push(version) > pendingChangesMax) this.leave(reader);
+    this.#wakeCallbacks.add(reader.wake);
   }
 
   #dropAll(): void {
     for (const reader of this.#readers) {
       this.leave(reader);
-      this.#wakes.add(reader.wake);
+      this.#wakeCallbacks.add(reader.wake);
     }
   }
 
   #wakeAll(): void {
-    const wakes = this.#wakes;
-    if (wakes.size === 0) return;
-    this.#wakes = new Set();
-    for (const wake of wakes) wake();
+    const wakeCallbacks = this.#wakeCallbacks;
+    if (wakeCallbacks.size === 0) return;
+    this.#wakeCallbacks = new Set();
+    for (const wake of wakeCallbacks) wake();
   }
 }

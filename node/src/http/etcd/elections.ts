@@ -36,8 +36,8 @@ export const electionMethods: Readonly<Record<string, Method>> = {
   ),
   "v3electionpb.Election/Campaign": blockingMethod(
     method(schema.campaignRequest, schema.campaignResponse, async (call, request) => {
-      const { key, since, lease } = await enqueueAndWait(call, request, "notElected");
-      return { leader: { name: request.name, key, rev: since, lease } };
+      const { key, createRevision, lease } = await enqueueAndWait(call, request, "notElected");
+      return { leader: { name: request.name, key, rev: createRevision, lease } };
     }),
   ),
   "v3electionpb.Election/Proclaim": method(
@@ -45,7 +45,7 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     schema.proclaimResponse,
     async (call, { leader, value }) => {
       if (leader === null) throw new EtcdError("leaderMissing");
-      const entry = { ...leader, since: leader.rev };
+      const entry = { ...leader, createRevision: leader.rev };
       if (!(await executeIfHeld(call, entry, putOp(entry, value))))
         throw new EtcdError("notElected");
       return {};
@@ -55,15 +55,19 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     schema.leaderRequest,
     schema.leaderResponse,
     async (call, { name }) => {
-      const leaderEntry = await readWithRights(call, "linearizable", (rights, { data }, at) => {
-        rights.requireRead(getQueueInterval(name));
-        let oldest: Version | null = null;
-        visitKeys(data, getQueueInterval(name), at.data, (version) => {
-          if (version.createRevision < (oldest?.createRevision ?? Infinity)) oldest = version;
-          return true;
-        });
-        return oldest;
-      });
+      const leaderEntry = await readWithRights(
+        call,
+        "linearizable",
+        (rights, { data }, revisions) => {
+          rights.requireRead(getQueueInterval(name));
+          let oldest: Version | null = null;
+          visitKeys(data, getQueueInterval(name), revisions.data, (version) => {
+            if (version.createRevision < (oldest?.createRevision ?? Infinity)) oldest = version;
+            return true;
+          });
+          return oldest;
+        },
+      );
       if (leaderEntry === null) throw new EtcdError("nobodyElected");
       const kv = toKeyValue(leaderEntry);
       await clientWork.runSteps(readValues([kv]));
@@ -76,7 +80,7 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     async (call, { leader }) => {
       if (leader === null) throw new EtcdError("leaderMissing");
       // If the caller is no longer the leader, resigning does nothing. This is not an error.
-      await executeIfHeld(call, { ...leader, since: leader.rev }, deleteOp(leader));
+      await executeIfHeld(call, { ...leader, createRevision: leader.rev }, deleteOp(leader));
       return {};
     },
   ),

@@ -38,13 +38,13 @@ const messageCharactersMax = 8_192;
  * Sends the only response of a call that succeeded.
  *
  * @param message may be a view, because it is copied
- * @param hasRoom the response has its own share of the response budget, so unread bytes do not count towards
+ * @param hasBudget the response has its own share of the response budget, so unread bytes do not count towards
  * `sendBacklog`
  */
 export function replyOnce(
   channel: ReplyChannel,
   message: Uint8Array,
-  { hasRoom }: { readonly hasRoom: boolean },
+  { hasBudget }: { readonly hasBudget: boolean },
 ): void {
   const { stream } = channel;
   if (replyWhole(stream, { head: responseHeaders, message, trailers: successTrailers })) {
@@ -52,7 +52,7 @@ export function replyOnce(
     return;
   }
   replyHead(stream);
-  if (hasRoom) {
+  if (hasBudget) {
     countSent(channel, message);
     send(stream, frameMessage(message));
   } else sendMessage(channel, message);
@@ -61,10 +61,10 @@ export function replyOnce(
 
 /** A message that is encoded while it is sent, no faster than the client reads it. */
 export type LongMessage = {
-  /** Call this when the client has read everything that was queued, or is gone. */
+  /** Call this when the client has read everything that was queued, or has disconnected. */
   resume(): void;
   sentBytes(): number;
-  /** Resolves once the last part is queued, or the client is gone. Rejects if a value cannot be read. */
+  /** Resolves once the last part is queued, or the client has disconnected. Rejects if a value cannot be read. */
   readonly sent: Promise<void>;
 };
 
@@ -87,7 +87,7 @@ export function sendLong(
    */
   function* sendHead(values: ReadAhead): Steps<void> {
     let length = 0;
-    const measured = yield* values.blank();
+    const measured = yield* values.withBlankValues();
     let buffered: Uint8Array[] | null = measured === value ? [] : null;
     for (const part of encodeParts(schema, measured)) {
       if (stream.isClosed) return;
@@ -105,7 +105,7 @@ export function sendLong(
   }
 
   /** @returns a promise that resolves when the client reads more; null after the last part */
-  function* sendUntilBlocked(values: ReadAhead): Steps<{ readonly taken: Promise<void> } | null> {
+  function* sendUntilBlocked(values: ReadAhead): Steps<{ readonly drained: Promise<void> } | null> {
     for (;;) {
       yield* values.load();
       const part = parts.next();
@@ -113,9 +113,9 @@ export function sendLong(
       countSent(channel, part.value);
       sentBytes += part.value.length;
       if (!send(stream, part.value)) {
-        const { promise: taken, resolve } = Promise.withResolvers<void>();
+        const { promise: drained, resolve } = Promise.withResolvers<void>();
         wake = resolve;
-        return { taken };
+        return { drained };
       }
       yield;
     }
@@ -128,7 +128,7 @@ export function sendLong(
       for (;;) {
         const paused = await clientWork.runSteps(sendUntilBlocked(values));
         if (paused === null) return;
-        await paused.taken;
+        await paused.drained;
       }
     } finally {
       values.release();

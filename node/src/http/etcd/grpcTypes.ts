@@ -23,6 +23,6 @@ export type AdmittedCaller = {
 /** A call whose caller is not known yet. */
 export type OpenedCall = {
   readonly signal: LazySignal;
-  begin(admitted: AdmittedCaller): void;
+  start(admitted: AdmittedCaller): void;
   fail(error: unknown): void;
 };

@@ -1,8 +1,8 @@
 /**
- * Items indexed by intervals of keys, to find those whose interval contains a given key.
+ * Items indexed by intervals of keys, to find the items whose interval contains a given key.
  *
  * Single keys are in a map. Other intervals are in a treap, a search tree that random priorities keep balanced. Each
- * node knows the furthest end below it, so a search skips the subtrees that end before the key.
+ * node stores the greatest interval end in its subtree, so a search skips the subtrees that end before the key.
  */
 import { type Bytes, type Interval, keyAfter } from "../../store/bytes.ts";
 

@@ -7,19 +7,22 @@ import type { ResponseConsumer } from "./context.ts";
 import { jsonPieces } from "./json.ts";
 import { type ReadAhead, startReadAhead } from "./readAhead.ts";
 
-type JsonConsumer = ResponseConsumer & { hasRoom: boolean; piecesWritten: number | null };
-export type JsonDestination = { readonly response: ServerResponse; readonly taker: JsonConsumer };
+type JsonConsumer = ResponseConsumer & { hasBudget: boolean; piecesWritten: number | null };
+export type JsonDestination = {
+  readonly response: ServerResponse;
+  readonly consumer: JsonConsumer;
+};
 
 export function createJsonConsumer(response: ServerResponse): JsonConsumer {
   return {
-    hasRoom: false,
+    hasBudget: false,
     piecesWritten: null,
     progress() {
       return this.piecesWritten;
     },
-    cut: () => response.destroy(slowReaderError),
-    onOver(releaseBudget) {
-      this.hasRoom = true;
+    disconnect: () => response.destroy(slowReaderError),
+    onFinished(releaseBudget) {
+      this.hasBudget = true;
       if (response.destroyed) releaseBudget();
       else response.once("close", releaseBudget);
     },
@@ -30,7 +33,7 @@ const slowReaderError = new Error("the client did not take its answer");
 /** Time for a client to read the next piece. */
 const drainTimeoutMs = 30_000;
 
-/** @returns once the client reads more, or is gone */
+/** Resolves once the client reads more, or has disconnected. */
 async function untilDrained(response: ServerResponse): Promise<void> {
   // The response may have emitted `close` already.
   if (response.destroyed) return;
@@ -85,7 +88,7 @@ async function withJsonSource(
 }
 
 async function writeResponse(
-  { response, taker: consumer }: JsonDestination,
+  { response, consumer }: JsonDestination,
   source: JsonSource,
 ): Promise<void> {
   for (;;) {
@@ -100,7 +103,7 @@ async function writeResponse(
       await clientWork.runLater(() => {
         const isFlushed = response.write(piece);
         // Without its own share of the response budget, a short response counts towards `sendBacklog`.
-        return isFlushed || (isLast && !consumer.hasRoom) ? null : untilDrained(response);
+        return isFlushed || (isLast && !consumer.hasBudget) ? null : untilDrained(response);
       });
       if (response.destroyed) return;
     }

@@ -27,11 +27,11 @@ export async function checkLeasesExist(call: Call, leases: readonly Bytes[]) {
   const read = (consistency: "local" | "linearizable") =>
     call.service.store.read(
       consistency,
-      ({ system }, index) => ({
+      ({ system }, revisions) => ({
         areGranted: leases.map(
-          (lease) => versionAt(system, leaseRecordKey(lease), index.system) !== null,
+          (lease) => versionAt(system, leaseRecordKey(lease), revisions.system) !== null,
         ),
-        revision: index.data,
+        revision: revisions.data,
       }),
       { waitsForLeader: false },
     );

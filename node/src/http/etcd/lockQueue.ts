@@ -27,7 +27,7 @@ export type QueueEntry = {
   readonly queue: Interval;
   readonly key: Bytes;
   /** The key's creation revision, which distinguishes this entry from a later one with the same key. */
-  readonly since: number;
+  readonly createRevision: number;
   readonly lease: bigint;
 };
 
@@ -84,8 +84,8 @@ async function enqueue(
     failure: [operation({ request_range: create(schema.rangeRequest, { key }) })],
   });
   const existing = succeeded ? null : responses[0]?.response_range?.kvs[0];
-  const since = existing?.create_revision ?? header?.revision ?? 0;
-  const entry = { queue: getQueueInterval(name), key, since, lease };
+  const createRevision = existing?.create_revision ?? header?.revision ?? 0;
+  const entry = { queue: getQueueInterval(name), key, createRevision, lease };
   if (existing != null && existing.value !== value)
     await executeIfHeld(call, entry, putOp(entry, value));
   return entry;
@@ -97,10 +97,10 @@ async function enqueue(
  */
 export async function executeIfHeld(
   call: Call,
-  { key, since }: Pick<QueueEntry, "key" | "since">,
+  { key, createRevision }: Pick<QueueEntry, "key" | "createRevision">,
   op: schema.RequestOp,
 ): Promise<boolean> {
-  const isHeld = create(schema.compare, { target: "CREATE", key, create_revision: since });
+  const isHeld = create(schema.compare, { target: "CREATE", key, create_revision: createRevision });
   const { succeeded } = await transact(call, { compare: [isHeld], success: [op], failure: [] });
   return succeeded;
 }
@@ -127,9 +127,12 @@ async function waitUntilFirst(
   lostError: EtcdErrorName,
 ): Promise<void> {
   while (!call.signal.aborted) {
-    const keysToWatch = await call.service.store.read("local", (store, at) =>
+    const keysToWatch = await call.service.store.read("local", (store, revisions) =>
       clientWork.runSteps(
-        runUnlessCompacted(findKeysToWatch(entry, store.data, at, lostError), { store, at }),
+        runUnlessCompacted(findKeysToWatch(entry, store.data, revisions, lostError), {
+          store,
+          at: revisions,
+        }),
       ),
     );
     if (keysToWatch === null) continue;
@@ -141,16 +144,17 @@ async function waitUntilFirst(
 
 /** @returns the keys that have to change before the entry can be first; none if it is first */
 function* findKeysToWatch(
-  { queue, key, since }: QueueEntry,
+  { queue, key, createRevision }: QueueEntry,
   data: Keyspace,
-  at: Moment,
+  revisions: Moment,
   lostError: EtcdErrorName,
 ): Steps<ReadKeys> {
-  const revision = at.data;
+  const revision = revisions.data;
   // This node may not have applied the entry yet.
-  if (revision < since) return { intervals: [singleKey(key)], revision };
-  if (versionAt(data, key, revision)?.createRevision !== since) throw new EtcdError(lostError);
-  const predecessor = yield* findPredecessor(data, queue, at, since);
+  if (revision < createRevision) return { intervals: [singleKey(key)], revision };
+  if (versionAt(data, key, revision)?.createRevision !== createRevision)
+    throw new EtcdError(lostError);
+  const predecessor = yield* findPredecessor(data, queue, revisions, createRevision);
   return {
     intervals: predecessor === null ? [] : [singleKey(key), singleKey(predecessor.key)],
     revision,
@@ -161,14 +165,15 @@ function* findKeysToWatch(
 function* findPredecessor(
   data: Keyspace,
   queue: Interval,
-  at: Moment,
-  since: number,
+  revisions: Moment,
+  createRevision: number,
 ): Steps<Version | null> {
-  let last: Version | null = null;
-  yield* visitInSteps(data, queue, at.data, (version) => {
-    const { createRevision } = version;
-    if (createRevision < since && createRevision > (last?.createRevision ?? 0)) last = version;
+  let predecessor: Version | null = null;
+  yield* visitInSteps(data, queue, revisions.data, (version) => {
+    const created = version.createRevision;
+    if (created < createRevision && created > (predecessor?.createRevision ?? 0))
+      predecessor = version;
     return true;
   });
-  return last;
+  return predecessor;
 }

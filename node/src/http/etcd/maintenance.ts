@@ -19,7 +19,7 @@ import { type Moment, runUnlessCompacted, type Store } from "../../store/store.t
 import { visitLoaded } from "../../store/storedValues.ts";
 import type { Call } from "./context.ts";
 import { type Method, method } from "./method.ts";
-import { readingAt, requireRoot } from "./methods.ts";
+import { createReadView, requireRoot } from "./methods.ts";
 
 export const maintenanceMethods: Readonly<Record<string, Method>> = {
   "etcdserverpb.Maintenance/HashKV": method(
@@ -60,16 +60,16 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
  * The etcd version that nodes implement, and the previous version, which is the only downgrade target that etcd
  * accepts.
  */
-const versions = { own: "3.5", before: "3.4" };
+const versions = { current: "3.5", previous: "3.4" };
 
 /** Members are downgraded one by one without preparation, so a downgrade is never in progress. */
 function downgrade({ action, version }: ValueOf<typeof schema.downgradeRequest>) {
   if (action === "CANCEL") throw new EtcdError("noDowngrade");
   const [, target] = /^(\d{1,9}\.\d{1,9})(?:\.\d{1,9})?$/.exec(version) ?? [];
   if (target === undefined) throw new EtcdError("downgradeFormat");
-  if (target !== versions.before) throw new EtcdError("downgradeTarget");
+  if (target !== versions.previous) throw new EtcdError("downgradeTarget");
   if (action === "ENABLE") throw new EtcdError("downgradeByMember");
-  return { version: versions.own };
+  return { version: versions.current };
 }
 
 /** Keys hashed per step, which takes about 0.3 ms. */
@@ -77,12 +77,16 @@ const keysPerStep = 256;
 
 /** Hashes all keys at a revision, with the same result at every member. @param requested 0 for the newest revision */
 async function hashKeys({ service, signal }: Call, requested: number) {
-  const resolveSnapshot = (store: Store, at: Moment, lookup: Lookup) => {
-    const revision = resolveRevision(readingAt(store, at), requested);
-    return { store, revision, compacted: compactedBefore(lookup, requested) ?? at.compacted };
+  const resolveSnapshot = (store: Store, revisions: Moment, lookup: Lookup) => {
+    const revision = resolveRevision(createReadView(store, revisions), requested);
+    return {
+      store,
+      revision,
+      compacted: compactedBefore(lookup, requested) ?? revisions.compacted,
+    };
   };
   for (;;) {
-    // With a linearizable read, members that are queried in turn hash the same revision. A member that is cut off uses
+    // With a linearizable read, members that are queried in turn hash the same revision. A partitioned member uses
     // its own store.
     const { store, compacted, revision } = await service.store
       .read("linearizable", resolveSnapshot, { waitsForLeader: false })

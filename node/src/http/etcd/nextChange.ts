@@ -27,15 +27,15 @@ export async function waitForChange(call: Call, keys: ReadKeys): Promise<void> {
   const reader: ChangeReader = {
     intervals: keys.intervals,
     wake,
-    seen: keys.revision,
-    matched: null,
+    readRevision: keys.revision,
+    pendingChanges: null,
   };
   signal.addEventListener("abort", wake);
   try {
-    await call.service.store.read("local", (store, at) => {
-      if (signal.aborted || mayHaveChanged(keys, store, at)) return wake();
-      feed.add(reader, store, at);
-      feed.advance(reader, at.data);
+    await call.service.store.read("local", (store, revisions) => {
+      if (signal.aborted || mayHaveChanged(keys, store, revisions)) return wake();
+      feed.add(reader, store, revisions);
+      feed.advance(reader, revisions.data);
     });
     await promise;
   } finally {
@@ -45,11 +45,15 @@ export async function waitForChange(call: Call, keys: ReadKeys): Promise<void> {
   if (signal.aborted) throw new EtcdError("deadline");
 }
 
-function mayHaveChanged({ intervals, revision }: ReadKeys, { data }: Store, at: Moment): boolean {
-  if (revision + 1 < at.compacted || !isKept(data, revision)) return true;
+function mayHaveChanged(
+  { intervals, revision }: ReadKeys,
+  { data }: Store,
+  revisions: Moment,
+): boolean {
+  if (revision + 1 < revisions.compacted || !isKept(data, revision)) return true;
   let checked = 0;
   for (const { key, modRevision } of changesAfter(data, revision)) {
-    if (modRevision > at.data) break;
+    if (modRevision > revisions.data) break;
     checked += 1;
     if (checked > checkedChangesMax || intervals.some((interval) => isWithin(key, interval)))
       return true;

@@ -65,18 +65,22 @@ export function observe(
 
   async function start({ name }: Request): Promise<void> {
     const queue = getQueueInterval(name);
-    const { revision } = await readInSteps(call, "linearizable", function* (rights, { data }, at) {
-      rights.requireRead(queue);
-      const versions: Version[] = [];
-      yield* visitInSteps(data, queue, at.data, (version) => versions.push(version) > 0);
-      candidates.clear();
-      for (const version of yield* sortSteps(versions, oldestFirst)) {
-        candidates.set(version.key, toKeyValue(version));
-        if (candidates.size % candidatesPerStep === 0) yield;
-      }
-      yield* readValues([...candidates.values()].slice(0, readCandidatesMax));
-      return { revision: at.data };
-    });
+    const { revision } = await readInSteps(
+      call,
+      "linearizable",
+      function* (rights, { data }, revisions) {
+        rights.requireRead(queue);
+        const versions: Version[] = [];
+        yield* visitInSteps(data, queue, revisions.data, (version) => versions.push(version) > 0);
+        candidates.clear();
+        for (const version of yield* sortSteps(versions, oldestFirst)) {
+          candidates.set(version.key, toKeyValue(version));
+          if (candidates.size % candidatesPerStep === 0) yield;
+        }
+        yield* readValues([...candidates.values()].slice(0, readCandidatesMax));
+        return { revision: revisions.data };
+      },
+    );
     sendLeader(revision);
     const create_request = create(watchCreateRequest, {
       key: queue.from,

@@ -10,7 +10,7 @@ export type Transport = Pick<ResponseStream<unknown>, "send"> &
   Omit<BacklogEntry, "bytes"> &
   Pick<ResponseConsumer, "progress"> & {
     readonly signal: CallSignal;
-    /** Resolves once the whole response is written, or the client is gone. */
+    /** Resolves once the whole response is written, or the client has disconnected. */
     sendLong(response: unknown): Promise<void>;
     /** Called when the stream's handler may continue. */
     drained(): void;
@@ -29,7 +29,7 @@ const streamBudget = createResponseBudget({
 });
 
 export function createOutbox(transport: Transport, budget = streamBudget): Outbox {
-  const { address, disconnect: cut, progress, signal } = transport;
+  const { address, disconnect, progress, signal } = transport;
   const pendingReleases: (() => void)[] = [];
   const queuedSends: (() => unknown)[] = [];
   let bytes = 0;
@@ -38,7 +38,7 @@ export function createOutbox(transport: Transport, budget = streamBudget): Outbo
     try {
       for (const send of queuedSends) await send();
     } catch {
-      cut();
+      disconnect();
     }
     queuedSends.length = 0;
     bytes = 0;
@@ -55,7 +55,7 @@ export function createOutbox(transport: Transport, budget = streamBudget): Outbo
     },
     sendLong(response, heldBytes) {
       bytes += heldBytes;
-      if (bytes > 0) sendBacklog.track(queuedSends, { address, bytes, disconnect: cut });
+      if (bytes > 0) sendBacklog.track(queuedSends, { address, bytes, disconnect });
       if (queuedSends.push(() => transport.sendLong(response)) === 1) void sendAll();
     },
     reserve(reservedBytes) {
@@ -64,7 +64,7 @@ export function createOutbox(transport: Transport, budget = streamBudget): Outbo
         releaseReservation = callback;
       };
       return {
-        turn: budget.enter({ progress, cut, onOver: onDone }, reservedBytes, signal),
+        ready: budget.acquire({ progress, disconnect, onFinished: onDone }, reservedBytes, signal),
         release() {
           if (queuedSends.length === 0) releaseReservation();
           else pendingReleases.push(releaseReservation);

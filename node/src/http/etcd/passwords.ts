@@ -34,7 +34,7 @@ const failureDelayMsMax = 15_000;
 const failureDueMs = new Map<string, number>();
 
 /** The users who signed in here, each with a MAC of the right password. */
-const verifiedUsers = new Map<string, { readonly storedHash: string; readonly mark: Buffer }>();
+const verifiedUsers = new Map<string, { readonly storedHash: string; readonly mac: Buffer }>();
 const macSecret = randomBytes(32);
 
 /** The stored form of a password: hashed and salted. */
@@ -87,13 +87,13 @@ async function checkPassword(name: string, password: string, storedHash: string)
   const cached = verifiedUsers.get(name);
   if (cached?.storedHash === storedHash) {
     await pause(cachedCheckDelayMs);
-    return timingSafeEqual(cached.mark, mac);
+    return timingSafeEqual(cached.mac, mac);
   }
   const [, salt = "00", hash = ""] = storedHash.split(":");
   const expected = Buffer.from(hash, "hex");
   const actual = await derive(password, Buffer.from(salt, "hex"), hashBytes);
   const isCorrect = expected.length === actual.length && timingSafeEqual(expected, actual);
-  if (isCorrect) verifiedUsers.set(name, { storedHash, mark: mac });
+  if (isCorrect) verifiedUsers.set(name, { storedHash, mac });
   return isCorrect;
 }
 

@@ -12,7 +12,7 @@ export type ReadAhead = {
   /** Run this before encoding each 32 KiB of the response. */
   load(): Steps<void>;
   /** The response with zeros in place of the values that are in files. Its encoding is as long as the real one. */
-  blank(): Steps<unknown>;
+  withBlankValues(): Steps<unknown>;
   release(): void;
 };
 
@@ -58,7 +58,7 @@ export function* startReadAhead(message: unknown): Steps<ReadAhead> {
         bytes += versions[index]?.valueBytes ?? 0;
       }
     },
-    *blank() {
+    *withBlankValues() {
       return unread.length === 0 ? response : yield* blankValues(response);
     },
     release: () => release?.(),

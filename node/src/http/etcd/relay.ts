@@ -34,11 +34,12 @@ export function withMemberHeader(call: Call, response: string): Uint8Array {
   return combined;
 }
 
-let lastEncoded: { readonly of: Header; readonly bytes: Uint8Array } | null = null;
+let lastEncoded: { readonly header: Header; readonly bytes: Uint8Array } | null = null;
 
 /** The header is encoded once for all responses of a term. */
 function encodedMemberHeader({ service }: Call): Uint8Array {
   const member = getMemberHeader(service);
-  if (lastEncoded?.of !== member) lastEncoded = { of: member, bytes: encode(header, member) };
+  if (lastEncoded?.header !== member)
+    lastEncoded = { header: member, bytes: encode(header, member) };
   return lastEncoded.bytes;
 }

@@ -18,7 +18,7 @@ export type ResponseBudget = {
    *
    * @returns null if the memory is available now
    */
-  enter(consumer: ResponseConsumer, bytes: number, signal: CallSignal): Promise<void> | null;
+  acquire(consumer: ResponseConsumer, bytes: number, signal: CallSignal): Promise<void> | null;
 };
 
 export type BudgetLimits = {
@@ -31,9 +31,9 @@ export type BudgetLimits = {
 
 type ConsumerProgress = { progress: number | null; sinceMs: number };
 type Waiter = {
-  readonly taker: ResponseConsumer;
+  readonly consumer: ResponseConsumer;
   readonly bytes: number;
-  readonly begin: () => void;
+  readonly start: () => void;
 };
 
 export function createResponseBudget({
@@ -53,7 +53,7 @@ export function createResponseBudget({
   function allocate(consumer: ResponseConsumer, bytes: number): void {
     totalBytes += bytes;
     consumers.set(consumer, { progress: null, sinceMs: 0 });
-    consumer.onOver(() => {
+    consumer.onFinished(() => {
       if (!consumers.delete(consumer)) return;
       totalBytes -= bytes;
       admitWaiters();
@@ -64,8 +64,8 @@ export function createResponseBudget({
     for (const waiter of waiting) {
       if (!hasRoom(waiter.bytes)) break;
       waiting.delete(waiter);
-      allocate(waiter.taker, waiter.bytes);
-      waiter.begin();
+      allocate(waiter.consumer, waiter.bytes);
+      waiter.start();
     }
     if (waiting.size > 0) timer ??= setInterval(disconnectIdle, stallTimeoutMs / 4).unref();
     else {
@@ -81,12 +81,12 @@ export function createResponseBudget({
       if (progress === null || progress !== state.progress) {
         state.progress = progress;
         state.sinceMs = nowMs;
-      } else if (nowMs - state.sinceMs >= stallTimeoutMs) consumer.cut();
+      } else if (nowMs - state.sinceMs >= stallTimeoutMs) consumer.disconnect();
     }
   }
 
   return {
-    enter(consumer, bytes, signal) {
+    acquire(consumer, bytes, signal) {
       if (waiting.size === 0 && hasRoom(bytes)) {
         allocate(consumer, bytes);
         return null;
@@ -99,11 +99,11 @@ export function createResponseBudget({
           reject(new EtcdError("noAnswerRoom"));
           admitWaiters();
         };
-        const begin = (): void => {
+        const start = (): void => {
           abortSignal.removeEventListener("abort", onAbort);
           resolve();
         };
-        const waiter = { taker: consumer, bytes, begin };
+        const waiter = { consumer, bytes, start };
         abortSignal.addEventListener("abort", onAbort, { once: true });
         waiting.add(waiter);
         admitWaiters();
@@ -133,14 +133,14 @@ const keyBytes = 100;
  * result is not held in memory meanwhile.
  */
 export async function readWithinBudget(
-  { taker: consumer, signal }: Call,
+  { consumer, signal }: Call,
   read: () => Promise<RangeResponse>,
   budget: ResponseBudget = rangeBudget,
 ): Promise<RangeResponse> {
   const response = await read();
   if (consumer === undefined) return response;
   const bytes = measureKeyValues(response.kvs, encodedBytesMax) + keyBytes * response.kvs.length;
-  const budgetWait = bytes < largeBytes ? null : budget.enter(consumer, bytes, signal);
+  const budgetWait = bytes < largeBytes ? null : budget.acquire(consumer, bytes, signal);
   return budgetWait === null ? response : budgetWait.then(read);
 }
 

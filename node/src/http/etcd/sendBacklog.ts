@@ -19,7 +19,7 @@ export type BacklogEntry = {
 export type SendBacklog = {
   /** @returns whether nothing was held for the client before */
   track(client: object, entry: BacklogEntry): boolean;
-  /** The client has caught up, or is gone. */
+  /** Call this when the client has caught up, or has disconnected. */
   release(client: object): void;
 };
 
@@ -28,16 +28,16 @@ export type SendBacklog = {
  */
 export function createSendBacklog(bytesMax: number): SendBacklog {
   const entries = new Map<object, BacklogEntry>();
-  /** The buffered bytes and the clients (`who`) of each address. The client that has lagged for longest comes first. */
-  const addresses = new Map<string, { bytes: number; readonly who: Set<object> }>();
+  /** The buffered bytes and the clients of each address. The client that has lagged for longest comes first. */
+  const addresses = new Map<string, { bytes: number; readonly clients: Set<object> }>();
   let totalBytes = 0;
 
   function add({ address, bytes }: BacklogEntry, sign: 1 | -1): Set<object> {
-    const usage = addresses.get(address) ?? { bytes: 0, who: new Set() };
+    const usage = addresses.get(address) ?? { bytes: 0, clients: new Set() };
     addresses.set(address, usage);
     usage.bytes += sign * bytes;
     totalBytes += sign * bytes;
-    return usage.who;
+    return usage.clients;
   }
 
   function release(client: object): void {
@@ -49,10 +49,10 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
     if (addressClients.size === 0) addresses.delete(entry.address);
   }
 
-  function makeRoom(): void {
-    let largest = { bytes: -1, who: new Set<object>() };
+  function disconnectSlowest(): void {
+    let largest = { bytes: -1, clients: new Set<object>() };
     for (const usage of addresses.values()) if (usage.bytes > largest.bytes) largest = usage;
-    for (const slowest of largest.who) {
+    for (const slowest of largest.clients) {
       const entry = entries.get(slowest);
       release(slowest);
       entry?.disconnect();
@@ -67,7 +67,7 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
       if (previousEntry !== undefined) add(previousEntry, -1);
       entries.set(client, entry);
       add(entry, 1).add(client);
-      while (totalBytes > bytesMax && entries.size > 1) makeRoom();
+      while (totalBytes > bytesMax && entries.size > 1) disconnectSlowest();
       return previousEntry === undefined;
     },
   };

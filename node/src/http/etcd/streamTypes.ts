@@ -2,7 +2,7 @@
 
 export type Reservation = {
   /** Resolves when the memory is reserved; null if it is available now. Rejects with EtcdError noAnswerRoom. */
-  readonly turn: Promise<void> | null;
+  readonly ready: Promise<void> | null;
   /** Takes effect once the responses queued so far are sent. */
   release(): void;
 };

@@ -106,5 +106,5 @@ export function openStreamingCall(
     });
   }
 
-  return { signal, begin: start, fail };
+  return { signal, start, fail };
 }

@@ -2,7 +2,7 @@
  * Identifies callers. A caller exchanges a password or a wallet's signature for a token, which every member can verify
  * by itself.
  *
- * A token contains a user name, an expiry time, and a fingerprint (`mark`) of the credential that it was issued for. It
+ * A token contains a user name, an expiry time, and a fingerprint of the credential that it was issued for. It
  * is signed with a secret that the members share. It becomes invalid when it expires, when the password changes, when
  * the user is deleted, or when the secret changes, which happens whenever the password of any root user changes. A host
  * can slow down its clocks, so a token may outlive its expiry time.
@@ -39,15 +39,16 @@ export async function issuePasswordToken(call: Call, supplied: Credentials): Pro
   if (user === null || !isCorrect) throw new EtcdError("authFailed");
   return signToken(call, {
     name,
-    mark: getPasswordMark(user.password),
+    fingerprint: getPasswordFingerprint(user.password),
     endsMs: Number.POSITIVE_INFINITY,
   });
 }
 
 /**
+ * Rejects with EtcdError authNotEnabled, or with authFailed if `name` is not a user.
+ *
  * @param name the user, who has just been identified by other means than a password
- * @param endsMs when that proof ends; no token outlives it Rejects with EtcdError authFailed if it is not a user,
- * authNotEnabled
+ * @param endsMs when that identification expires; the token expires no later
  */
 export async function issuePasswordlessToken(
   call: Call,
@@ -59,7 +60,7 @@ export async function issuePasswordlessToken(
   if (readRoles(lookup, name) === null) throw new EtcdError("authFailed");
   return signToken(call, {
     name: normalizeName(name),
-    mark: getPasswordlessMark(lookup, name),
+    fingerprint: getPasswordlessFingerprint(lookup, name),
     endsMs,
   });
 }
@@ -70,25 +71,25 @@ const passwordlessPrefix = "proven";
  * The fingerprint in tokens that were issued without a password. It never equals the fingerprint of a password, and it
  * changes if the user is created again.
  */
-function getPasswordlessMark(lookup: Lookup, name: string): string {
+function getPasswordlessFingerprint(lookup: Lookup, name: string): string {
   return `${passwordlessPrefix} ${readUser(lookup, name)?.since ?? 0}`;
 }
 
-type TokenClaims = { readonly name: string; readonly mark: string; readonly endsMs: number };
+type TokenClaims = { readonly name: string; readonly fingerprint: string; readonly endsMs: number };
 
-async function signToken(call: Call, { name, mark, endsMs }: TokenClaims): Promise<string> {
+async function signToken(call: Call, { name, fingerprint, endsMs }: TokenClaims): Promise<string> {
   const secret = await ensureSharedSecret(call);
   const claims = JSON.stringify([
     name,
     Math.min(endsMs, call.service.timeMs() + credentialLifetimeMs),
-    mark,
+    fingerprint,
   ]);
   const payload = Buffer.from(claims).toString("base64url");
   return `${payload}.${sign(secret, payload)}`;
 }
 
 function readLatest({ service }: Call): Promise<Lookup> {
-  return service.store.read("linearizable", (_store, _at, lookup) => lookup);
+  return service.store.read("linearizable", (_store, _revisions, lookup) => lookup);
 }
 
 /**
@@ -129,10 +130,10 @@ function readValidClaims(lookup: Lookup, token: string): TokenClaims | null {
   const secret = lookup(secretKey);
   const claims = secret === null ? null : readSignedClaims(secret, token);
   if (claims === null) return null;
-  const { name, mark } = claims;
-  const isValid = mark.startsWith(passwordlessPrefix)
-    ? mark === getPasswordlessMark(lookup, name) && readRoles(lookup, name) !== null
-    : mark === getPasswordMark(readUser(lookup, name)?.password ?? "");
+  const { name, fingerprint } = claims;
+  const isValid = fingerprint.startsWith(passwordlessPrefix)
+    ? fingerprint === getPasswordlessFingerprint(lookup, name) && readRoles(lookup, name) !== null
+    : fingerprint === getPasswordFingerprint(readUser(lookup, name)?.password ?? "");
   return isValid ? claims : null;
 }
 
@@ -150,8 +151,8 @@ function readSignedClaims(secret: Bytes, token: string): TokenClaims | null {
   const supplied = Buffer.from(signature);
   if (supplied.length !== expected.length || !timingSafeEqual(supplied, expected)) return null;
   const text = Buffer.from(payload, "base64url").toString();
-  const [name, endsMs, mark] = JSON.parse(text) as [string, number, string];
-  const claims = { name, endsMs, mark };
+  const [name, endsMs, fingerprint] = JSON.parse(text) as [string, number, string];
+  const claims = { name, endsMs, mark: fingerprint };
   if (verifiedTokens.size >= verifiedMax) verifiedTokens.clear();
   if (token.length <= verifiedCharactersMax) verifiedTokens.set(token, { secret, claims });
   return claims;
@@ -211,7 +212,7 @@ export async function identify(
     return findCertificateUser(service, socket, consistency, { mayAskLeader });
   }
   const read = (consistency: Consistency) =>
-    service.store.read(consistency, (_store, _at, lookup) =>
+    service.store.read(consistency, (_store, _revisions, lookup) =>
       verifyToken(lookup, token, service.timeMs()),
     );
   return read(consistency).catch((error: unknown) => {
@@ -230,6 +231,6 @@ function sign(secret: Bytes, payload: string): string {
  * The fingerprint of a stored password, which is the start of its salt. It distinguishes one password from the next,
  * and reveals nothing about either.
  */
-function getPasswordMark(password: string): string {
+function getPasswordFingerprint(password: string): string {
   return password.slice(0, 23);
 }

@@ -33,8 +33,8 @@ import { sendBacklog } from "./sendBacklog.ts";
 export type UnaryOptions = {
   readonly path: string;
   readonly method: Method;
-  /** Time for the response; null for no limit. */
-  readonly waitMs: number | null;
+  /** Timeout for the response; null for no limit. */
+  readonly timeoutMs: number | null;
 };
 
 export class UnaryCall implements Listener, Reader, ResponseConsumer {
@@ -52,15 +52,15 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
   /** Returns a large response's memory to the budget. */
   private releaseBudget: (() => void) | null = null;
   /** Set for a response that is encoded while it is sent. */
-  private long: LongMessage | null = null;
+  private longMessage: LongMessage | null = null;
 
-  constructor(options: GrpcOptions, stream: Stream, { path, method, waitMs }: UnaryOptions) {
+  constructor(options: GrpcOptions, stream: Stream, { path, method, timeoutMs }: UnaryOptions) {
     this.options = options;
     this.channel = { stream, count: options.count };
     this.method = method;
     this.countEnd = countCall(options, path);
     // Node.js reuses its internal list for timers of this duration only if they are unreferenced.
-    this.timer = waitMs === null ? undefined : setTimeout(onDeadline, waitMs, this).unref();
+    this.timer = timeoutMs === null ? undefined : setTimeout(onDeadline, timeoutMs, this).unref();
     const { onClose } = stream;
     stream.onClose = () => {
       onClose(stream);
@@ -92,11 +92,11 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     const { caller, token } = this.admitted;
     const { address } = this.channel.stream.wire;
     const { service } = this.options;
-    const call: Call = { service, signal, caller, token, address, taker: this };
+    const call: Call = { service, signal, caller, token, address, consumer: this };
     try {
       const pending =
         method.relay === undefined ? run(method, call, message) : method.relay(call, message);
-      pending.then((result) => this.answer(result)).catch((error: unknown) => this.fail(error));
+      pending.then((result) => this.respond(result)).catch((error: unknown) => this.fail(error));
     } catch (error) {
       this.fail(error);
     }
@@ -107,7 +107,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
   }
 
   drain(): void {
-    this.long?.resume();
+    this.longMessage?.resume();
   }
 
   fail(error: unknown): void {
@@ -125,31 +125,31 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
 
   progress(): number | null {
     return this.isEnded
-      ? (this.long?.sentBytes() ?? 0) - countQueuedBytes(this.channel.stream)
+      ? (this.longMessage?.sentBytes() ?? 0) - countQueuedBytes(this.channel.stream)
       : null;
   }
 
-  cut(): void {
+  disconnect(): void {
     reset(this.channel.stream, codes.internal);
   }
 
-  onOver(release: () => void): void {
+  onFinished(release: () => void): void {
     if (this.channel.stream.isClosed) release();
     else this.releaseBudget = release;
   }
 
-  private answer(message: Uint8Array | LongResponse): void {
+  private respond(message: Uint8Array | LongResponse): void {
     if (this.isEnded) return;
     this.isEnded = true;
     this.countEnd(0);
     const { channel, releaseBudget, method } = this;
     if (message instanceof Uint8Array) {
-      replyOnce(channel, message, { hasRoom: releaseBudget !== null });
+      replyOnce(channel, message, { hasBudget: releaseBudget !== null });
       return;
     }
     replyHead(channel.stream);
-    this.long = sendLong(channel, method.response, message.answer);
-    this.long.sent.then(
+    this.longMessage = sendLong(channel, method.response, message.response);
+    this.longMessage.sent.then(
       () => replyEnd(channel.stream, null),
       (error: unknown) => replyEnd(channel.stream, toFailure(error)),
     );
@@ -159,7 +159,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     clearTimeout(this.timer);
     sendBacklog.release(this.channel.stream);
     this.releaseBudget?.();
-    this.long?.resume();
+    this.longMessage?.resume();
     this.countEnd(canceled);
     // A call that already has its response is not aborted, because aborting would cost as much time as the response
     // did.
@@ -168,7 +168,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
 }
 
 /** A response that is not encoded yet. */
-type LongResponse = { readonly answer: unknown };
+type LongResponse = { readonly response: unknown };
 
 /** Longer messages are decoded later, so they are copied: a view is only valid during the call. */
 const viewBytesMax = 16_384;
@@ -186,7 +186,7 @@ async function run(
   const relayed = method.relayDecoded?.(call, decoded, bytes) ?? null;
   if (relayed !== null) return await relayed;
   const result = await method.run(call, decoded);
-  if (method.isLong?.(result) === true) return { answer: result };
+  if (method.isLong?.(result) === true) return { response: result };
   return clientWork.runSteps(encodeSteps(response, result));
 }
 

@@ -13,7 +13,7 @@ import { type Steps, waitFor } from "../../store/steps.ts";
 import { type Moment, runUnlessCompacted } from "../../store/store.ts";
 import { createResponseHeader } from "./context.ts";
 import { splitIntoFragments } from "./fragments.ts";
-import { changesAtOnce, collectEvents, type EventBatch, isLong } from "./watchEvents.ts";
+import { changesPerStep, collectEvents, type EventBatch, isLong } from "./watchEvents.ts";
 import { reportProgress } from "./watchProgress.ts";
 import { cancel, isEnded, readForStream, type Watch, type WatchStream } from "./watchStream.ts";
 
@@ -31,15 +31,15 @@ const bytesPerChange = 200;
 /** Sending a response takes as long as reading this many changes. */
 const changesPerResponse = 10;
 
-export function markDue(stream: WatchStream, watch: Watch): void {
+export function markPending(stream: WatchStream, watch: Watch): void {
   if (stream.watches.get(watch.id) !== watch) return;
-  stream.due.add(watch);
+  stream.pendingWatches.add(watch);
   if (stream.isLagging) stream.feed.leave(watch);
   schedulePass(stream);
 }
 
 export function schedulePass(stream: WatchStream): void {
-  stream.isDue = true;
+  stream.needsPass = true;
   if (stream.isPassActive || stream.isLagging) return;
   stream.isPassActive = true;
   // The pass begins in this turn of the event loop, once the caller has marked all its watches.
@@ -47,51 +47,60 @@ export function schedulePass(stream: WatchStream): void {
 }
 
 async function runPass(stream: WatchStream): Promise<void> {
-  stream.isDue = false;
-  await readForStream(stream, ({ data }, at) => clientWork.runSteps(pass(stream, data, at)));
-  if (stream.owesProgress) await readForStream(stream, (_store, at) => reportProgress(stream, at));
+  stream.needsPass = false;
+  await readForStream(stream, ({ data }, revisions) =>
+    clientWork.runSteps(pass(stream, data, revisions)),
+  );
+  if (stream.isProgressRequested)
+    await readForStream(stream, (_store, revisions) => reportProgress(stream, revisions));
   // A lagging client's watches leave the feed. Otherwise their collected changes would stay in memory after a
   // compaction, for as long as the client lags.
-  if (stream.isLagging) for (const watch of stream.due) stream.feed.leave(watch);
-  const isDue = stream.isDue || stream.due.size > 0;
-  if (isDue && !stream.isLagging && !isEnded(stream))
+  if (stream.isLagging) for (const watch of stream.pendingWatches) stream.feed.leave(watch);
+  const needsPass = stream.needsPass || stream.pendingWatches.size > 0;
+  if (needsPass && !stream.isLagging && !isEnded(stream))
     void clientWork.runLater(() => runPass(stream));
   else stream.isPassActive = false;
 }
 
 /** Between two steps the client may create and cancel watches, and more may be committed. */
-function* pass(stream: WatchStream, data: Keyspace, at: Moment): Steps<void> {
-  const { due, feed } = stream;
+function* pass(stream: WatchStream, data: Keyspace, revisions: Moment): Steps<void> {
+  const { pendingWatches, feed } = stream;
   let work = 0;
-  for (const watch of [...due]) {
+  for (const watch of [...pendingWatches]) {
     if (stream.isLagging || isEnded(stream)) return;
-    if (!due.has(watch)) continue;
-    work += yield* deliver(stream, watch, data, at);
-    if (due.delete(watch) && !feed.isIdle(watch)) due.add(watch);
-    if (work < changesAtOnce) continue;
+    if (!pendingWatches.has(watch)) continue;
+    work += yield* deliver(stream, watch, data, revisions);
+    if (pendingWatches.delete(watch) && !feed.isIdle(watch)) pendingWatches.add(watch);
+    if (work < changesPerStep) continue;
     work = 0;
     yield;
   }
 }
 
-/** Sends a watch its next events up to `at`. @returns the work done, counted in changes */
-function* deliver(stream: WatchStream, watch: Watch, data: Keyspace, at: Moment): Steps<number> {
+/** Sends a watch its next events up to `revisions`. @returns the work done, counted in changes */
+function* deliver(
+  stream: WatchStream,
+  watch: Watch,
+  data: Keyspace,
+  revisions: Moment,
+): Steps<number> {
   const { feed } = stream;
-  const { options, intervals, matched } = watch;
-  const seen = feed.seenBy(watch);
-  const revision = matched === null ? at.data : Math.min(at.data, feed.revision);
-  if (seen >= revision) {
-    feed.advance(watch, seen);
+  const { options, intervals, pendingChanges } = watch;
+  const readRevision = feed.getReadRevision(watch);
+  const revision =
+    pendingChanges === null ? revisions.data : Math.min(revisions.data, feed.revision);
+  if (readRevision >= revision) {
+    feed.advance(watch, readRevision);
     return 1;
   }
-  if (seen + 1 < at.compacted) {
-    cancel(stream, watch, at, errors.compacted[0], at.compacted);
+  if (readRevision + 1 < revisions.compacted) {
+    cancel(stream, watch, revisions, errors.compacted[0], revisions.compacted);
     return changesPerResponse;
   }
   const { responses } = stream;
   const [cursor, history] = [
-    { options, intervals, seen },
-    { data, revision, matched },
+    { options, intervals, readRevision },
+    { data, revision, pendingChanges },
   ];
   const builtMax = responses.reserve === undefined ? Number.POSITIVE_INFINITY : unreservedEventsMax;
   let batch = yield* collectEvents(cursor, { ...history, builtMax });
@@ -101,41 +110,47 @@ function* deliver(stream: WatchStream, watch: Watch, data: Keyspace, at: Moment)
   try {
     if (reservation !== undefined) {
       batch = null;
-      if (reservation.turn !== null) yield* waitFor(reservation.turn);
+      if (reservation.ready !== null) yield* waitFor(reservation.ready);
       batch = isEnded(stream) ? null : yield* collectEvents(cursor, history);
       if (batch === null) return 1;
     }
-    return yield* sendBatch(stream, watch, batch, { data, at, seen });
+    return yield* sendBatch(stream, watch, batch, { data, revisions, readRevision });
   } finally {
     reservation?.release();
   }
 }
 
-type ReadPosition = { readonly data: Keyspace; readonly at: Moment; readonly seen: number };
+type ReadPosition = {
+  readonly data: Keyspace;
+  readonly revisions: Moment;
+  readonly readRevision: number;
+};
 
 function* sendBatch(
   stream: WatchStream,
   watch: Watch,
   batch: EventBatch,
-  { data, at, seen }: ReadPosition,
+  { data, revisions, readRevision }: ReadPosition,
 ): Steps<number> {
   if (!isLong(batch)) {
     const values = readValues(batch.events.flatMap(({ kv, prev_kv }) => [kv, prev_kv]));
-    if ((yield* runUnlessCompacted(values, { store: { data }, at: { data: seen } })) === null)
+    if (
+      (yield* runUnlessCompacted(values, { store: { data }, at: { data: readRevision } })) === null
+    )
       return 1;
   }
-  sendEvents(stream, watch, batch, at);
+  sendEvents(stream, watch, batch, revisions);
   stream.feed.advance(watch, batch.upTo);
   return changesPerResponse + batch.scanned + batch.bytes / bytesPerChange;
 }
 
-function sendEvents(stream: WatchStream, watch: Watch, batch: EventBatch, at: Moment): void {
+function sendEvents(stream: WatchStream, watch: Watch, batch: EventBatch, revisions: Moment): void {
   const { responses, call, watches } = stream;
   const { events } = batch;
   if (events.length === 0 || watches.get(watch.id) !== watch || isEnded(stream)) return;
   watch.sentMs = performance.now();
   for (const fragment of watch.options.fragment ? splitIntoFragments(events) : [{ events }]) {
-    const header = createResponseHeader(call, at.data);
+    const header = createResponseHeader(call, revisions.data);
     const response = create(watchResponse, { header, watch_id: watch.id, ...fragment });
     if (isLong(batch) && responses.sendLong !== undefined) {
       stream.isLagging = true;

@@ -15,22 +15,22 @@ const eventBytesMax = 1_048_576;
 /** Maximum number of changes that one watch reads before the next watch has its turn. */
 const changesMax = 10_000;
 /** Changes read per step, which takes about 0.2 ms. */
-export const changesAtOnce = 500;
+export const changesPerStep = 500;
 
-/** The events that a watch wants, and how far it has got. */
+/** The events that a watch wants, and the revision up to which it has received them. */
 export type Cursor = {
   readonly options: WatchCreateRequest;
   readonly intervals: readonly Interval[];
   /** Every change up to this revision was sent, or is not for this watch. */
-  readonly seen: number;
+  readonly readRevision: number;
 };
 
 /** The changes up to `revision`, which may be compacted while they are read. */
 export type History = {
   readonly data: Keyspace;
   readonly revision: number;
-  /** The watch's own changes after `seen`, if they are known. Otherwise all changes are read. */
-  readonly matched?: readonly Version[] | null;
+  /** The watch's own changes after `readRevision`, if they are known. Otherwise all changes are read. */
+  readonly pendingChanges?: readonly Version[] | null;
   /** Maximum number of events to build. Further events are only counted. By default, all events are built. */
   readonly builtMax?: number;
 };
@@ -51,25 +51,25 @@ export type EventBatch = {
   readonly scanned: number;
 };
 
-/** @returns null if changes after `seen` were compacted meanwhile */
+/** @returns null if changes after `readRevision` were compacted meanwhile */
 export function* collectEvents(
-  { options, intervals, seen }: Cursor,
-  { data, revision, matched, builtMax = Number.POSITIVE_INFINITY }: History,
+  { options, intervals, readRevision }: Cursor,
+  { data, revision, pendingChanges, builtMax = Number.POSITIVE_INFINITY }: History,
 ): Steps<EventBatch | null> {
-  if (!isKept(data, seen)) return null;
+  if (!isKept(data, readRevision)) return null;
   const events: Event[] = [];
   let count = 0;
   let scanned = 0;
   let bytes = 0;
-  let upTo = seen;
-  for (const version of matched ?? changesAfter(data, seen)) {
+  let upTo = readRevision;
+  for (const version of pendingChanges ?? changesAfter(data, readRevision)) {
     if (version.modRevision > revision) break;
     scanned += 1;
     const isFull = count >= eventsMax || bytes > eventBytesMax || scanned > changesMax;
     if (isFull && version.modRevision > upTo) return { events, count, bytes, upTo, scanned };
-    if (scanned % changesAtOnce === 0) {
+    if (scanned % changesPerStep === 0) {
       yield;
-      if (!isKept(data, seen)) return null;
+      if (!isKept(data, readRevision)) return null;
     }
     upTo = version.modRevision;
     const filter = version.version === 0 ? "NODELETE" : "NOPUT";

@@ -54,7 +54,7 @@ function openRegistry({ store }: NodeApi): Registry {
     store
       .read(
         "local",
-        (_store, _at, lookup) =>
+        (_store, _revisions, lookup) =>
           isEnabled(lookup) && clientWork.runSteps(wakeOutdated(streams, lookup)),
       )
       .catch(() => {

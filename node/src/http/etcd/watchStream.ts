@@ -24,19 +24,19 @@ export type WatchStream = {
   readonly feed: ChangeFeed;
   readonly watches: Map<number, Watch>;
   /** The watches that may have events to send, in the order of their turns. */
-  readonly due: Set<Watch>;
-  /** Schedules a pass through the due watches. */
+  readonly pendingWatches: Set<Watch>;
+  /** Schedules a pass through the pending watches. */
   readonly wake: () => void;
   lastId: number;
   /** The client has not read what it was sent. */
   isLagging: boolean;
   /** Another pass is needed. */
-  isDue: boolean;
+  needsPass: boolean;
   /** A pass is scheduled or running. */
   isPassActive: boolean;
   hasFailed: boolean;
   /** The client has asked for a progress report. */
-  owesProgress: boolean;
+  isProgressRequested: boolean;
   /** All watches are allowed under these rights; null until the first read. */
   rights: WatchRights | null;
 };
@@ -47,17 +47,17 @@ export type WatchStream = {
  */
 export async function readForStream(
   stream: WatchStream,
-  read: (store: Store, at: Moment, rights: WatchRights) => unknown,
+  read: (store: Store, revisions: Moment, rights: WatchRights) => unknown,
 ): Promise<void> {
   if (isEnded(stream)) return;
   try {
-    await stream.call.service.store.read("local", (store, at, lookup) => {
+    await stream.call.service.store.read("local", (store, revisions, lookup) => {
       if (isEnded(stream)) return;
       if (stream.rights === null || !areCurrent(stream.rights, lookup)) {
         stream.rights = readRights(stream.call, lookup);
-        cancelForbidden(stream, stream.rights, at);
+        cancelForbidden(stream, stream.rights, revisions);
       }
-      return read(store, at, stream.rights);
+      return read(store, revisions, stream.rights);
     });
   } catch (error) {
     stream.hasFailed = true;
@@ -65,10 +65,10 @@ export async function readForStream(
   }
 }
 
-function cancelForbidden(stream: WatchStream, rights: WatchRights, at: Moment): void {
+function cancelForbidden(stream: WatchStream, rights: WatchRights, revisions: Moment): void {
   for (const watch of stream.watches.values()) {
     const reason = findDenialReason(rights, watch.options);
-    if (reason !== null) cancel(stream, watch, at, reason);
+    if (reason !== null) cancel(stream, watch, revisions, reason);
   }
 }
 
@@ -91,14 +91,14 @@ export function send(
 export function cancel(
   stream: WatchStream,
   watch: Watch,
-  at: Moment,
+  revisions: Moment,
   reason = "",
   compacted = 0,
 ): void {
   stream.watches.delete(watch.id);
-  stream.due.delete(watch);
+  stream.pendingWatches.delete(watch);
   stream.feed.remove(watch);
-  send(stream, at.data, {
+  send(stream, revisions.data, {
     watch_id: watch.id,
     canceled: true,
     cancel_reason: reason,

@@ -11,9 +11,9 @@
 import { createRoundRobin } from "../load/roundRobin.ts";
 import type { Stream, Wire } from "./stream.ts";
 
-export type WaitingCall = { readonly stream: Stream; readonly begin: () => void };
+export type WaitingCall = { readonly stream: Stream; readonly start: () => void };
 
-/** Takes the calls that one connection sent together. */
+/** Accepts the calls that one connection sent together. */
 export type CallQueue = (calls: readonly WaitingCall[]) => void;
 
 /**
@@ -39,7 +39,7 @@ export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
     for (remaining = perTurn; remaining > 0; remaining -= 1) {
       const call = waiting.next(takeFirstOpen);
       if (call === undefined) break;
-      call.begin();
+      call.start();
     }
     isTurnScheduled = waiting.size() > 0;
     if (isTurnScheduled) setImmediate(runTurn);
@@ -51,7 +51,7 @@ export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
     for (const call of calls) {
       if (startsAtOnce) {
         remaining -= 1;
-        call.begin();
+        call.start();
       } else waiting.add(call.stream.wire.address, call.stream.wire, call);
     }
     // A few calls count towards later turns too, so that a single call needs no callback.

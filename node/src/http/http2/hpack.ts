@@ -34,7 +34,7 @@ export function newTable(): Table {
   return { entries: [], size: 0, sizeMax: tableBytesMax };
 }
 
-type Block = { readonly bytes: Buffer; at: number };
+type Block = { readonly bytes: Buffer; offset: number };
 
 /**
  * Decodes a header block. It must be called for every block of a connection, in order, even if the request is refused.
@@ -43,11 +43,11 @@ type Block = { readonly bytes: Buffer; at: number };
  * @throws CompressionError the table is then out of sync, and no later block can be read
  */
 export function decodeHeaders(table: Table, bytes: Buffer): Headers | null {
-  const block = { bytes, at: 0 };
+  const block = { bytes, offset: 0 };
   const headers: Header[] = [];
   let headerListBytes = 0;
-  while (block.at < bytes.length) {
-    const firstByte = bytes[block.at] ?? 0;
+  while (block.offset < bytes.length) {
+    const firstByte = bytes[block.offset] ?? 0;
     if (firstByte >> 5 === 1) {
       if (headerListBytes > 0)
         throw new CompressionError("table size update after the first header");
@@ -63,7 +63,7 @@ export function decodeHeaders(table: Table, bytes: Buffer): Headers | null {
 }
 
 function readLiteral(table: Table, block: Block): Header {
-  const isIndexed = (block.bytes[block.at] ?? 0) >= 64;
+  const isIndexed = (block.bytes[block.offset] ?? 0) >= 64;
   const index = readInteger(block, isIndexed ? 6 : 4);
   const name = index === 0 ? readText(block) : entryAt(table, index)[0];
   const header: Header = [name, readText(block)];
@@ -119,20 +119,20 @@ function readInteger(block: Block, bits: number): number {
 }
 
 function readByte(block: Block): number {
-  const byte = block.bytes[block.at];
+  const byte = block.bytes[block.offset];
   if (byte === undefined) throw new CompressionError("the headers end too early");
-  block.at += 1;
+  block.offset += 1;
   return byte;
 }
 
 function readText(block: Block): string {
-  const isHuffman = (block.bytes[block.at] ?? 0) >= 128;
+  const isHuffman = (block.bytes[block.offset] ?? 0) >= 128;
   const length = readInteger(block, 7);
-  const start = block.at;
-  block.at += length;
-  if (block.at > block.bytes.length) throw new CompressionError("the headers end too early");
-  if (!isHuffman) return block.bytes.toString("latin1", start, block.at);
-  const text = decodeHuffman(block.bytes.subarray(start, block.at));
+  const start = block.offset;
+  block.offset += length;
+  if (block.offset > block.bytes.length) throw new CompressionError("the headers end too early");
+  if (!isHuffman) return block.bytes.toString("latin1", start, block.offset);
+  const text = decodeHuffman(block.bytes.subarray(start, block.offset));
   if (text === null) throw new CompressionError("invalid Huffman code");
   return text;
 }

@@ -18,13 +18,13 @@ export type ConcurrencyBounds = {
 };
 
 /**
- * How a call ended. "answered": it got its response. "turned-away": it was refused because the leader's queues are
+ * How a call ended. "completed": it got its response. "overloaded": it was refused because the leader's queues are
  * full. "leaderless": there was no leader, which says nothing about queues.
  */
-export type CallOutcome = "answered" | "turned-away" | "leaderless";
+export type CallOutcome = "completed" | "overloaded" | "leaderless";
 
 export type ConcurrencyLimit = {
-  /** Whether one more call may begin. A refusal is noted. */
+  /** Whether one more call may start. A refusal is recorded, and may raise the limit later. */
   hasCapacity(): boolean;
   start(): void;
   end(startedMs: number, outcome: CallOutcome): void;
@@ -70,8 +70,8 @@ export function createConcurrencyLimit(
     end(startedMs, outcome) {
       inFlight -= 1;
       const now = nowMs();
-      if (outcome === "turned-away") wasOverloaded = true;
-      else if (outcome === "answered") shortestMs = Math.min(shortestMs, now - startedMs);
+      if (outcome === "overloaded") wasOverloaded = true;
+      else if (outcome === "completed") shortestMs = Math.min(shortestMs, now - startedMs);
       if (now - intervalSinceMs >= intervalMs) adjust(now);
     },
     inFlight: () => inFlight,

@@ -17,7 +17,7 @@ export type ConnectionLimit = {
    */
   setBusyCheck(socket: Socket, isBusy: () => boolean): void;
   /** Closes a few idle connections. */
-  makeRoom(): void;
+  closeIdleConnections(): void;
 };
 
 type TrackedConnection = {
@@ -70,7 +70,7 @@ export function createConnectionLimit(
     return [...addresses.values()];
   }
 
-  function makeRoom(): void {
+  function closeIdleConnections(): void {
     const nowMs = performance.now();
     if (nowMs - lastScanMs < scanIntervalMs) return;
     lastScanMs = nowMs;
@@ -86,13 +86,13 @@ export function createConnectionLimit(
       const address = toClientNetwork(socket.remoteAddress);
       connections.set(name, { socket, address, sinceMs: performance.now(), isBusy: () => false });
       socket.once("close", () => connections.delete(name));
-      if (connections.size > softLimit) makeRoom();
+      if (connections.size > softLimit) closeIdleConnections();
     },
     setBusyCheck(socket, isBusy) {
       const connection = connections.get(connectionKey(socket));
       if (connection !== undefined) connection.isBusy = isBusy;
     },
-    makeRoom,
+    closeIdleConnections,
   };
 }
 

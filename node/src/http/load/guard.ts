@@ -64,7 +64,7 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
     if (!limit.hasCapacity()) throw overloaded(`${limit.allowed()} calls are under way already`);
     if (bytes > 0) budget.take(bytes);
     const startedMs = nowMs();
-    let outcome: CallOutcome = "answered";
+    let outcome: CallOutcome = "completed";
     limit.start();
     try {
       return await call();
@@ -75,7 +75,7 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
       budget.release(bytes);
       // A call that an election made slow is not a sign of a queue.
       const wasLeaderless =
-        outcome === "answered" && service.wasLeaderlessSince?.(startedMs) === true;
+        outcome === "completed" && service.wasLeaderlessSince?.(startedMs) === true;
       limit.end(startedMs, wasLeaderless ? "leaderless" : outcome);
     }
   }
@@ -108,14 +108,14 @@ function describeLimit({ inFlight, allowed }: ConcurrencyLimit): CallCapacity {
 }
 
 function classifyError(error: unknown): CallOutcome {
-  if (!(error instanceof ClusterError)) return "answered";
+  if (!(error instanceof ClusterError)) return "completed";
   switch (error.fault.code) {
     case "overloaded":
-      return "turned-away";
+      return "overloaded";
     case "leader.lost":
     case "leader.unknown":
       return "leaderless";
     default:
-      return "answered";
+      return "completed";
   }
 }

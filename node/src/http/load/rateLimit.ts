@@ -1,4 +1,6 @@
-/** Limits the requests a second for each user, or for the address of anonymous clients, over HTTP and gRPC together. */
+/**
+ * Limits the requests per second for each user, or for the address of anonymous clients, over HTTP and gRPC together.
+ */
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
@@ -30,7 +32,7 @@ type GrpcCallInfo = {
   /** The client's address, if a trusted proxy has named it. */
   readonly client?: string | undefined;
   /** Whether to wait for the next second. etcd's clients treat a refused watch as one that has ended. */
-  readonly waits: boolean;
+  readonly waitsForRateLimit: boolean;
   /** Ends the wait. */
   readonly signal: AbortSignal;
 };
@@ -83,7 +85,7 @@ export function createRateLimit(
     const user =
       token === undefined
         ? findCertificateUser(service, socket)
-        : service.store.read("local", (_store, _at, lookup) =>
+        : service.store.read("local", (_store, _revisions, lookup) =>
             verifyToken(lookup, token, service.timeMs()),
           );
     // An invalid token is refused later. Here it counts as anonymous.
@@ -103,10 +105,10 @@ export function createRateLimit(
       };
       return typeof caller === "string" ? decide(caller) : caller.then(decide);
     },
-    async admit({ token, socket, client = socket.remoteAddress, waits, signal }) {
+    async admit({ token, socket, client = socket.remoteAddress, waitsForRateLimit, signal }) {
       const caller = await identifyCaller(token, socket, toClientNetwork(client));
       for (let waitMs = countRequest(caller); waitMs > 0; waitMs = countRequest(caller)) {
-        if (!waits) throw tooManyRequests(waitMs);
+        if (!waitsForRateLimit) throw tooManyRequests(waitMs);
         await pause(waitMs, signal);
       }
       return () => void countRequest(caller);

@@ -30,8 +30,8 @@ export function createShed(
     const limit = limitsByRoute.get(`${request.method} ${path}`);
     if (limit === undefined || (limit === reads && !waitsForPeers(search))) return false;
     const hasRoom = limit.hasCapacity();
-    if (!hasRoom) rotation.refused();
-    rotation.arrived(request.socket);
+    if (!hasRoom) rotation.onRefusal();
+    rotation.onCall(request.socket);
     if (hasRoom) return false;
     preparedIndex = (preparedIndex + 1) % prepared.length;
     const refusal = prepared[preparedIndex];

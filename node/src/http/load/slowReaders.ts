@@ -15,7 +15,7 @@ import { type LingerLimits, linger } from "./linger.ts";
 
 export type ConnectionLimits = {
   /** Maximum number of unanswered requests on one connection. */
-  readonly aheadMax: number;
+  readonly pipelinedMax: number;
   /** Time for a client to read a response once it is ready. */
   readonly readTimeoutMs: number;
   /** Maximum number of unread response bytes, over all connections. */
@@ -50,7 +50,7 @@ type Connection = {
    */
   readonly responses: ServerResponse[];
   /** The response to the newest request. */
-  last: ServerResponse | null;
+  lastResponse: ServerResponse | null;
   /** The response that the client has not read, and since when. */
   waiting: { readonly response: ServerResponse; readonly sinceMs: number } | null;
 };
@@ -92,13 +92,13 @@ export function watchConnections(
   }
 
   server.on("connection", (socket) => {
-    const connection: Connection = { responses: [], last: null, waiting: null };
+    const connection: Connection = { responses: [], lastResponse: null, waiting: null };
     connections.set(socket, connection);
     socket.once("close", () => connections.delete(socket));
     const closeAtOnce = socket.destroySoon.bind(socket);
     // node:http calls this after the last response.
     socket.destroySoon = () => {
-      if (connection.last?.req.complete === false) linger(socket, limits);
+      if (connection.lastResponse?.req.complete === false) linger(socket, limits);
       else closeAtOnce();
     };
   });
@@ -112,8 +112,8 @@ export function watchConnections(
       const { responses } = connection;
       dropSent(responses);
       responses.push(response);
-      connection.last = response;
-      if (responses.length <= limits.aheadMax) return true;
+      connection.lastResponse = response;
+      if (responses.length <= limits.pipelinedMax) return true;
       drop(socket, "ahead");
       return false;
     },
@@ -151,7 +151,7 @@ function isStalled(connection: Connection, nowMs: number, readTimeoutMs: number)
 /** The unsent bytes on the socket, and in responses that wait for their turn. */
 function unsentBytes(socket: Socket, { responses }: Connection): number {
   let bytes = socket.writableLength;
-  for (const { socket: own, writableLength } of responses)
-    if (own === null) bytes += writableLength;
+  for (const { socket: assignedSocket, writableLength } of responses)
+    if (assignedSocket === null) bytes += writableLength;
   return bytes;
 }

@@ -33,10 +33,10 @@ export const turnLimits: TurnLimits = {
 };
 
 export type SocketRotation = {
-  /** A call came on this connection. */
-  arrived(socket: Socket): void;
-  /** A call was refused. */
-  refused(): void;
+  /** Called when a call arrives on this connection. */
+  onCall(socket: Socket): void;
+  /** Called when a call is refused. */
+  onRefusal(): void;
 };
 
 export function createSocketRotation(limits: TurnLimits): SocketRotation {
@@ -53,7 +53,7 @@ export function createSocketRotation(limits: TurnLimits): SocketRotation {
     arrivals = [];
     if (rotationTimer === null) return;
     readLimit.end();
-    queue.putBack(arrived);
+    queue.requeue(arrived);
   }
 
   function rotate(): void {
@@ -67,7 +67,7 @@ export function createSocketRotation(limits: TurnLimits): SocketRotation {
   }
 
   return {
-    arrived(socket) {
+    onCall(socket) {
       if (rotationTimer === null) return;
       if (arrivals.length === 0) {
         readLimit.start();
@@ -75,7 +75,7 @@ export function createSocketRotation(limits: TurnLimits): SocketRotation {
       }
       arrivals.push(socket);
     },
-    refused() {
+    onRefusal() {
       lastRefusalMs = performance.now();
       rotationTimer ??= setInterval(rotate, limits.turnMs).unref();
     },
@@ -110,7 +110,7 @@ function createQueue(allowed: () => number) {
 
   return {
     /** Moves connections that have had their turn to the back of the queue. */
-    putBack(sockets: readonly Socket[]): void {
+    requeue(sockets: readonly Socket[]): void {
       for (const socket of sockets) pause(socket);
       fill();
     },

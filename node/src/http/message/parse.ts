@@ -22,7 +22,7 @@ export class JsonError extends Error {
 type Fields = Record<string, unknown>;
 /** An open list or object. A list's values are on the common stack from `begin` on, and are copied when it closes. */
 type Container = { readonly fields: Fields | null; readonly begin: number; name: string };
-type Cursor = { readonly json: string; at: number };
+type Cursor = { readonly json: string; position: number };
 
 /** Values parsed per step, which takes about 0.1 ms. */
 const valuesPerStep = 500;
@@ -37,7 +37,7 @@ export function* parseSteps(
   json: string,
   parseNumber: (digits: string) => unknown,
 ): Steps<unknown> {
-  const cursor = { json, at: 0 };
+  const cursor = { json, position: 0 };
   const listValues: unknown[] = [];
   const containers: Container[] = [];
   for (let valueCount = 1; ; valueCount += 1) {
@@ -59,7 +59,7 @@ export function* parseSteps(
       else setField(container.fields, container.name, value);
       const code = nextCode(cursor);
       if (code === comma) {
-        cursor.at += 1;
+        cursor.position += 1;
         container.name = readName(container, cursor);
         break;
       }
@@ -74,7 +74,7 @@ export function* parseSteps(
 
 /** Closes the innermost list or object. @returns its value */
 function close(containers: Container[], listValues: unknown[], cursor: Cursor): unknown {
-  cursor.at += 1;
+  cursor.position += 1;
   const { fields, begin } = containers.pop() as Container;
   return fields ?? (listValues.length === begin ? [] : listValues.splice(begin));
 }
@@ -98,17 +98,17 @@ const closingCode = ({ fields }: Container): number => (fields === null ? listEn
 /** Skips white space. @returns the next character's code; NaN at the end */
 function nextCode(cursor: Cursor): number {
   for (;;) {
-    const code = cursor.json.charCodeAt(cursor.at);
+    const code = cursor.json.charCodeAt(cursor.position);
     if (code !== 32 && (code < 9 || code > 13 || code === 11 || code === 12)) return code;
     if (Number.isNaN(code)) return code;
-    cursor.at += 1;
+    cursor.position += 1;
   }
 }
 
 function readOpening(cursor: Cursor, begin: number): Container | null {
   const code = nextCode(cursor);
   if (code !== listBegin && code !== objectBegin) return null;
-  cursor.at += 1;
+  cursor.position += 1;
   return { fields: code === objectBegin ? {} : null, begin, name: "" };
 }
 
@@ -126,7 +126,7 @@ function readName({ fields }: Container, cursor: Cursor): string {
   if (nextCode(cursor) !== quote) throw unexpected(cursor);
   const name = readText(cursor);
   if (nextCode(cursor) !== colon) throw unexpected(cursor);
-  cursor.at += 1;
+  cursor.position += 1;
   return name;
 }
 
@@ -135,38 +135,38 @@ const literals: Readonly<Record<string, unknown>> = { true: true, false: false, 
 
 function readScalar(cursor: Cursor, parseNumber: (digits: string) => unknown): unknown {
   if (nextCode(cursor) === quote) return readText(cursor);
-  scalarPattern.lastIndex = cursor.at;
+  scalarPattern.lastIndex = cursor.position;
   const [text] = scalarPattern.exec(cursor.json) ?? [];
   if (text === undefined) throw unexpected(cursor);
-  cursor.at += text.length;
+  cursor.position += text.length;
   return text in literals ? literals[text] : parseNumber(text);
 }
 
 function readText(cursor: Cursor): string {
-  const { json, at: begin } = cursor;
+  const { json, position: begin } = cursor;
   let isPlain = true;
-  for (let at = begin + 1; at < json.length; at += 1) {
-    const code = json.charCodeAt(at);
+  for (let index = begin + 1; index < json.length; index += 1) {
+    const code = json.charCodeAt(index);
     if (code === quote) {
-      cursor.at = at + 1;
-      return isPlain ? json.slice(begin + 1, at) : readEscaped(cursor, begin);
+      cursor.position = index + 1;
+      return isPlain ? json.slice(begin + 1, index) : readEscaped(cursor, begin);
     }
-    if (code === backslash) at += 1;
+    if (code === backslash) index += 1;
     if (code === backslash || code < 32) isPlain = false;
   }
-  cursor.at = json.length;
+  cursor.position = json.length;
   throw unexpected(cursor);
 }
 
 function readEscaped(cursor: Cursor, begin: number): string {
   try {
-    return JSON.parse(cursor.json.slice(begin, cursor.at));
+    return JSON.parse(cursor.json.slice(begin, cursor.position));
   } catch {
     throw new JsonError(`a text that begins at position ${begin} has a character that it may not`);
   }
 }
 
-function unexpected({ json, at }: Cursor): JsonError {
-  if (at >= json.length) return new JsonError("unexpected end of JSON");
-  return new JsonError(`unexpected ${JSON.stringify(json[at])} at position ${at}`);
+function unexpected({ json, position }: Cursor): JsonError {
+  if (position >= json.length) return new JsonError("unexpected end of JSON");
+  return new JsonError(`unexpected ${JSON.stringify(json[position])} at position ${position}`);
 }

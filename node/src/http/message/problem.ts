@@ -36,7 +36,10 @@ export type RequestFault =
 
 /** Failures of this node: it has lost contact with the cluster, or it has a bug. */
 export type NodeFault =
-  | { readonly code: "node.unhealthy"; readonly more?: object }
+  | {
+      readonly code: "node.unhealthy" /** Further fields for the problem document. */;
+      readonly details?: object;
+    }
   | { readonly code: "node.failed" };
 
 export class RequestError extends ClusterError<RequestFault | NodeFault> {}
@@ -151,7 +154,7 @@ function problemExtensions(fault: Fault): Readonly<Record<string, unknown>> {
     case "request.invalid":
       return fault.problems === undefined ? {} : { problems: fault.problems };
     case "node.unhealthy":
-      return { health: "false", ...fault.more };
+      return { health: "false", ...fault.details };
     case "receipt.notYet":
       return { certifiedIndex: fault.certifiedIndex };
     case "receipt.compacted":

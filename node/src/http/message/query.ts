@@ -54,10 +54,10 @@ export function readChoice<Value extends string>(
 export function readInteger(
   query: Query,
   name: string,
-  { min, max, otherwise }: { min: number; max: number; otherwise: number },
+  { min, max, defaultValue }: { min: number; max: number; defaultValue: number },
 ): number {
   const text = query.get(name);
-  if (text === undefined) return otherwise;
+  if (text === undefined) return defaultValue;
   const value = /^[0-9]{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (value >= min && value <= max) return value;
   throw invalidParameter(query, name, `a whole number from ${min} to ${max}`);

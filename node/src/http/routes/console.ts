@@ -2,7 +2,7 @@
  * The console: a web page, served from the unchanged files in `console/`.
  *
  * Safety assumes: the page can only load and reach what its Content-Security-Policy names: this node's own files, and
- * the members' streams and answers.
+ * the members' streams and responses.
  */
 import { readFileSync } from "node:fs";
 import { quoted } from "../../errors.ts";

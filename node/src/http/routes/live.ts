@@ -48,7 +48,7 @@ export type Live = {
   close(): void;
 };
 
-type Client = { readonly socket: WebSocket; readonly network: string; missed: number };
+type Client = { readonly socket: WebSocket; readonly network: string; missedCount: number };
 
 export function serveLive(
   { live }: Pick<NodeApi, "live">,
@@ -58,25 +58,25 @@ export function serveLive(
   const sockets = new WebSocketServer({ noServer: true, maxPayload: 1, perMessageDeflate: false });
   const clients = new Set<Client>();
   let timer: NodeJS.Timeout | null = null;
-  let lastSent = { atMs: Number.NEGATIVE_INFINITY, leading: "" };
+  let lastSent = { atMs: Number.NEGATIVE_INFINITY, leadership: "" };
 
   function poll(): void {
     const report = live();
-    const leading = leadershipKey(report);
+    const leadership = leadershipKey(report);
     const nowMs = performance.now();
     // A timer that fires slightly early must not delay the document by a whole poll interval.
     const hasIntervalPassed = nowMs - lastSent.atMs >= limits.everyMs - limits.pollIntervalMs / 2;
-    if (!hasIntervalPassed && leading === lastSent.leading) return;
-    lastSent = { atMs: nowMs, leading };
+    if (!hasIntervalPassed && leadership === lastSent.leadership) return;
+    lastSent = { atMs: nowMs, leadership };
     const text = formatReport(report);
     for (const client of clients) sendTo(client, text);
   }
 
   function sendTo(client: Client, text: string): void {
     // The waiting document is already out of date, so another one would not help.
-    client.missed = client.socket.bufferedAmount > 0 ? client.missed + 1 : 0;
-    if (client.missed === 0) client.socket.send(text);
-    else if (client.missed > limits.missedMax) drop(client, "stalled");
+    client.missedCount = client.socket.bufferedAmount > 0 ? client.missedCount + 1 : 0;
+    if (client.missedCount === 0) client.socket.send(text);
+    else if (client.missedCount > limits.missedMax) drop(client, "stalled");
   }
 
   function drop(client: Client, reason: string): void {
@@ -104,7 +104,7 @@ export function serveLive(
       const network = getClientNetwork(request);
       sockets.handleUpgrade(request, socket, head, (opened) => {
         count("http_requests_total", { path: livePath, status: "101" });
-        addClient({ socket: opened, network, missed: 0 });
+        addClient({ socket: opened, network, missedCount: 0 });
       });
     },
     close() {
@@ -113,7 +113,7 @@ export function serveLive(
   };
 }
 
-/** The close code for an endpoint that goes away (RFC 6455 §7.4.1). */
+/** The WebSocket close code 1001, "going away" (RFC 6455 §7.4.1). */
 const goingAway = 1001;
 
 function formatReport(report: LiveReport): string {

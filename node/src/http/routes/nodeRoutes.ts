@@ -204,12 +204,12 @@ async function log(
   context: Context,
 ): Promise<HttpResponse> {
   const query = readQuery(getQueryString(context), ["from", "limit"]);
-  const limit = readInteger(query, "limit", { min: 1, max: 1_000, otherwise: 100 });
+  const limit = readInteger(query, "limit", { min: 1, max: 1_000, defaultValue: 100 });
   const latestPageStart = Math.max(1, (service.status().commitIndex ?? 0) - limit + 1);
   const from = readInteger(query, "from", {
     min: 1,
     max: Number.MAX_SAFE_INTEGER,
-    otherwise: latestPageStart,
+    defaultValue: latestPageStart,
   });
   const credentials = getCredentials(context);
   const mayRead = createReadFilter(await readCallerRights(service, credentials));
@@ -291,20 +291,20 @@ async function health({ service, services }: AppOptions, context: Context): Prom
   // Other parameters are ignored: monitors add parameters to bypass caches, and etcd monitors send etcd's parameters.
   const verbose = new URLSearchParams(getQueryString(context)).get("verbose");
   const isVerbose = verbose !== null && verbose !== "false" && verbose !== "0";
-  const details = isVerbose && {
+  const verboseFields = isVerbose && {
     parts: await service.parts(),
     clock: service.clock(),
     services: services.filter(isActive).map(({ name }) => name),
   };
   const away = service.status().away?.map(({ part }) => part);
-  const more = { ...(away && { away }), ...details };
+  const details = { ...(away && { away }), ...verboseFields };
   const currentHealth = service.health();
   if (!currentHealth.ok)
-    throw new RequestError({ code: "node.unhealthy", more }, currentHealth.reason);
+    throw new RequestError({ code: "node.unhealthy", details }, currentHealth.reason);
   const request = { service, route: "GET /health", credentials: getCredentials(context) };
   // The field `health` is for tools that monitor etcd.
   return jsonResponse(
-    await withAddedFields(services, request, { ...currentHealth, health: "true", ...more }),
+    await withAddedFields(services, request, { ...currentHealth, health: "true", ...details }),
   );
 }
 
@@ -336,9 +336,10 @@ async function login(
     }
   }
   const { address = "", message, signature = "" } = fields;
-  if (message !== undefined) return jsonResponse({ token: await login.accept(message, signature) });
+  if (message !== undefined)
+    return jsonResponse({ token: await login.verifyMessage(message, signature) });
   const site = context.req.header("origin") ?? new URL(context.req.url).origin;
-  return jsonResponse({ message: login.offer(address, site) });
+  return jsonResponse({ message: login.createMessage(address, site) });
 }
 
 async function admission(
@@ -347,10 +348,10 @@ async function admission(
 ): Promise<HttpResponse> {
   const body = await readBody(context.req.raw, proofBytesMax);
   const proof = await readFields(body, proofFields, "{}");
-  if (Object.keys(proof).length === 0) return jsonResponse(admission.offer());
+  if (Object.keys(proof).length === 0) return jsonResponse(admission.createChallenge());
   // Parsing an event log takes milliseconds and the sender is not authenticated yet, so this goes through the job
   // queue.
-  return jsonResponse(await jobs(() => admission.accept(proof)));
+  return jsonResponse(await jobs(() => admission.verifyProof(proof)));
 }
 
 /** Maximum size of a workload's proof. Most of a proof is its event log. */

@@ -26,7 +26,7 @@ export type CollateralStore = {
    * @param nowMs milliseconds since the Unix epoch
    * @throws QuoteError quote.unverifiable
    */
-  usable(model: Model, nowMs: number): Promise<UsableCollateral>;
+  getUsable(model: Model, nowMs: number): Promise<UsableCollateral>;
 };
 
 export type CollateralStoreOptions = {
@@ -116,7 +116,7 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
     }
   }
 
-  return { usable };
+  return { getUsable: usable };
 }
 
 function createCache(): (model: Model) => CacheEntry {

@@ -30,10 +30,10 @@ export function platformState(
   const hasOwnVersion = (tdx[1] ?? 0) > 0;
   const comparedFrom = hasOwnVersion ? 2 : 0;
   const level = tcbLevels.find(
-    ({ tcb: least }) =>
-      tcb.pceSvn >= least.pcesvn &&
-      meetsMinimums(tcb.components, least.sgxtcbcomponents) &&
-      meetsMinimums(tdx.slice(comparedFrom), least.tdxtcbcomponents.slice(comparedFrom)),
+    ({ tcb: minimums }) =>
+      tcb.pceSvn >= minimums.pcesvn &&
+      meetsMinimums(tcb.components, minimums.sgxtcbcomponents) &&
+      meetsMinimums(tdx.slice(comparedFrom), minimums.tdxtcbcomponents.slice(comparedFrom)),
   );
   if (level !== undefined) return toTcbState(level);
   throw rejected("TCB level", {
@@ -52,18 +52,21 @@ function meetsMinimums(
 /**
  * The state of a module or an enclave, which has one security version instead of components.
  *
- * @param what for example "TDX module"
+ * @param componentName for example "TDX module"
  * @throws QuoteError quote.rejected when the version is below all levels
  */
 export function versionState(
-  what: string,
+  componentName: string,
   isvSvn: number,
   levels: readonly VersionLevel[],
 ): TcbState {
   const level = levels.find(({ tcb }) => isvSvn >= tcb.isvsvn);
   if (level !== undefined) return toTcbState(level);
   const minimumSvn = Math.min(...levels.map(({ tcb }) => tcb.isvsvn));
-  throw rejected(`${what}'s version`, { expected: `at least ${minimumSvn}`, actual: `${isvSvn}` });
+  throw rejected(`${componentName}'s version`, {
+    expected: `at least ${minimumSvn}`,
+    actual: `${isvSvn}`,
+  });
 }
 
 function toTcbState(level: Pick<VersionLevel, "tcbStatus" | "advisoryIDs">): TcbState {
@@ -77,7 +80,7 @@ const severities: readonly string[] = [...tcbStatuses, "Revoked"];
  * Combines the state of a platform with the state of one of its parts: its TDX module, or the enclave that signs its
  * quotes.
  */
-export function converge(platform: TcbState, part: TcbState): TcbState {
+export function combineTcbStates(platform: TcbState, part: TcbState): TcbState {
   const advisoryIds = [...new Set([...platform.advisoryIds, ...part.advisoryIds])];
   const needsConfiguration = platform.tcbStatus.startsWith("Configuration");
   if (part.tcbStatus === "OutOfDate" && needsConfiguration) {

@@ -17,7 +17,7 @@ export type VerifierProcess = {
 };
 
 type PendingRequest = {
-  readonly settle: (answer: SignatureResult) => void;
+  readonly settle: (result: SignatureResult) => void;
   readonly fail: (error: Error) => void;
 };
 
@@ -60,11 +60,11 @@ export function createVerifierProcess(
       onMessage(message) {
         if (currentChild === child) restartSilenceTimer(child);
         if (message === ready) return;
-        const { id, answer } = message as VerifyResponse;
+        const { id, result } = message as VerifyResponse;
         settle(id, (pending) =>
-          answer === null
+          result === null
             ? pending.fail(new Error("its verification failed"))
-            : pending.settle(answer),
+            : pending.settle(result),
         );
       },
       onError: (error) => abandon(child, `its verification failed: ${error.message}`),
@@ -99,7 +99,7 @@ export function createVerifierProcess(
     if (currentChild !== null) abandon(currentChild, "the node is stopping");
   }
 
-  function verify(question: Parameters<VerifySignatures>[0]): Promise<SignatureResult> {
+  function verify(request: Parameters<VerifySignatures>[0]): Promise<SignatureResult> {
     clearTimeout(idleTimer);
     currentChild ??= start();
     const child = currentChild;
@@ -109,7 +109,7 @@ export function createVerifierProcess(
     if (pendingRequests.size === 0) restartSilenceTimer(child);
     pendingRequests.set(id, { settle: resolve, fail: reject });
     // If the request cannot be delivered, the process's exit or the timer ends the call.
-    child.send({ id, question });
+    child.send({ id, request });
     return promise;
   }
 

@@ -24,7 +24,7 @@ export type DialOptions = {
   readonly findRoute: (member: MemberId) => { boot: Boot; peerEndpoint: string } | null;
 };
 
-export function createDial({ identity, limits, findRoute: wayTo }: DialOptions): Dial {
+export function createDial({ identity, limits, findRoute }: DialOptions): Dial {
   const tls = tlsOptions(identity);
   const secureContext = createSecureContext(tls);
   const limit = createConcurrencyLimiter(limits.streamDialsMax);
@@ -35,7 +35,7 @@ export function createDial({ identity, limits, findRoute: wayTo }: DialOptions):
   const oldBoots = new Map<MemberId, BootKey>();
 
   async function connectTo(member: MemberId): Promise<Dialled | Refusal> {
-    const route = wayTo(member);
+    const route = findRoute(member);
     const target = route && parseTarget(route.peerEndpoint);
     if (route === null || target === null) return "unreachable";
     const { boot } = route;

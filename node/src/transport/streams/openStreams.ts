@@ -5,8 +5,8 @@ import type { StreamAccess } from "../peers.ts";
 import type { StreamEnd } from "./ends.ts";
 
 export type Stream = {
-  readonly near: StreamEnd;
-  readonly far: StreamEnd;
+  readonly localEnd: StreamEnd;
+  readonly remoteEnd: StreamEnd;
   /** null if both ends are at this member. */
   readonly boot: Boot | null;
 };
@@ -39,13 +39,13 @@ export function createOpenStreams(options: {
   function sweep(): void {
     sweeps += 1;
     for (const [stream, previousSilentMs] of silentMs) {
-      const { boot, far } = stream;
+      const { boot, remoteEnd } = stream;
       if (boot === null) continue;
       const ms =
         access.findMemberByKey(boot.bootKey) === null ? previousSilentMs + limits.streamSweepMs : 0;
       silentMs.set(stream, ms);
       if (!isCurrent(boot) || ms > limits.streamSilenceMs) abort(stream);
-      else if (sweeps % sweepsPerKeepAlive === 0) far.keepAlive?.();
+      else if (sweeps % sweepsPerKeepAlive === 0) remoteEnd.keepAlive?.();
     }
   }
 
@@ -66,7 +66,7 @@ export function createOpenStreams(options: {
   };
 }
 
-function abort({ near, far }: Stream): void {
-  near.abort();
-  far.abort();
+function abort({ localEnd, remoteEnd }: Stream): void {
+  localEnd.abort();
+  remoteEnd.abort();
 }

@@ -8,7 +8,7 @@ export type Pacer = {
   /** @returns false once this turn's share is used up */
   spend(bytes: number): boolean;
   /** Calls `resume` in a later turn, in first-in, first-out order. */
-  later(resume: () => void): void;
+  runLater(resume: () => void): void;
 };
 
 const turnBytesMax = 512 * 1024;
@@ -40,7 +40,7 @@ export function createPacer(): Pacer {
       spentBytes += bytes;
       return spentBytes < turnBytesMax;
     },
-    later: (resume) => {
+    runLater: (resume) => {
       schedule();
       waiting.push(resume);
     },
@@ -88,7 +88,7 @@ function copy(
   function resume(): void {
     // More pieces of the last chunk may have filled the buffer meanwhile.
     if (to.socket.writableNeedDrain) {
-      to.socket.once("drain", () => pacer.later(resume));
+      to.socket.once("drain", () => pacer.runLater(resume));
       return;
     }
     isWaiting = false;
@@ -103,7 +103,7 @@ function copy(
       if ((hasRoom && hasTime) || isWaiting) return;
       isWaiting = true;
       from.socket.pause();
-      pacer.later(resume);
+      pacer.runLater(resume);
     },
     () => {
       onEnd();

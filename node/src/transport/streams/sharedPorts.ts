@@ -25,7 +25,7 @@ export type SharedPortsOptions = {
   readonly self: MemberId;
   readonly members: () => readonly { readonly id: MemberId; readonly slot: number }[];
   readonly streams: Streams;
-  readonly failed: Rejections["failed"];
+  readonly logFailure: Rejections["logFailure"];
   readonly signal: AbortSignal;
 };
 
@@ -34,7 +34,7 @@ const slotCount = 256;
 
 /** Resolves once the signal has aborted, and the listeners are closed. */
 export async function sharePorts(options: SharedPortsOptions): Promise<void> {
-  const { ports, network, file, self, members, streams, failed, signal } = options;
+  const { ports, network, file, self, members, streams, logFailure, signal } = options;
   const ownSlot = () => members().find(({ id }) => id === self)?.slot;
   for (const { name, port, targetPort, addsSlot } of ports) {
     streams.offer(`${name}:${port}`, () => {
@@ -43,7 +43,7 @@ export async function sharePorts(options: SharedPortsOptions): Promise<void> {
       return { host: "127.0.0.1", port: targetPort + (addsSlot ? slot : 0) };
     });
   }
-  const entrances = createStreamListeners(streams, failed);
+  const entrances = createStreamListeners(streams, logFailure);
   /** null until the file is written or removed: an earlier process may have left a file with another slot. */
   let slotInFile: number | undefined | null = null;
   while (!signal.aborted) {
@@ -65,7 +65,7 @@ export async function sharePorts(options: SharedPortsOptions): Promise<void> {
       if (file !== null && slot !== slotInFile) await writeSlotFile(file, slot, options);
       slotInFile = slot;
     } catch (error) {
-      failed("writing SHARED_PORTS_FILE", file ?? "", String(error));
+      logFailure("writing SHARED_PORTS_FILE", file ?? "", String(error));
     }
     await pause(pollIntervalMs, undefined, { signal }).catch(() => undefined);
   }

@@ -7,7 +7,7 @@ import type { Streams } from "./streams.ts";
 
 export function createStreamListeners(
   streams: Pick<Streams, "pass">,
-  failed: Rejections["failed"],
+  logFailure: Rejections["logFailure"],
 ): StreamListeners {
   const servers = new Map<string, Server>();
   let entrances = new Map<string, StreamListener>();
@@ -23,7 +23,7 @@ export function createStreamListeners(
     servers.set(address, server);
     return new Promise((resolve) => {
       server.on("error", (error) => {
-        failed("listening for streams", address, error.message);
+        logFailure("listening for streams", address, error.message);
         if (!server.listening && servers.get(address) === server) servers.delete(address);
         resolve();
       });

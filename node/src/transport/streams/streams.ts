@@ -24,7 +24,7 @@ export type Streams = {
   /** Lets members open streams to this name here. Names have no spaces, and each has its own bounds and metrics. */
   offer(name: string, find: FindTarget): void;
   /**
-   * Passes a connection to the first route that takes it. If none does, the connection is reset.
+   * Passes a connection to the first route that accepts it. If none does, the connection is reset.
    *
    * @param socket paused, with `allowHalfOpen`
    */
@@ -68,13 +68,13 @@ export function createStreams(options: StreamsOptions): Streams {
 
   async function pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void> {
     socket.on("error", () => socket.destroy());
-    const refusal = await limiter.hold(name, "entrance", async () => {
+    const refusal = await limiter.runLimited(name, "entrance", async () => {
       let lastRefusal: Refusal = "no-listener";
       for (const route of routes) {
-        const far = await openRoute(name, route);
-        if (typeof far !== "string") return await relayStream(socket, far, name, "entrance");
-        rejections.failed(`a stream to ${name}`, route.member, far);
-        lastRefusal = far;
+        const remote = await openRoute(name, route);
+        if (typeof remote !== "string") return await relayStream(socket, remote, name, "entrance");
+        rejections.logFailure(`a stream to ${name}`, route.member, remote);
+        lastRefusal = remote;
       }
       return lastRefusal;
     });
@@ -98,7 +98,7 @@ export function createStreams(options: StreamsOptions): Streams {
     if (boot === null || !isCurrent(boot)) return refuse(socket, "not-a-member", limits);
     const [name = "", target = ""] = (await readLine(socket, limits.helloMs))?.split(" ") ?? [];
     if (!offers.has(name)) return refuse(socket, "not-shared", limits);
-    const refusal = await limiter.hold(name, "exit", async () => {
+    const refusal = await limiter.runLimited(name, "exit", async () => {
       const exit = await connectToTarget(name, target);
       if (typeof exit === "string") return exit;
       socket.write(`${accepted}\n`);
@@ -118,20 +118,20 @@ export function createStreams(options: StreamsOptions): Streams {
 
   async function relayStream(
     socket: Socket,
-    far: RemoteEnd,
+    remote: RemoteEnd,
     name: string,
     side: Side,
   ): Promise<null> {
     count("streams_total", { name, side, outcome: "opened" });
-    const near = createLocalEnd(socket);
+    const localEnd = createLocalEnd(socket);
     const [sent, received] = [
       { name, side, direction: "sent" },
       { name, side, direction: "received" },
     ];
     const onBytes = (from: StreamEnd, bytes: number) =>
-      count("stream_bytes_total", from === near ? sent : received, bytes);
-    const removeStream = openStreams.add({ near, far: far.end, boot: far.boot });
-    await relay(near, far.end, { pacer, onBytes }).finally(removeStream);
+      count("stream_bytes_total", from === localEnd ? sent : received, bytes);
+    const removeStream = openStreams.add({ localEnd, remoteEnd: remote.end, boot: remote.boot });
+    await relay(localEnd, remote.end, { pacer, onBytes }).finally(removeStream);
     return null;
   }
 
@@ -152,7 +152,7 @@ function createStreamLimiter(streamsMax: number, count: Count) {
   }
   return {
     /** @param run resolves with null once the stream is over, or with the reason why it could not be opened */
-    async hold<Reason extends Refusal>(
+    async runLimited<Reason extends Refusal>(
       name: string,
       side: Side,
       run: () => Promise<Reason | null>,

@@ -31,10 +31,10 @@ export type State =
   | { readonly isFree: true }
   | {
       readonly isFree: false;
-      readonly why: string;
+      readonly reason: string;
       readonly sinceMs: number;
       /** The time of the last reading that was outside the limits. */
-      readonly objectedMs: number;
+      readonly lastViolationMs: number;
     };
 
 export const resumeDelayMs = 60_000;
@@ -43,25 +43,25 @@ export const suspendMsMax = 300_000;
 
 /** In the initial state, one reading within the limits is enough to make the machine free. */
 export function initialState(nowMs: number): State {
-  const objectedMs = nowMs - resumeDelayMs;
-  return { isFree: false, why: "it has just begun", sinceMs: nowMs, objectedMs };
+  const lastViolationMs = nowMs - resumeDelayMs;
+  return { isFree: false, reason: "the worker has just started", sinceMs: nowMs, lastViolationMs };
 }
 
 export function nextState(state: State, readings: Readings, policy: Policy, moment: Moment): State {
   const { nowMs } = moment;
-  const why = findObjection(readings, state.isFree ? policy : tightenLimits(policy), moment);
-  if (why !== null) {
+  const reason = findViolation(readings, state.isFree ? policy : tightenLimits(policy), moment);
+  if (reason !== null) {
     const sinceMs = state.isFree ? nowMs : state.sinceMs;
-    return { isFree: false, why, sinceMs, objectedMs: nowMs };
+    return { isFree: false, reason, sinceMs, lastViolationMs: nowMs };
   }
-  if (state.isFree || nowMs - state.objectedMs >= resumeDelayMs) return { isFree: true };
+  if (state.isFree || nowMs - state.lastViolationMs >= resumeDelayMs) return { isFree: true };
   return state;
 }
 
 /** The action to take on the present jobs. */
-export function chooseJobAction(state: State, nowMs: number): "run" | "suspend" | "giveBack" {
+export function chooseJobAction(state: State, nowMs: number): "run" | "suspend" | "release" {
   if (state.isFree) return "run";
-  return nowMs - state.sinceMs < suspendMsMax ? "suspend" : "giveBack";
+  return nowMs - state.sinceMs < suspendMsMax ? "suspend" : "release";
 }
 
 function tightenLimits({ busyMax, batteryMin, celsiusMax, hours }: Policy): Policy {
@@ -75,7 +75,7 @@ function tightenLimits({ busyMax, batteryMin, celsiusMax, hours }: Policy): Poli
 }
 
 /** @returns a human-readable reason not to work now, or null if there is none */
-function findObjection(
+function findViolation(
   { busy, isOnMains, battery, celsius }: Readings,
   { busyMax, batteryMin, celsiusMax, hours }: Policy,
   { hour }: Moment,
@@ -85,7 +85,8 @@ function findObjection(
     if (batteryMin === null) return "it runs on its battery";
     if (battery !== null && battery < batteryMin) return `its battery is at ${battery} %`;
   }
-  if (celsius !== null && celsius > celsiusMax) return `it has ${Math.round(celsius)} °C`;
+  if (celsius !== null && celsius > celsiusMax)
+    return `its temperature is ${Math.round(celsius)} °C`;
   if (busy !== null && busy > busyMax) {
     return `${Math.round(busy * 100)} % of its processors are in use`;
   }

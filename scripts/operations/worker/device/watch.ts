@@ -11,31 +11,31 @@ export type Device = {
 
 export type WatchDeviceOptions = {
   readonly policy: Policy;
-  readonly say: (message: string) => void;
+  readonly log: (message: string) => void;
   readonly attempts: () => Iterable<Pick<Attempt, "suspend" | "giveBack" | "cpu">>;
   readonly onChange: () => void;
 };
 
 const pollIntervalMs = 5_000;
 
-export function watchDevice({ policy, say, attempts, onChange }: WatchDeviceOptions): Device {
+export function watchDevice({ policy, log, attempts, onChange }: WatchDeviceOptions): Device {
   const read = createReadings();
   let state = initialState(performance.now());
   let hasPolled = false;
 
   async function poll(): Promise<void> {
     const readings = await read([...attempts()].reduce((sum, attempt) => sum + attempt.cpu(), 0));
-    if (!hasPolled) logMissingReadings(readings, say);
+    if (!hasPolled) logMissingReadings(readings, log);
     const [previousState, nowMs] = [state, performance.now()];
     state = nextState(previousState, readings, policy, { nowMs, hour: new Date().getHours() });
     const action = chooseJobAction(state, nowMs);
     for (const attempt of attempts()) {
-      if (action === "giveBack") attempt.giveBack();
+      if (action === "release") attempt.release();
       else attempt.suspend(action === "suspend");
     }
     if (hasPolled && state.isFree === previousState.isFree) return;
     hasPolled = true;
-    say(state.isFree ? "this machine is free for jobs" : `jobs wait: ${state.why}`);
+    log(state.isFree ? "this machine is free for jobs" : `jobs are paused: ${state.reason}`);
     onChange();
   }
 
@@ -45,12 +45,12 @@ export function watchDevice({ policy, say, attempts, onChange }: WatchDeviceOpti
 
 function logMissingReadings(
   { busy, isOnMains, celsius }: Readings,
-  say: WatchDeviceOptions["say"],
+  log: WatchDeviceOptions["log"],
 ): void {
   const readingsByName = { "the processors' load": busy, power: isOnMains, temperature: celsius };
   const missing = Object.entries(readingsByName).flatMap(([name, reading]) =>
     reading === null ? [name] : [],
   );
   if (missing.length > 0)
-    say(`cannot be read on this machine, and assumed to be fine: ${missing.join(", ")}`);
+    log(`cannot be read on this machine, and assumed to be fine: ${missing.join(", ")}`);
 }

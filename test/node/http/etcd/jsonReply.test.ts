@@ -13,7 +13,7 @@ test(
       response.destroy().emit("close");
       return false;
     });
-    const receiver = { response, taker: createJsonConsumer(response) };
+    const receiver = { response, consumer: createJsonConsumer(response) };
     await sendJsonInPieces(receiver, message({ value: text(1) }), { value: "x".repeat(3_000_000) });
     expect(write).toHaveBeenCalledOnce();
   },

@@ -13,18 +13,18 @@ const { signal: never } = new AbortController();
 /** @param progress returns the client's progress each time that it is checked */
 function stubConsumer(progress: () => number | null = () => null) {
   let onDone = (): void => undefined;
-  const taker: ResponseConsumer & { isCut: boolean } = {
-    isCut: false,
+  const consumer: ResponseConsumer & { isDisconnected: boolean } = {
+    isDisconnected: false,
     progress,
-    cut() {
-      taker.isCut = true;
+    disconnect() {
+      consumer.isDisconnected = true;
       onDone();
     },
-    onOver(leave) {
+    onFinished(leave) {
       onDone = leave;
     },
   };
-  return { taker, leave: () => onDone() };
+  return { consumer, leave: () => onDone() };
 }
 
 test("a response waits until earlier ones have freed enough of the budget", async () => {
@@ -35,12 +35,12 @@ test("a response waits until earlier ones have freed enough of the budget", asyn
     stubConsumer(),
     stubConsumer(),
   ];
-  expect(budget.enter(first.taker, 5, never)).toBeNull();
-  expect(budget.enter(second.taker, 5, never)).toBeNull();
+  expect(budget.acquire(first.consumer, 5, never)).toBeNull();
+  expect(budget.acquire(second.consumer, 5, never)).toBeNull();
   const started: string[] = [];
   const begins = [
-    budget.enter(large.taker, 6, never)?.then(() => started.push("large")),
-    budget.enter(small.taker, 1, never)?.then(() => started.push("small")),
+    budget.acquire(large.consumer, 6, never)?.then(() => started.push("large")),
+    budget.acquire(small.consumer, 1, never)?.then(() => started.push("small")),
   ];
   first.leave();
   await new Promise(setImmediate);
@@ -51,17 +51,17 @@ test("a response waits until earlier ones have freed enough of the budget", asyn
 });
 
 test("a single response may be larger than the whole budget", () => {
-  expect(createResponseBudget(limits).enter(stubConsumer().taker, 100, never)).toBeNull();
+  expect(createResponseBudget(limits).acquire(stubConsumer().consumer, 100, never)).toBeNull();
 });
 
 test("a response whose wait is aborted, or that has too many ahead of it, is refused with the reason", async () => {
   const budget = createResponseBudget(limits);
   const first = stubConsumer();
-  void budget.enter(first.taker, 10, never);
+  void budget.acquire(first.consumer, 10, never);
   const [gone, staying] = [new AbortController(), stubConsumer()];
-  const aborted = budget.enter(stubConsumer().taker, 1, gone.signal);
-  const waits = budget.enter(staying.taker, 10, never);
-  await expect(budget.enter(stubConsumer().taker, 1, never)).rejects.toThrow(
+  const aborted = budget.acquire(stubConsumer().consumer, 1, gone.signal);
+  const waits = budget.acquire(staying.consumer, 10, never);
+  await expect(budget.acquire(stubConsumer().consumer, 1, never)).rejects.toThrow(
     "large answers to others",
   );
   gone.abort();
@@ -78,9 +78,13 @@ test("an idle reader is disconnected while others wait, and one that makes progr
     return taken;
   });
   const [unanswered, idle] = [stubConsumer(), stubConsumer(() => 7)];
-  for (const { taker } of [reading, unanswered, idle]) void budget.enter(taker, 3, never);
-  await budget.enter(stubConsumer().taker, 4, never);
-  expect([reading, unanswered, idle].map(({ taker }) => taker.isCut)).toEqual([false, false, true]);
+  for (const { consumer } of [reading, unanswered, idle]) void budget.acquire(consumer, 3, never);
+  await budget.acquire(stubConsumer().consumer, 4, never);
+  expect([reading, unanswered, idle].map(({ consumer }) => consumer.isDisconnected)).toEqual([
+    false,
+    false,
+    true,
+  ]);
 });
 
 /** A server with 12 keys of 1 MiB each, from "a" on. */

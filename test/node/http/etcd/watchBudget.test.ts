@@ -53,7 +53,7 @@ async function open(stallTimeoutMs: number) {
     );
     const reserve: typeof outbox.reserve = (bytes) => {
       const reservation = outbox.reserve(bytes);
-      state.isWaiting = reservation.turn !== null;
+      state.isWaiting = reservation.ready !== null;
       return reservation;
     };
     const call = { service, signal, caller: null, address: "" };

@@ -48,7 +48,7 @@ const echo = (stream: Stream): void => {
 type Handler = (stream: Stream, headers: Headers) => void;
 const silent: Handler = () => undefined;
 
-async function serve(handler: Handler, idleMs = patienceMs, greetingMs = patienceMs) {
+async function serve(handler: Handler, idleMs = patienceMs, handshakeTimeoutMs = patienceMs) {
   const connections: Connection[] = [];
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
@@ -57,7 +57,7 @@ async function serve(handler: Handler, idleMs = patienceMs, greetingMs = patienc
       accept: (calls) => {
         for (const { stream, headers } of calls) handler(stream, headers);
       },
-      greetingMs,
+      handshakeTimeoutMs,
       idleMs,
     });
     connections.push(connection);

@@ -10,7 +10,7 @@ function open() {
   const clock = { nowMs: 0 };
   const window = createConcurrencyLimit(limits, () => clock.nowMs);
   /** One call that is an interval of its own. */
-  const call = (waitMs: number, outcome: CallOutcome = "answered") => {
+  const call = (waitMs: number, outcome: CallOutcome = "completed") => {
     const sinceMs = clock.nowMs;
     window.start();
     clock.nowMs += Math.max(waitMs, limits.intervalMs);
@@ -27,7 +27,7 @@ test("no more calls than the limit are in flight at once", () => {
   const { window, fill } = open();
   fill();
   expect(window.inFlight()).toBe(limits.callsInitial);
-  window.end(0, "answered");
+  window.end(0, "completed");
   expect(window.hasCapacity()).toBe(true);
 });
 
@@ -43,9 +43,9 @@ test("one short wait in an interval shows that there is no standing queue", () =
   const { clock, window } = open();
   for (const _ of [1, 2]) window.start();
   clock.nowMs = 5;
-  window.end(4, "answered");
+  window.end(4, "completed");
   clock.nowMs = 200;
-  window.end(0, "answered");
+  window.end(0, "completed");
   expect(window.allowed()).toBe(limits.callsInitial);
 });
 
@@ -56,13 +56,13 @@ test("waiting for a lost leader does not lower the limit, and does not hide a qu
   for (const _ of [1, 2]) window.start();
   window.end(clock.nowMs, "leaderless");
   clock.nowMs += 60;
-  window.end(clock.nowMs - 60, "answered");
+  window.end(clock.nowMs - 60, "completed");
   expect(window.allowed()).toBe(80);
 });
 
 test("an overloaded leader lowers the limit, however fast it refuses", () => {
   const { window, call } = open();
-  call(1, "turned-away");
+  call(1, "overloaded");
   expect(window.allowed()).toBe(80);
 });
 
@@ -73,13 +73,13 @@ test("the limit rises again only while calls are refused without a standing queu
   call(1);
   expect(window.allowed()).toBe(narrowed);
   fill();
-  window.end(0, "answered");
+  window.end(0, "completed");
   call(1);
   const widened = window.allowed();
   expect(widened).toBeGreaterThan(narrowed);
   for (let each = 0; each < 50; each++) {
     fill();
-    window.end(0, "answered");
+    window.end(0, "completed");
     call(1);
   }
   expect(window.allowed()).toBe(limits.callsMax);
@@ -90,6 +90,6 @@ test("an interval without completed calls leaves the limit unchanged", () => {
   clock.nowMs = 1_000;
   expect(window.allowed()).toBe(limits.callsInitial);
   window.start();
-  window.end(999, "answered");
+  window.end(999, "completed");
   expect(window.allowed()).toBe(limits.callsInitial);
 });

@@ -22,14 +22,14 @@ test("the address with the most connections loses its oldest idle ones first", (
   const many = Array<string>(100).fill("10.0.0.1");
   const { places, sockets, counted, cut } = open(0, ["10.0.0.2", ...many, "10.0.0.3"]);
   for (const socket of sockets.slice(1, 11)) places.setBusyCheck(socket, () => true);
-  places.makeRoom();
+  places.closeIdleConnections();
   expect(cut()).toEqual(Array.from({ length: 64 }, (_, at) => 11 + at));
   expect(counted).toHaveLength(64);
 });
 
 test("a new connection is not closed before it has had time to send a request", () => {
   const { places, cut } = open(60_000, ["10.0.0.1", "10.0.0.1"]);
-  places.makeRoom();
+  places.closeIdleConnections();
   expect(cut()).toEqual([]);
 });
 

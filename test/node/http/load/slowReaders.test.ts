@@ -30,7 +30,7 @@ async function waitForDrop(reason: string, counted: readonly string[]): Promise<
 
 test("a client that pipelines too many requests without reading is disconnected", async () => {
   const { service, arrived } = createBlockingService();
-  const limits = { ...httpLimits, aheadMax: 8 };
+  const limits = { ...httpLimits, pipelinedMax: 8 };
   const { open, counted } = await start(service, { limits });
   const socket = await open();
   socket.write(increment("/increment").repeat(8));
@@ -45,7 +45,7 @@ test("a client that pipelines too many requests without reading is disconnected"
 });
 
 test("a client that reads its responses may pipeline any number of requests", async () => {
-  const limits = { ...httpLimits, aheadMax: 8, checkMs: 5, readTimeoutMs: 10 };
+  const limits = { ...httpLimits, pipelinedMax: 8, checkMs: 5, readTimeoutMs: 10 };
   const { open, counted } = await start({}, { limits });
   const socket = await open();
   for (let round = 1; round <= 20; round += 1) {

@@ -33,7 +33,7 @@ const two = { readingMin: 2, readingMax: 2, callsMs: never };
 test("while nothing is refused, no connection is paused", async () => {
   const socketRotation = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
   const clients = sockets(10);
-  for (const client of clients) socketRotation.arrived(client);
+  for (const client of clients) socketRotation.onCall(client);
   await turn();
   expect(paused(clients)).toBe(0);
 });
@@ -41,8 +41,8 @@ test("while nothing is refused, no connection is paused", async () => {
 test("while calls are refused, only a limited number of connections are read", async () => {
   const socketRotation = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
   const clients = sockets(10);
-  socketRotation.refused();
-  for (const client of clients) socketRotation.arrived(client);
+  socketRotation.onRefusal();
+  for (const client of clients) socketRotation.onCall(client);
   await turn();
   expect(paused(clients)).toBe(8);
 });
@@ -51,11 +51,11 @@ test("a connection that sent its call yields to the one that waited longest", as
   const socketRotation = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
   const clients = sockets(4);
   const states = () => clients.map((each) => (each.paused ? "paused" : "read"));
-  socketRotation.refused();
-  for (const client of clients) socketRotation.arrived(client);
+  socketRotation.onRefusal();
+  for (const client of clients) socketRotation.onCall(client);
   await turn();
   expect(states()).toEqual(["read", "read", "paused", "paused"]);
-  for (const client of clients.slice(0, 1)) socketRotation.arrived(client);
+  for (const client of clients.slice(0, 1)) socketRotation.onCall(client);
   await turn();
   expect(states()).toEqual(["paused", "read", "read", "paused"]);
 });
@@ -64,8 +64,8 @@ test("silent connections do not keep others from being read", async () => {
   const socketRotation = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
   const clients = sockets(6);
   const read = new Set<number>();
-  socketRotation.refused();
-  for (const client of clients) socketRotation.arrived(client);
+  socketRotation.onRefusal();
+  for (const client of clients) socketRotation.onCall(client);
   await turn();
   for (let rotation = 0; rotation < clients.length; rotation += 1) {
     clients.forEach((client, position) => {
@@ -80,15 +80,15 @@ test("silent connections do not keep others from being read", async () => {
 test("all connections are read again once nothing has been refused for a while", async () => {
   const socketRotation = createSocketRotation({ ...one, turnMs: 1, cooldownMs: 5 });
   const clients = sockets(10);
-  socketRotation.refused();
-  for (const client of clients) socketRotation.arrived(client);
+  socketRotation.onRefusal();
+  for (const client of clients) socketRotation.onCall(client);
   await turn();
   expect(paused(clients)).toBe(9);
   vi.advanceTimersByTime(5);
   expect(paused(clients)).toBe(9);
   vi.advanceTimersByTime(1);
   expect(paused(clients)).toBe(0);
-  for (const client of clients) socketRotation.arrived(client);
+  for (const client of clients) socketRotation.onCall(client);
   await turn();
   expect(paused(clients)).toBe(0);
 });
@@ -98,12 +98,12 @@ test("fewer connections are read at a time when calls are slow, and more when th
   const read = async (callsMs: number, turnsTaken: number) => {
     const socketRotation = createSocketRotation({ ...limits, callsMs });
     const clients = sockets(20);
-    socketRotation.refused();
-    for (const client of clients) socketRotation.arrived(client);
+    socketRotation.onRefusal();
+    for (const client of clients) socketRotation.onCall(client);
     await turn();
     for (let each = 0; each < turnsTaken; each++) {
       for (const client of clients.filter(({ paused: waits }) => !waits))
-        socketRotation.arrived(client);
+        socketRotation.onCall(client);
       await turn();
     }
     return clients.length - paused(clients);
@@ -116,10 +116,10 @@ test("fewer connections are read at a time when calls are slow, and more when th
 test("closed connections take no turn", async () => {
   const socketRotation = createSocketRotation({ ...one, turnMs: never, cooldownMs: never });
   const [gone, waits] = [socket(), socket()];
-  socketRotation.refused();
+  socketRotation.onRefusal();
   gone.destroyed = true;
-  socketRotation.arrived(gone);
-  socketRotation.arrived(waits);
+  socketRotation.onCall(gone);
+  socketRotation.onCall(waits);
   await turn();
   expect(waits.paused).toBe(false);
 });

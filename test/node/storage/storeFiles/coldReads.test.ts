@@ -1,7 +1,7 @@
 /** After a restart no value is cached. Calls of etcd's API must wait for the disk, and never read it themselves. */
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import { readingAt } from "../../../../node/src/http/etcd/methods.ts";
+import { createReadView } from "../../../../node/src/http/etcd/methods.ts";
 import { startReadAhead } from "../../../../node/src/http/etcd/readAhead.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { range } from "../../../../node/src/stateMachine/etcd/range.ts";
@@ -32,7 +32,7 @@ async function startCold(values: readonly string[]): Promise<TestMember> {
 
 function readAll({ machine }: TestMember, more: Partial<schema.RangeRequest> = {}) {
   const request = { key: toBytes("k"), range_end: toBytes("l"), ...more };
-  const reading = readingAt(machine.store(), machine.committed());
+  const reading = createReadView(machine.store(), machine.committed());
   return run(range(reading, create(schema.rangeRequest, request)));
 }
 
@@ -67,7 +67,7 @@ test("a range larger than the cache reads each value only when it is sent", asyn
   const readAhead = await run(startReadAhead(response));
   const length = encode(
     schema.rangeResponse,
-    (await run(readAhead.blank())) as typeof response,
+    (await run(readAhead.withBlankValues())) as typeof response,
   ).length;
   expect(reads).not.toHaveBeenCalled();
   const parts = encodeParts(schema.rangeResponse, response);

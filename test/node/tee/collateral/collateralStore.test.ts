@@ -31,8 +31,8 @@ function createTestStore(pccs: Pccs, directory: string, of = pki) {
   return {
     clock,
     lines,
-    usable: (asked: Parameters<typeof store.usable>[0] = model) =>
-      store.usable(asked, clock.dateMs),
+    usable: (asked: Parameters<typeof store.getUsable>[0] = model) =>
+      store.getUsable(asked, clock.dateMs),
   };
 }
 

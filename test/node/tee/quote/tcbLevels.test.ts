@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { TcbInfo } from "../../../../node/src/tee/collateral/collateral.ts";
-import { converge, platformState } from "../../../../node/src/tee/quote/tcbLevels.ts";
+import { combineTcbStates, platformState } from "../../../../node/src/tee/quote/tcbLevels.ts";
 import { tdxModuleState } from "../../../../node/src/tee/quote/tdxModule.ts";
 import { type IntelModel, intelLevels } from "../../../../simulator/src/pccs/intelLevels.ts";
 import { tcbInfoText } from "../../../../simulator/src/pccs/tcbInfo.ts";
@@ -16,7 +16,7 @@ function tcbState(fmspc: IntelModel, { tdx, pce = 13 }: Platform) {
   const quote = { ...goodEvidence.quote, teeTcbSvn };
   const tcb = { components: levels.platform[0].sgx, pceSvn: pce };
   const platform = platformState(quote, { ...goodEvidence.pck, tcb }, tcbInfo);
-  return converge(platform, tdxModuleState(quote, tcbInfo));
+  return combineTcbStates(platform, tdxModuleState(quote, tcbInfo));
 }
 
 test.each([
@@ -60,7 +60,7 @@ test.each([
   ["Revoked", "OutOfDate", "Revoked"],
 ])("a platform that is %s with a part that is %s is %s", (platform, part, both) => {
   const state = (tcbStatus: string, id: string) => ({ tcbStatus, advisoryIds: [id, "both"] });
-  expect(converge(state(platform, "first"), state(part, "second"))).toEqual({
+  expect(combineTcbStates(state(platform, "first"), state(part, "second"))).toEqual({
     tcbStatus: both,
     advisoryIds: ["first", "both", "second"],
   });

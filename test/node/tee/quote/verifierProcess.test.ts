@@ -48,9 +48,9 @@ test("a verifier process that makes progress is not killed, however long request
   onTestFinished(() => void vi.useRealTimers());
   // The second request gets its response only after the third has arrived.
   const { verify } = startVerifier(`process.on("message", ({ id }) => {
-    const answer = { kind: "refused", reason: "slow" };
-    if (id === 0) process.send({ id, answer });
-    if (id === 2) process.send({ id: 1, answer });
+    const result = { kind: "refused", reason: "slow" };
+    if (id === 0) process.send({ id, result });
+    if (id === 2) process.send({ id: 1, result });
   });`);
   const [first, second] = [verify(request), verify(request)];
   vi.advanceTimersByTime(29_000);
@@ -67,7 +67,7 @@ test("a program that cannot be run fails the request", async () => {
 
 test("the verifier process exits when idle, and a new one serves the next request", async () => {
   const pid = `process.on("message", ({ id }) =>
-    process.send({ id, answer: { kind: "refused", reason: String(process.pid) } }));`;
+    process.send({ id, result: { kind: "refused", reason: String(process.pid) } }));`;
   const { verify } = startVerifier(pid, { idleMs: 1 });
   const first = await verify(request);
   await waitForExit(Number(first.kind === "refused" ? first.reason : "0"));
@@ -103,7 +103,7 @@ async function waitForExit(pid: number): Promise<void> {
 test("the verifier process inherits no environment variables", async () => {
   const program = `process.on("message", ({ id }) => {
     const reason = Object.keys(process.env).join();
-    process.send({ id, answer: { kind: "refused", reason } });
+    process.send({ id, result: { kind: "refused", reason } });
   });`;
   const result = await startVerifier(program).verify(request);
   expect(result).toEqual({

@@ -40,7 +40,7 @@ test("streams that have to wait are resumed in order, a few in each turn", async
   const pacer = createPacer();
   expect([pacer.spend(1_000), pacer.spend(2 ** 20), pacer.spend(1)]).toEqual([true, false, false]);
   const resumed: number[] = [];
-  for (let nth = 0; nth < 10; nth += 1) pacer.later(() => resumed.push(nth));
+  for (let nth = 0; nth < 10; nth += 1) pacer.runLater(() => resumed.push(nth));
   await nextTurn();
   expect(resumed).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
   expect(pacer.spend(1_000)).toBe(true);
@@ -56,7 +56,7 @@ test("a relay pauses once the turn's share is used up, until it is resumed", asy
   await relay(createLocalEnd(source), createLocalEnd(sink), {
     pacer: {
       spend: () => false,
-      later: (resume) =>
+      runLater: (resume) =>
         setImmediate(() => {
           copiedInTurns.push(0);
           resume();

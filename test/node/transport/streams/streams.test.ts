@@ -138,7 +138,10 @@ test.each([
 );
 
 test("many concurrent streams do not exceed the peer port's limit on unverified connections", async () => {
-  const { a, b } = await startPair({}, { strangersMax: 2 * defaultLimits.streamDialsMax });
+  const { a, b } = await startPair(
+    {},
+    { unverifiedConnectionsMax: 2 * defaultLimits.streamDialsMax },
+  );
   await b.offer("db", echo);
   const port = await a.entrance("db", bob);
   const texts = Array.from({ length: 40 }, (_, nth) => `text ${nth}`);

@@ -11,7 +11,7 @@ import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { listenLocally, portOf } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
-const againMs = 1_000_000;
+const reverifyAfterMs = 1_000_000;
 
 type Health = "healthy" | "cut off" | "silent";
 
@@ -20,10 +20,13 @@ async function startMember(name: string, health: Health = "healthy") {
   const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity(host);
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
   const state = { health };
-  const server = createServer({ cert, key, keepAliveTimeout: againMs }, ({ url }, response) => {
-    if (url !== "/health" || state.health === "healthy") response.end(name);
-    else if (state.health === "cut off") response.writeHead(503).end('{"detail":"no leader"}');
-  });
+  const server = createServer(
+    { cert, key, keepAliveTimeout: reverifyAfterMs },
+    ({ url }, response) => {
+      if (url !== "/health" || state.health === "healthy") response.end(name);
+      else if (state.health === "cut off") response.writeHead(503).end('{"detail":"no leader"}');
+    },
+  );
   const endpoint = `https://${host}:${await listenLocally(server)}`;
   return Object.assign(state, { endpoint, pin: formatPin(tlsKey) });
 }
@@ -32,8 +35,8 @@ async function open(members: readonly Member[], verified = members) {
   const reports: string[] = [];
   const server = await openTunnel(
     0,
-    { members, againMs },
-    async () => ({ members: verified, againMs }),
+    { members, reverifyAfterMs },
+    async () => ({ members: verified, reverifyAfterMs }),
     () => null,
     { everyMs: 20, report: (sentence) => reports.push(sentence) },
   );
@@ -55,7 +58,7 @@ test("a member that is cut off gets no connections until it is healthy again", a
   const [a, b] = [await startMember("a", "cut off"), await startMember("b")];
   const { reports, answering } = await open([a, b]);
   expect(await answering()).toEqual(["b"]);
-  expect(reports).toContain(`${a.endpoint} is left out: no leader`);
+  expect(reports).toContain(`${a.endpoint} is excluded: no leader`);
   a.health = "healthy";
   await expect.poll(answering).toEqual(["a", "b"]);
   expect(reports).toContain(`${a.endpoint} is healthy again, and gets connections.`);

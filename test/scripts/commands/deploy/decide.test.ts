@@ -38,7 +38,7 @@ test.each<readonly [args: readonly string[], problem: RegExp]>([
   [["--kms", kms, "RPC_URLS=https://a.example"], /expected --release/],
   [["--kms", kms, "--release", "1.0.0", "RPC_URLS=https://a.example"], /expected --gateway/],
   [["--kms", kms, "--release", "1.0.0", ...gateway], /RPC_URLS: not set/],
-  [[...first, `CONTRACT_ADDRESS=${kms}`], /follows from the deployment/],
+  [[...first, `CONTRACT_ADDRESS=${kms}`], /is set by the deployment/],
   [[...first, "ENDPOINT=https://a.example"], /ENDPOINT: each member's own/],
   [[...first, "--any-device", "--device", device("d1")], /expected one of them/],
   [
@@ -79,7 +79,7 @@ test("voting tokens are given to one account, once", () => {
 test("another chain, or fewer members than there are, is refused", () => {
   const before = chooseDeployment(null, parseOptions(...first), 1);
   expect(() => chooseDeployment(before, parseOptions(), 8_453)).toThrow(
-    /leads to chain 8453, .* of chain 1$/,
+    /is on chain 8453, .* for chain 1$/,
   );
   expect(() => chooseDeployment(before, parseOptions("--members", "2"), 1)).toThrow(
     /there are 3 members/,

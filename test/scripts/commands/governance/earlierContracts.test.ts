@@ -103,7 +103,7 @@ test("legacy stakes cool down for 21 days, and each unstake restarts the period"
 test("members follow legacy contracts by their old events, and legacy jobs have no fee limit", async () => {
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const addresses = await readAddresses();
-  expect(await isLegacyGovernance({ rpc, parts: addresses })).toBe(true);
+  expect(await isLegacyGovernance({ rpc, addresses: addresses })).toBe(true);
   const named = (isEarlier: boolean) =>
     JSON.stringify(toEventSource(addresses, "governor", isEarlier));
   expect(named(true)).not.toContain("ProposalExtended");

@@ -148,7 +148,7 @@ test("governance takes ownership of the contract through a --call proposal", asy
   expect(details.text).toContain(`${contract} acceptOwnership()`);
   expect(details.text).toMatch(/mintNodeAccess\(0x\w{40}, node1\)/);
   await expect(runAsDeveloper("carry", id)).rejects.toThrow(
-    "it is queued, and can be done in 2 days",
+    "it is queued, and can be executed in 2 days",
   );
   await advanceTime(pace.delay);
   expect(await runAsDeveloper("carry", idPrefix)).toMatchObject({

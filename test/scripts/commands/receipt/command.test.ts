@@ -37,7 +37,7 @@ test("a valid receipt is printed as a table, with the entry's content", async ()
   expect(lines[0]).toMatch(
     /^Entry 7 of term 2, 2023-.*: command \{"writes":\[\{"put":"dstack-cluster\/counter","value":"5"\},/,
   );
-  expect(lines.slice(2, 4).join("\n")).toMatch(/^step +result +what was found\nformat +ok /);
+  expect(lines.slice(2, 4).join("\n")).toMatch(/^step +result +details\nformat +ok /);
   expect(output).toMatch(/signature 5 +ok +by 0x[0-9a-f]{40}, the member in slot 5/);
   expect(output).toMatch(/quorum +ok +3 of 4 members signed, 3 are needed; roster of mandate 2 at/);
   expect(output).toMatch(/\nThe receipt holds\.\n$/);
@@ -76,7 +76,7 @@ test("a failed proof's verdict is printed before its claim", async () => {
   const proof = { ...(await sampleProof(counterKey)), held: null };
   const { code, output } = await run(["-", "--roster", rosterFile], JSON.stringify(proof));
   expect(code).toBe(1);
-  expect(output).toMatch(/^The proof does not hold: .* Do not rely on its claim:\nAt revision /);
+  expect(output).toMatch(/^The proof is not valid: .* Do not rely on its claim:\nAt revision /);
 });
 
 test("a receipt cannot inject terminal escapes or a fake verdict", async () => {
@@ -86,7 +86,7 @@ test("a receipt cannot inject terminal escapes or a fake verdict", async () => {
   expect(code).toBe(1);
   expect(output).toContain("\\u001b[2J");
   expect(output.replaceAll("\n", "")).not.toMatch(/\p{Cc}/u);
-  expect(output.split("\n")).not.toContain("The receipt holds.");
+  expect(output.split("\n")).not.toContain("The receipt is valid.");
 });
 
 test.each([
@@ -102,7 +102,7 @@ test.each([
 ])("input that is not a receipt is reported on one line: %j", async (input, reason) => {
   const { code, output } = await run(["-", "--roster", rosterFile], input);
   expect(code).toBe(1);
-  expect(output).toMatch(/^step +result +what was found\nformat +failed +/);
+  expect(output).toMatch(/^step +result +details\nformat +failed +/);
   expect(output).toContain(`${reason}\n`);
 });
 

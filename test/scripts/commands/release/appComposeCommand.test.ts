@@ -49,7 +49,7 @@ test("a likely API key in the public file causes a warning that does not repeat 
   const urls = `RPC_URLS=https://one.example/v2/{key},https://two.example/v3/${key}`;
   const { code, complaint } = await run(...release, urls, CONTRACT_ADDRESS);
   expect(complaint).toMatch(
-    /^warning: RPC_URLS: entry 2 seems to hold a key, and the file is public;/,
+    /^warning: RPC_URLS: entry 2 seems to contain a key, but the file is public;/,
   );
   expect(complaint).not.toContain(key);
   expect(code).toBe(0);

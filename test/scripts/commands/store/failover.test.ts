@@ -57,7 +57,7 @@ test.each(faults)("a save has all keys if its member %s after the first pages", 
 test.each(faults)("a restore puts each key once if its member %s at a write", async (fault) => {
   const { etcd } = await startMembers(fault, (body) => body.includes("request_put"));
   expect(await restoreKeys(etcd, keys, "refuse")).toEqual({ put: 40, there: 0, kept: [] });
-  const { kvs } = await etcd.ask("kv/range", { key: btoa("k"), range_end: btoa("l") });
+  const { kvs } = await etcd.request("kv/range", { key: btoa("k"), range_end: btoa("l") });
   expect(kvs).toMatchObject(keys.map((saved) => ({ ...saved, version: "1" })));
 });
 

@@ -54,7 +54,7 @@ export function toPresentedEvidence(
   { wallet, instanceId }: Enclave,
   response: Attestation,
 ): PresentedEvidence {
-  return { member: { id: wallet.address, instanceId }, nonce, answer: response };
+  return { member: { id: wallet.address, instanceId }, nonce, response };
 }
 
 export async function createAttestationPolicy(

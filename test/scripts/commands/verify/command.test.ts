@@ -49,7 +49,7 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [contract, "--root", join(directory, "none")], /none: there is no such file/],
   [
     () => [contract, "--root", join(directory, "text")],
-    /\/text is no root certificate, PEM or DER: it has no line "-----BEGIN/,
+    /\/text is not a root certificate in PEM or DER format: it has no line "-----BEGIN/,
   ],
   [
     () => [contract, "--measurements", "package.json"],
@@ -69,7 +69,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, RegExp]>([
   [
     "an address without code",
     { eth_chainId: { result: "0x1" }, eth_getCode: { result: "0x" } },
-    /error: 0x(5f){20} is not the membership contract: no code lies there, on chain 1/,
+    /error: 0x(5f){20} is not the membership contract: there is no code at that address on chain 1/,
   ],
   [
     "another contract",

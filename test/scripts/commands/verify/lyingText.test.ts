@@ -25,8 +25,8 @@ test("a lying node cannot overwrite or fake the verdict", async () => {
   const gathered = await queryMembers(cluster, { nodeUrl: null, timeoutMs: patienceMs });
   const examination = { cluster, nodeUrl: null, timeoutMs: patienceMs, words: [] };
   const table = formatReport({
-    verdict: await examine(gathered, { ...examination, standards: {} as never }),
-    place: {
+    verdict: await examine(gathered, { ...examination, attestationPolicy: {} as never }),
+    target: {
       endpoints: [],
       contract: onChain.contract,
       pinned: true,

@@ -16,7 +16,7 @@ test("an unhealthy member is excluded at once, loses its connections at the seco
   expect(check(null, null)).toEqual([]);
   expect(isLeftOut("a")).toBe(false);
   expect(reports).toEqual([
-    "a is left out: no leader",
+    "a is excluded: no leader",
     "a is healthy again, and gets connections.",
   ]);
 });

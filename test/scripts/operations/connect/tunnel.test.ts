@@ -21,7 +21,7 @@ import { temporaryFolder } from "../../../support/folders.ts";
 import { listenLocally, portOf } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
-const againMs = 1_000_000;
+const reverifyAfterMs = 1_000_000;
 
 /**
  * Answers with its own name, or that of the client's certificate if there is one, the protocol, and the first bytes
@@ -55,7 +55,7 @@ async function open(
   verifyMembers: () => Promise<TrustedMembers>,
   identity?: () => Identity,
 ) {
-  const server = await openTunnel(0, { members, againMs }, verifyMembers, identity);
+  const server = await openTunnel(0, { members, reverifyAfterMs }, verifyMembers, identity);
   onTestFinished(() => void server.close());
   return (payload: string) => {
     const client = connect(portOf(server), host);
@@ -91,7 +91,7 @@ test("a member with a new TLS key receives nothing until it is verified", async 
   let found: readonly Member[] = [];
   const send = await open([{ ...a, pin: "sha256//of another start" }], async () => ({
     members: found,
-    againMs,
+    reverifyAfterMs,
   }));
   await once(send("secret"), "close");
   expect(a.heard()).toBe(0);
@@ -106,7 +106,7 @@ test("a member that fails verification loses its connections, but an unavailable
   const send = await open([restarted, a], async () => {
     verifications += 1;
     if (verifications === 1) throw new Error("the chain is away");
-    return { members: [b], againMs };
+    return { members: [b], reverifyAfterMs };
   });
   const client = send("1");
   expect(await readResponse(client)).toBe("a http/1.1 1");

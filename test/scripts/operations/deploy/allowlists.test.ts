@@ -20,7 +20,7 @@ const open: Allowlists = {
   restrictsOsImages: false,
   osImages: [],
 };
-const node1 = { name: "node1", runs: run };
+const node1 = { name: "node1", measurements: run };
 const losses = (change: Partial<Allowlists>) =>
   findMembersAtRisk({ ...open, ...change }, open, [node1]);
 
@@ -41,7 +41,7 @@ test("allowlists that grow, or still allow what runs, remove no member", () => {
 });
 
 test("a member that does not report what it runs is at risk only if an allowlist gets shorter", () => {
-  const silent = { name: "node2", runs: { unknown: "no answer" } };
+  const silent = { name: "node2", measurements: { unknown: "no answer" } };
   expect(findMembersAtRisk(open, open, [silent])).toEqual([]);
   expect(findMembersAtRisk({ ...open, composeHashes: [] }, open, [silent])).toEqual([
     expect.stringMatching(/^node2 does not report what it runs.*--despite-silence$/),

@@ -72,7 +72,7 @@ test("deploy waits until the hash that it allowed is final, and not when nothing
     if (/^Waiting until .*: about 2\d minutes\.$/.test(line)) await finalize();
   }
   expect(await ended).toEqual([0, null]);
-  expect(lines.join("\n")).toMatch(/1 done.*Waiting until.*The changes are final, after /s);
+  expect(lines.join("\n")).toMatch(/1 done.*Waiting for finality.*The changes are final, after /s);
   expect(await main(args)).toMatchObject({ exitCode: 0 });
 });
 

@@ -188,7 +188,7 @@ test("an empty device list is reported, and an OS image that the KMS refuses is 
   const { deployment, ...desired } = await createDesiredState();
   const misconfigured = { ...deployment, devices: [], osImages: [makeHash("05")] };
   expect(await planMissingSteps({ ...desired, deployment: misconfigured })).toMatchObject({
-    refusals: [expect.stringContaining(`nobody boot on the OS image ${makeHash("05")}`)],
+    refusals: [expect.stringContaining(`does not allow the OS image ${makeHash("05")}`)],
     problems: [expect.stringContaining("no device is allowed: expected --device")],
   });
 });
@@ -208,7 +208,7 @@ test("a member that returns with a new wallet has its old wallet removed once", 
       { ...desired, deployment: replaced },
       { ...found, membership: { ...found.membership, nodes, remainingWallets: staying } },
     ).steps.map(({ what }) => what);
-  expect(listSteps([old])).toContain(`ask for the removal of ${old}`);
+  expect(listSteps([old])).toContain(`request the removal of ${old}`);
   expect(listSteps([])).toEqual(listSteps([old]).filter((what) => !what.startsWith("ask")));
 });
 
@@ -250,7 +250,7 @@ test("no vote to mint a token is proposed while a member that has one is being r
     const tokenSteps = steps.filter(({ what }) => /token \d|removal/.test(what));
     return { ...rest, steps: tokenSteps.map(({ what, by }) => [what, by]) };
   };
-  const removal = [`ask for the removal of ${old}`, holder];
+  const removal = [`request the removal of ${old}`, holder];
   const returned = [
     [`take back token 2, of ${old}`, holder],
     [`lend token 2 to node2, ${next}`, holder],

@@ -103,6 +103,6 @@ test("two members cannot have the same wallet", async () => {
   status = { node: { wallet: makeAddress("a1") } };
   const twice = find(null, { node2: makeAddress("a1") });
   await expect(twice).rejects.toThrow(
-    `node1 and node2 have one wallet, ${makeAddress("a1")}: expected`,
+    `node1 and node2 have the same wallet, ${makeAddress("a1")}: use --member`,
   );
 });

@@ -142,7 +142,7 @@ test("settings that a Compose file omits are dropped unless it cannot express th
     name,
     settings,
     secrets: {},
-    isWhole: true,
+    isCompleteSpec: true,
   });
   expect(formatDiff(name, changes).split("\n")).toEqual([
     "web changes:",

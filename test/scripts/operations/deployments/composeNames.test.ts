@@ -3,7 +3,7 @@ import type { SpecInput } from "../../../../scripts/operations/deployments/compo
 import { findHostNameWarnings } from "../../../../scripts/operations/deployments/composeNames.ts";
 
 const findWarnings = (settings: Partial<SpecInput>, neighbours = ["db"]) =>
-  findHostNameWarnings([{ name: "web", neighbours, whole: { image: "web:1", ...settings } }]);
+  findHostNameWarnings([{ name: "web", neighbours, fullSpec: { image: "web:1", ...settings } }]);
 
 test.each([
   [{ env: { URL: "postgres://ann:secret@db/shop" } }, "URL"],

@@ -21,7 +21,7 @@ test("a replica stopped by an update is not an error, and a lasting problem is r
   }
   const printed: string[] = [];
   const print = (line: string) => void printed.push(line);
-  const options = { name: "web", tail: 10, say: print, complain: print };
+  const options = { name: "web", tail: 10, print, warn: print };
   await follow({ call, text } as unknown as Cluster, options);
   expect(printed.toSorted()).toEqual(["away: no answer", "new | hello"]);
 });

@@ -35,9 +35,9 @@ test("an existing deployment is sent only the given settings, and keeps the rest
     ports: [{ port: 80 }],
     resources: { cpu: 2, memoryMb: 64 },
   });
-  const { body, whole, kept } = await buildRequest(clusterWith(before), request);
+  const { body, fullSpec, kept } = await buildRequest(clusterWith(before), request);
   expect(body).toEqual(request.settings);
-  expect(whole).toEqual({ ...before, image: "web:2", resources: { cpu: 1, memoryMb: 64 } });
+  expect(fullSpec).toEqual({ ...before, image: "web:2", resources: { cpu: 1, memoryMb: 64 } });
   expect([...kept].sort()).toEqual(["env", "ports", "replicas", "resources.memoryMb"]);
 });
 
@@ -64,15 +64,15 @@ test.each([
 });
 
 test("a new deployment keeps no settings, and has its secrets sealed", async () => {
-  const { whole, kept } = await buildRequest(clusterWith(null), {
+  const { fullSpec, kept } = await buildRequest(clusterWith(null), {
     ...request,
     secrets: { A: "1" },
   });
-  expect([whole, kept]).toEqual([{ ...request.settings, sealedEnv: "sealed" }, []]);
+  expect([fullSpec, kept]).toEqual([{ ...request.settings, sealedEnv: "sealed" }, []]);
 });
 
 test("a service that the members would refuse is named before any is changed", async () => {
-  const requests = [{ name: "web", whole: { image: "web:2" } }];
+  const requests = [{ name: "web", fullSpec: { image: "web:2" } }];
   await requireAccepted(clusterWith({}), requests);
   await expect(requireAccepted(clusterWith(null), requests)).rejects.toThrow(
     "nothing was changed, because of web: ",

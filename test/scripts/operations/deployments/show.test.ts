@@ -50,7 +50,7 @@ test("fronts, used deployments and volumes are shown", () => {
       .split("\n")
       .slice(3),
   ).toEqual([
-    "front: port 9000 of every member leads to port 80",
+    "front: port 9000 of every member forwards to port 80",
     "uses: the fronts of api, at api.cluster",
     "volume: data at /data, limited only by its member's disk",
   ]);

@@ -27,9 +27,9 @@ async function waitFor(timeoutMs: number, ...states: readonly object[]) {
   const left = states.map((state) => ({ ...shop, ...state }));
   const call = (async () => (left.length > 1 ? left.shift() : left[0])) as unknown;
   const said: string[] = [];
-  const say = (line: string) => said.push(line.replace(/^\[.*\] /, ""));
+  const log = (line: string) => said.push(line.replace(/^\[.*\] /, ""));
   const cluster = { call: call as Cluster["call"], names: async () => new Map([["0xa", "node2"]]) };
-  const { problem } = await waitUntilHealthy(cluster, "shop", { timeoutMs, say });
+  const { problem } = await waitUntilHealthy(cluster, "shop", { timeoutMs, log });
   return { problem, said };
 }
 
@@ -104,10 +104,10 @@ test("a timeout reports the failing replica's reason", async () => {
 });
 
 test.each([
-  ["always", 1, null, "Members go on trying. `dstack-cluster deployment logs shop`"],
-  ["always", 0, null, "A task that runs once takes `--restart never`."],
-  ["never", 1, null, "Nothing starts it again."],
-  ["always", 1, "shop:1", "by `dstack-cluster deployment rollback shop`, or end it by"],
+  ["always", 1, null, "Members keep retrying. `dstack-cluster deployment logs shop`"],
+  ["always", 0, null, "For a task that runs once, use `--restart never`."],
+  ["never", 1, null, "It will not be restarted."],
+  ["always", 1, "shop:1", "by `dstack-cluster deployment rollback shop`, or remove it with"],
 ])(
   "the advice for restart: %s, exit code %i and previous image %j contains: %s",
   (restart, exitCode, formerImage, expected) => {

@@ -13,7 +13,7 @@ async function followLog(parts: (readonly [string, number, number, string])[]) {
     print: (text: string) => lines.push(text),
     remark: (text: string) => lines.push(`(${text})`),
   };
-  await showLog({ ask } as Pick<Market, "ask">, { id: "j1", follow: true }, screen, 0);
+  await showLog({ call: ask } as Pick<Market, "ask">, { id: "j1", follow: true }, screen, 0);
   return lines;
 }
 

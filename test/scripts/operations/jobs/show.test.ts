@@ -61,7 +61,7 @@ test("a job shows its worker, its output, and the end of its review period", asy
   );
   expect(text.split("\n")).toEqual([
     "c1",
-    "state     submitted: look at the result until 2001-09-09T01:46:40.000Z; then it is paid unless you dispute it",
+    "state     submitted: review the result until 2001-09-09T01:46:40.000Z; then it is paid unless you dispute it",
     "worker    0xa",
     "progress  100 %",
     "reward    0.5",
@@ -73,7 +73,9 @@ test("a job shows its worker, its output, and the end of its review period", asy
 test("an open job shows which workers are excluded", async () => {
   const open = { ...submittedJob, status: "open", failedBy: ["0xa", "0xb", "0xa", "0xa"] };
   const text = formatJob(await inspectJob(marketWith(open, null, resultBytes), { id: "c1" }));
-  expect(text).toContain("open: it waits for a worker other than 0xa, and can be handed in until");
+  expect(text).toContain(
+    "open: waiting for a worker other than 0xa; a result can be submitted until",
+  );
   const postponed = { ...open, isPostponed: true, after: ["c2"], afterState: "confirmed" };
   const later = formatJob(await inspectJob(marketWith(postponed, null, resultBytes), { id: "c1" }));
   expect(later).toContain("open: it waits for c2 to be confirmed, and can");
@@ -82,14 +84,14 @@ test("an open job shows which workers are excluded", async () => {
 test("a job without a description is not shown as waiting for a worker", async () => {
   const bare = { ...submittedJob, status: "open", kind: null };
   const text = formatJob(await inspectJob(marketWith(bare, null, resultBytes), { id: "c1" }));
-  expect(text).toContain('no description yet, so no worker can begin; "job cancel c1"');
+  expect(text).toContain('no description yet, so no worker can start it; "job cancel c1"');
 });
 
 test("the fee is shown beside the reward", async () => {
   const text = formatJob(
     await inspectJob(marketWith(submittedJob, null, resultBytes, chainWith(150)), { id: "c1" }),
   );
-  expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % that votes have set$/m);
+  expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % set by governance$/m);
 });
 
 test("a disputed job shows the reason, and a finished job shows where the money is", async () => {
@@ -103,7 +105,7 @@ test("a disputed job shows the reason, and a finished job shows where the money 
   expect(disputed).toMatch(/^dispute +it is empty$/m);
   expect(await textFor({ status: "confirmed" })).toContain('"job settle c1" moves the money');
   const paid = { status: "confirmed", chain: { book, closedIn: "0x7a" } };
-  expect(await textFor(paid)).toContain("the money was moved in 0x7a");
+  expect(await textFor(paid)).toContain("the reward was paid out in 0x7a");
 });
 
 test("result files are written only if they match their CIDs", async () => {

@@ -20,7 +20,7 @@ async function storeWith(keys: readonly string[], guarded: readonly string[] = [
   };
   const { server } = await start({ store: loneStore(options) });
   const etcd = await openEtcd({ url: `http://${host}:${server.port}`, user: null, pin: null });
-  for (const key of keys) await etcd.ask("kv/put", { key: btoa(key), value: btoa("1") });
+  for (const key of keys) await etcd.request("kv/put", { key: btoa(key), value: btoa("1") });
   return etcd;
 }
 
@@ -45,9 +45,9 @@ test("a service's tables are copied, unless they are guarded or bound to the old
 
 test("a leased key of the target counts as replaced, and loses its lease", async () => {
   const [old, next] = [await storeWith(["a"]), await storeWith([])];
-  await next.ask("lease/grant", { ID: "7", TTL: "3600" });
+  await next.request("lease/grant", { ID: "7", TTL: "3600" });
   for (const key of ["a", "lock"]) {
-    await next.ask("kv/put", { key: btoa(key), value: btoa("1"), lease: "7" });
+    await next.request("kv/put", { key: btoa(key), value: btoa("1"), lease: "7" });
   }
 
   const source = await readCarried(old);
@@ -63,7 +63,7 @@ test("clients' values are not kept in memory, and are copied at the revision tha
   const [old, next] = [await storeWith(["a"]), await storeWith([])];
   const source = await readCarried(old);
   expect(source.carried).toMatchObject([{ value: null }]);
-  await old.ask("kv/put", { key: btoa("a"), value: btoa("later") });
+  await old.request("kv/put", { key: btoa("a"), value: btoa("later") });
   await copyKeys(next, { etcd: old, keys: source }, []);
   const copied = await readCarried(next);
   expect(copied.carried).toEqual(source.carried);

@@ -127,7 +127,7 @@ test("a value is refused if a node would refuse it, or if the cluster may not se
     "COLDSTART: unknown variable; did you mean COLD_START?",
   ]);
   expect(findValueProblems({ ...cluster, ENDPOINT: "https://a", DATA_DIR: "/x" })).toEqual([
-    "ENDPOINT: each member's own; expected it in the environment of its machine",
+    "ENDPOINT: differs for each member; expected it in the environment of its machine",
     "DATA_DIR: fixed by the rest of the compose file",
   ]);
 });

@@ -51,7 +51,7 @@ const make = (options: { version?: string; image?: string; revision?: string } =
     revision: options.revision ?? "HEAD",
     source: { kind: "pushed", image: options.image ?? image },
     base: null,
-    note: (text) => notes.push(text),
+    log: (text) => notes.push(text),
   });
 
 test("a release records commit, image, and the hash of the file that it writes", async () => {
@@ -92,7 +92,7 @@ test("another image under a released version is refused, and changes no file", a
   const { release } = await make();
   const other = `ghcr.io/x/y@sha256:${"ef".repeat(32)}`;
   await expect(make({ image: other })).rejects.toThrow(
-    /^release 1\.0\.0 is recorded otherwise: image ghcr.*expected a new version$/,
+    /^release 1\.0\.0 is already recorded with different values: image ghcr.*expected a new version$/,
   );
   expect(JSON.parse(await readFile(record, "utf8"))).toEqual([release]);
   const file = await readFile(join(repository, "compose", release.template), "utf8");

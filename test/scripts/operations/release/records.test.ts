@@ -28,7 +28,7 @@ test("a recorded release is immutable: the same one again changes nothing, and a
   expect(withRelease(releases, sampleRelease("1.0.0"))).toBeNull();
   const other = { ...sampleRelease("1.0.0"), templateHash: "ee".repeat(32), sourceDateEpoch: 8 };
   expect(() => withRelease(releases, other)).toThrow(
-    `release 1.0.0 is recorded otherwise: sourceDateEpoch 1700000000, now 8; templateHash ${
+    `release 1.0.0 is already recorded with different values: sourceDateEpoch 1700000000, now 8; templateHash ${
       sampleRelease("1.0.0").templateHash
     }, now ${"ee".repeat(32)}; expected a new version`,
   );

@@ -43,7 +43,7 @@ test("a restore reads no more than one transaction's keys ahead", async () => {
     },
   };
   const etcd: Etcd = {
-    async ask(_, body) {
+    async request(_, body) {
       aheadMax = Math.max(aheadMax, read - put);
       put += (body as { readonly compare?: readonly object[] }).compare?.length ?? 0;
       return { succeeded: true };

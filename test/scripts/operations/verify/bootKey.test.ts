@@ -79,7 +79,7 @@ const unanimousRosters = (key: BootKey): readonly MembersResponse[] =>
 test("the contract's boot key counts while no member knows of another", async () => {
   const { result, actual } = await find(sampleBootKey(5));
   expect(result).toBe("ok");
-  expect(actual).toBe("the contract's; 3 of 3 members that answered say so");
+  expect(actual).toBe("the contract's; 3 of 3 responding members agree");
 });
 
 test("a newer boot key counts by the receipt of the entry that names it", async () => {
@@ -99,7 +99,7 @@ test("a boot key that a quorum of the members does not name fails", async () => 
   expect(await find(rejoined, { rosters })).toMatchObject({
     result: "failed",
     expected: sampleBootKey(5),
-    actual: `${rejoined}; 1 of 3 members that answered say so`,
+    actual: `${rejoined}; 1 of 3 responding members agree`,
   });
 });
 

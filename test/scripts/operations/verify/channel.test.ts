@@ -58,7 +58,7 @@ test.each([
     check: "TLS key",
     result: "failed",
     expected: formatPin(enclave.tlsKey),
-    actual: `${actual}: somebody ends TLS in between`,
+    actual: `${actual}: an intermediary terminates TLS`,
   });
 });
 
@@ -66,12 +66,12 @@ test("a quote without a TLS key skips the check, and reports who could change re
   const plain = await checkServers(noTlsKey, null);
   expect(plain).toMatchObject({ result: "skipped" });
   expect(plain.actual).toMatch(
-    /^not the enclave's own: over plain HTTP, whoever is in between can/,
+    /^TLS does not end in the enclave: over plain HTTP, whoever is in between can/,
   );
   const ordinary = await checkServers(noTlsKey, interceptor);
   expect(ordinary).toMatchObject({ result: "skipped" });
   expect(ordinary.actual).toMatch(
-    /: whoever holds the certificate of DNS:b, for which no authority vouches, can change answers$/,
+    /: whoever holds the certificate of DNS:b, which no trusted authority has signed, can change answers$/,
   );
 });
 

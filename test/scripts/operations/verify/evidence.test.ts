@@ -59,8 +59,8 @@ function parseCollateral(input: Attestation): Collateral {
 type Change = Parameters<typeof createAttestationPolicy>[2];
 
 async function judge(input: Partial<PresentedEvidence> = {}, change: Change = {}) {
-  const standards = await createAttestationPolicy(chain, { root, collateral }, change);
-  return appraise({ ...toPresentedEvidence(enclave, response), ...input }, standards);
+  const attestationPolicy = await createAttestationPolicy(chain, { root, collateral }, change);
+  return appraise({ ...toPresentedEvidence(enclave, response), ...input }, attestationPolicy);
 }
 
 async function listFailures(input: Partial<PresentedEvidence>, change: Change = {}) {
@@ -189,10 +189,10 @@ test("a boot of another contract does not pass by naming that contract in its re
   });
   const honest = await present(nonce);
   const failures = ["roster: report data", "roster: wallet signature"];
-  expect(toCheckNames(await listFailures({ answer: honest }))).toEqual(failures);
+  expect(toCheckNames(await listFailures({ response: honest }))).toEqual(failures);
   // The host's proxy adds two members to the JSON. The schema accepts unknown members.
   const lying = attestationSchema.parse({ ...honest, ...elsewhere });
-  expect(toCheckNames(await listFailures({ answer: lying }))).toEqual(failures);
+  expect(toCheckNames(await listFailures({ response: lying }))).toEqual(failures);
 });
 
 test("a response to another nonce fails the freshness check", async () => {
@@ -209,7 +209,7 @@ test("a response to another nonce fails the freshness check", async () => {
 });
 
 test("another member's response does not pass for this member", async () => {
-  const failures = toCheckNames(await listFailures({ answer: await attestation(other, chain) }));
+  const failures = toCheckNames(await listFailures({ response: await attestation(other, chain) }));
   expect(failures).toEqual([
     "roster: instance id",
     "roster: wallet",
@@ -220,20 +220,20 @@ test("another member's response does not pass for this member", async () => {
 
 test("a boot key that differs from the quoted one fails", async () => {
   const failures = toCheckNames(
-    await listFailures({ answer: { ...response, bootKey: "ab".repeat(32) } }),
+    await listFailures({ response: { ...response, bootKey: "ab".repeat(32) } }),
   );
   expect(failures).toEqual(["roster: report data", "roster: wallet signature"]);
 });
 
 test("another wallet's signature fails", async () => {
   const { signature } = await attestation(other, chain);
-  const failures = toCheckNames(await listFailures({ answer: { ...response, signature } }));
+  const failures = toCheckNames(await listFailures({ response: { ...response, signature } }));
   expect(failures).toEqual(["roster: wallet signature"]);
 });
 
 test("another instance's key proof fails", async () => {
   const { keyProof } = await attestation(other, chain);
-  const failures = toCheckNames(await listFailures({ answer: { ...response, keyProof } }));
+  const failures = toCheckNames(await listFailures({ response: { ...response, keyProof } }));
   expect(failures).toEqual(["roster: derived key", "roster: app key"]);
 });
 
@@ -243,7 +243,7 @@ test("an event log that does not replay fails", async () => {
     event.event === "key-provider" ? { ...event, event_payload: "00" } : event,
   );
   const failures = await listFailures({
-    answer: { ...response, eventLog: JSON.stringify(changed) },
+    response: { ...response, eventLog: JSON.stringify(changed) },
   });
   expect(toCheckNames(failures)).toEqual(["measurements: event log, RTMR3"]);
 });
@@ -253,7 +253,7 @@ test.each<readonly [string, (input: Attestation) => unknown]>([
   ["a quote that is cut short", (input) => ({ ...input, quote: input.quote.slice(0, 1_000) })],
   ["an invalid event log", (input) => ({ ...input, eventLog: "{}" })],
 ])("%s leaves nothing to check", async (_, change) => {
-  const { findings, proof } = await judge({ answer: change(response) });
+  const { findings, proof } = await judge({ response: change(response) });
   expect(proof).toBeNull();
   expect(findings.map(({ check, result }) => `${check}: ${result}`)).toEqual([
     "attestation: failed",

@@ -17,7 +17,7 @@ test("a member cannot make the verifier request other paths or hosts", async () 
   });
   // The member may not choose a path either.
   const members = records.slice(0, 1).map((one) => ({ ...one, endpoint: `${member}/admin?x=1` }));
-  const { subjects } = await queryMembers(
+  const { listedMembers: subjects } = await queryMembers(
     { ...onChain, members },
     { nodeUrl: null, timeoutMs: patienceMs },
   );
@@ -30,7 +30,7 @@ test("a member that responds with a protocol upgrade does not block the verifier
   const other = { connection: "upgrade", upgrade: "other" };
   const member = await serveHttp((_, response) => response.writeHead(101, other).end());
   const members = records.slice(0, 1).map((one) => ({ ...one, endpoint: member }));
-  const { subjects } = await queryMembers(
+  const { listedMembers: subjects } = await queryMembers(
     { ...onChain, members },
     { nodeUrl: null, timeoutMs: patienceMs },
   );

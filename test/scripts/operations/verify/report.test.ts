@@ -57,7 +57,7 @@ function createReport(change: Partial<Verdict> = {}, quorumIsEnough = false): Re
       quorum: 2,
       ...change,
     },
-    place: {
+    target: {
       endpoints: [{ name: "rpc 1 (10.0.0.9:8545)", call: () => Promise.reject(new Error()) }],
       contract: onChain.contract,
       pinned: true,
@@ -98,7 +98,7 @@ test("a passing member takes one line, and a failing member lists its failures",
 });
 
 test("an unreachable member shows the reason, and no checks", () => {
-  const none = { expected: "an answer to GET /attestation", actual: "/attestation: refused" };
+  const none = { expected: "a response to GET /attestation", actual: "/attestation: refused" };
   const findings = [failed("chain of trust", "attestation", none)];
   const members = passing.map((member) =>
     member.slot === 5 ? { ...member, answers: false, passes: false, findings } : member,
@@ -112,12 +112,12 @@ test("an unreachable member shows the reason, and no checks", () => {
 });
 
 test("members are shown by the names of their tokens", () => {
-  const { place, ...report } = createReport({ members: withFailures(5) });
+  const { target, ...report } = createReport({ members: withFailures(5) });
   const nodeNames = new Map([
     [addressForSlot(1), "node3"],
     [addressForSlot(5), "node1"],
   ]);
-  const named = { ...report, place: { ...place, nodeNames } };
+  const named = { ...report, target: { ...target, nodeNames } };
   expect(formatReport(named)).toMatch(/^token-1: .*^node3, leader: .*^node1: /ms);
   expect(formatReport(named)).toMatch(/; node1 fails at chain of trust\.$/);
   expect(reportToJson(named)).toMatchObject({
@@ -205,7 +205,7 @@ test("pinning a TLS key is suggested only for a passing member of a verified clu
   expect(formatReport(report)).toContain(
     "  curl -k --pinnedpubkey 'sha256//0' http://10.0.0.1:8080/st",
   );
-  const unpinned = { ...report, place: { ...report.place, pinned: false } };
+  const unpinned = { ...report, target: { ...report.target, pinned: false } };
   expect(formatReport(unpinned)).not.toContain("--pinnedpubkey");
   const failing = members.map((member, at) => ({ ...member, passes: at > 0 }));
   expect(formatReport(createReport({ members: failing }))).not.toContain("--pinnedpubkey");
@@ -215,24 +215,24 @@ test("pinning a TLS key is suggested only for a passing member of a verified clu
 test("a cluster is not verified against a contract that only the node names", () => {
   const nodeUrl = "http://10.0.0.1:8080";
   for (const members of [passing, withFailures(5)]) {
-    const { place, ...report } = createReport({ members }, true);
-    const unpinned = { ...report, place: { ...place, pinned: false, nodeUrl } };
+    const { target, ...report } = createReport({ members }, true);
+    const unpinned = { ...report, target: { ...target, pinned: false, nodeUrl } };
     expect(isAccepted(unpinned)).toBe(false);
     expect(reportToJson(unpinned)).toMatchObject({ verified: false });
     expect(formatReport(unpinned)).toMatch(
-      /\nNOT verified: .* members pass.*, for the contract that http:\/\/10\.0\.0\.1:8080 names\. If you mean it: --contract 0x(5f){20}$/,
+      /\nNOT verified: .* members pass.*, for the contract that http:\/\/10\.0\.0\.1:8080 names\. To verify against that contract: --contract 0x(5f){20}$/,
     );
   }
 });
 
 test("the report shows an unpinned contract, a root that is not Intel's, and lagging members", () => {
-  const { place, trust, ...report } = createReport({
+  const { target, trust, ...report } = createReport({
     members: passing.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" })),
     logs: { forks: [], common: null, laggards: [addressForSlot(5)] },
   });
   const table = formatReport({
     ...report,
-    place: { ...place, pinned: false, nodeUrl: "http://10.0.0.1:8080" },
+    target: { ...target, pinned: false, nodeUrl: "http://10.0.0.1:8080" },
     trust,
   });
   expect(table).toMatch(
@@ -242,7 +242,7 @@ test("the report shows an unpinned contract, a root that is not Intel's, and lag
     /^Quotes lead to the root "Simulated SGX Root CA"\. If you mean to .* --root dev/m,
   );
   expect(table).toContain("Behind the others' checkpoints: token-6.");
-  const owned = formatReport({ ...report, place, trust: { ...trust, rootIsIntels: false } });
+  const owned = formatReport({ ...report, target, trust: { ...trust, rootIsIntels: false } });
   expect(owned).toMatch(
     /^root +"Intel SGX Root CA": not Intel's, only as trustworthy as its source/m,
   );

@@ -31,9 +31,9 @@ test("a job reports its progress, and stops at its deadline even if no member re
   };
   const { ended } = startAttempt("c1", {
     market: { signedCall, address: "0x1", contract: "0x2" } as unknown as Market,
-    content: { fetch: () => expect.unreachable(), keep: () => expect.unreachable() },
+    content: { fetch: () => expect.unreachable(), upload: () => expect.unreachable() },
     programs: { wasm: { start: async () => running } },
-    say: (sentence) => reports.push(sentence),
+    log: (sentence) => reports.push(sentence),
   });
   expect(await ended).toBe("lost");
   expect(reports.at(-1)).toContain("its deadline has passed");
@@ -65,9 +65,9 @@ async function runFailingJob({ reward, exitCode, ...options }: FailingJobOptions
   const { ended } = startAttempt("c1", {
     ...options,
     market: { signedCall, address: "0x1", contract: "0x2" } as unknown as Market,
-    content: { fetch: () => expect.unreachable(), keep },
+    content: { fetch: () => expect.unreachable(), upload: keep },
     programs: { wasm: { start } },
-    say: (sentence) => reports.push(sentence),
+    log: (sentence) => reports.push(sentence),
   });
   expect(await ended).toBe("failed");
   expect(reports.at(-1)).toContain("the answer");
@@ -116,9 +116,9 @@ async function runSuccessfulJob(reward: string, options: { readonly shareOutput?
   const { ended } = startAttempt("c1", {
     ...options,
     market: { signedCall, address: "0x1", contract: "0x2" } as unknown as Market,
-    content: { fetch: () => expect.unreachable(), keep: async () => "cid" },
+    content: { fetch: () => expect.unreachable(), upload: async () => "cid" },
     programs: { wasm: { start } },
-    say: () => undefined,
+    log: () => undefined,
   });
   expect(await ended).toBe("completed");
   return calls;

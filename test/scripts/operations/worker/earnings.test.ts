@@ -43,8 +43,8 @@ async function settleAndCollectReports(
     balance: async () => balance,
     send: async () => ({ logs: [] }),
   };
-  const say = (sentence: string) => reports.push(sentence);
-  await settleEarnings({ market, rpc, account, say }, AbortSignal.abort());
+  const log = (sentence: string) => reports.push(sentence);
+  await settleEarnings({ market, rpc, account, log }, AbortSignal.abort());
   return reports;
 }
 
@@ -54,13 +54,13 @@ test("a worker settles the jobs that it earned, and reports any obstacle", async
   ]);
   expect(await settleAndCollectReports({ status: "failed", isHalved: true }, cost)).toHaveLength(1);
   expect(await settleAndCollectReports({ status: "failed", isHalved: true }, cost, "0x")).toEqual([
-    'c5: its contract shares no reward, and refunds the creator; anyone can settle it, by "job settle c5"',
+    'c5: its contract cannot split a reward, and refunds the creator; anyone can settle it, by "job settle c5"',
   ]);
   expect(await settleAndCollectReports({}, cost - 1n)).toEqual([
     `c5: ${worker} needs 0.00025 coins to settle it; anyone can settle it, by "job settle c5"`,
   ]);
   expect(await settleAndCollectReports({ reward: "1" }, cost)).toEqual([
-    'c5: to settle it costs more than it pays; anyone can settle it, by "job settle c5"',
+    'c5: settling it would cost more than the reward; anyone can settle it, by "job settle c5"',
   ]);
 });
 

@@ -16,7 +16,7 @@ test("a token goes with every call that may need one", async () => {
     response.end(status);
   });
   const market = await openMarket({ members: [member], signer, contract: null, token: "mine" });
-  await market.ask("GET /asked");
+  await market.call("GET /asked");
   await market.signedCall("POST /spoken");
   await market.proof("key");
   await market.raw("GET", "/raw", {});

@@ -59,7 +59,7 @@ async function startModule(
   const fields = { kind: "wasm", module: "a".repeat(32), command, requirements, deadline: 1 };
   const program = createWasmProgram({
     fetch: async () => module,
-    keep: () => expect.unreachable("nothing is kept"),
+    upload: () => expect.unreachable("nothing is kept"),
   });
   const task = { name: "job", description: description.parse(fields), env, folder, output };
   return { output, running: await program.start(task, signal) };
@@ -146,7 +146,7 @@ test("a module that is paused when its worker is killed is stopped by the next r
   const task = { name: "job", description: description.parse({ ...fields, deadline: 1 }), env: {} };
   const program = createWasmProgram({
     fetch: async () => Buffer.from(modules.loops, "base64"),
-    keep: () => expect.unreachable("nothing is kept"),
+    upload: () => expect.unreachable("nothing is kept"),
   });
   const running = await program.start({ ...task, ...folders }, signal);
   await running.pause(true);

@@ -18,13 +18,13 @@ function runTestWorker(calls: unknown[], options: Pick<WorkerOptions, "jobsMax" 
   return runWorker({
     market: market as unknown as Market,
     programs: {},
-    say: () => undefined,
-    content: { fetch: () => expect.unreachable(), keep: () => expect.unreachable() },
+    log: () => undefined,
+    content: { fetch: () => expect.unreachable(), upload: () => expect.unreachable() },
     capabilities: { ...capabilities, gpuModel: null, vramMb: 0 },
     contact: null,
     minReward: 0n,
     policy: null,
-    leaving: new AbortController().signal,
+    abortSignal: new AbortController().signal,
     ...options,
   });
 }
@@ -32,13 +32,13 @@ function runTestWorker(calls: unknown[], options: Pick<WorkerOptions, "jobsMax" 
 test("a worker reports that it is not free as soon as it has claimed its last job", async () => {
   const calls: unknown[] = [];
   const finishing = new AbortController().signal;
-  expect(await runTestWorker(calls, { jobsMax: 1, finishing })).toEqual(["lost"]);
+  expect(await runTestWorker(calls, { jobsMax: 1, drainSignal: finishing })).toEqual(["lost"]);
   expect(calls).toEqual(["register", "claim", { free: false }]);
 });
 
 test("a finishing worker reports that it is not free", async () => {
   const calls: unknown[] = [];
   const finishing = AbortSignal.abort();
-  expect(await runTestWorker(calls, { jobsMax: null, finishing })).toEqual([]);
+  expect(await runTestWorker(calls, { jobsMax: null, drainSignal: finishing })).toEqual([]);
   expect(calls).toEqual(["register", { free: false }]);
 });

@@ -184,7 +184,7 @@ function createPeers(endpoint: Endpoint, send: (channel: Channel, frame: Frame) 
       if (channel !== undefined) send(channel, { kind: "message", message });
     },
     request: (to, request, timeoutMs) =>
-      findChannel(to)?.requests.ask(request, timeoutMs) ??
+      findChannel(to)?.requests.send(request, timeoutMs) ??
       Promise.reject(unreachableError(to.member, "no-channel")),
     traffic: (member) => ({
       connected: endpoint.outbound.has(member),

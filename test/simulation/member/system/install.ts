@@ -55,8 +55,8 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "stateMachine/stateMachine.ts": { notedAtOnce: 8 },
   "stateMachine/etcd/range.ts": { keysAtOnce: 16 },
   "stateMachine/etcd/leases.ts": { revokedAtOnce: 2 },
-  "http/etcd/changeFeed.ts": { matchedMax: 4, matchedAtOnce: 8 },
-  "http/etcd/watchEvents.ts": { changesAtOnce: 8, eventsMax: 20 },
+  "http/etcd/changeFeed.ts": { pendingChangesMax: 4, workPerStep: 8 },
+  "http/etcd/watchEvents.ts": { changesPerStep: 8, eventsMax: 20 },
   "http/etcd/watchProgress.ts": { progressMs: 2_000 },
 };
 

@@ -81,7 +81,7 @@ async function runPlan(plan: Plan, random: Random): Promise<void> {
   const openStreams = () => streams.filter(({ isClosed }) => !isClosed).map(({ id }) => id);
   await expect.poll(openStreams, patience).toEqual([]);
   await expect.poll(() => open, patience).toEqual({ sockets: 1, requests: 0 });
-  for (const { wire, queue, held, unread } of streams) {
+  for (const { wire, queue, buffered: held, unread } of streams) {
     expect({ queue, held, unread }).toEqual({ queue: [], held: null, unread: null });
     expect([wire.waiting.size, wire.waitingBytes, wire.unread.length]).toEqual([0, 0, 0]);
     // A byte that is never consumed would shrink the client's window for good.

@@ -87,7 +87,7 @@ export function createPlannedServer({ calls, isSecure }: Plan, tls: TlsOptions):
     socket.once("close", () => {
       open.sockets -= 1;
     });
-    openConnection(socket, { accept, greetingMs: patienceMs, idleMs: 2 * patienceMs });
+    openConnection(socket, { accept, handshakeTimeoutMs: patienceMs, idleMs: 2 * patienceMs });
   }
 
   return { server: isSecure ? createSecureServer(tls, serve) : createServer(serve), streams, open };

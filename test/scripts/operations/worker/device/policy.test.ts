@@ -71,7 +71,7 @@ test("a device is free only after a calm minute, and gives back jobs that waited
         expect(state.isFree && nowMs - busyMs < resumeDelayMs).toBe(false);
         const action = chooseJobAction(state, nowMs);
         expect(action === "run").toBe(state.isFree);
-        if (nowMs - restedMs >= suspendMsMax + 20_000) expect(action).toBe("giveBack");
+        if (nowMs - restedMs >= suspendMsMax + 20_000) expect(action).toBe("release");
       }
     }),
   );
