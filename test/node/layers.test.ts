@@ -71,13 +71,13 @@ describe.each([
   // The console runs in browsers, and imports only types from outside its folder.
   const isLayered = (file: string) => !file.startsWith(`${node}/console/`);
 
-  test("every module has a layer", () => {
+  test("every module is assigned to a layer", () => {
     expect(listSources(folder).filter((file) => isLayered(file) && findLayer(file) < 0)).toEqual(
       [],
     );
   });
 
-  test("imports point inward", () => {
+  test("imports point only to the same layer or to inner layers", () => {
     const outward = listImports(folder)
       .filter(({ from }) => isLayered(from))
       .filter(({ from, to }) => findModule(folder, from) !== findModule(folder, to))
@@ -87,7 +87,7 @@ describe.each([
 });
 
 describe("import cycles", () => {
-  test("a cycle is reported with its files", () => {
+  test("an import cycle is reported with its files", () => {
     const imports = ["ab", "bc", "ad", "dc", "cb"].map(([from = "", to = ""]) => ({ from, to }));
     expect(findCycles(imports)).toEqual(["b -> c -> b"]);
   });
@@ -140,7 +140,7 @@ test("the pure modules import no package", () => {
   expect(packages).toEqual([]);
 });
 
-test("only main reads the environment", () => {
+test("only main.ts reads the environment variables", () => {
   const readers = listSources(node).filter((file) =>
     readFileSync(file, "utf8").includes("process.env"),
   );
@@ -150,7 +150,7 @@ test("only main reads the environment", () => {
 describe("the core of the node knows no service", () => {
   const isCore = (file: string) => !["services", "console"].includes(findModule(node, file));
 
-  test("only the start-up code imports from services, and only their list", () => {
+  test("only the start-up code imports from the services folder, and only the list of services", () => {
     const imported = listImports(node)
       .filter(({ from, to }) => isCore(from) && findModule(node, to) === "services")
       .map(({ from, to }) => `${findModule(node, from)} -> ${to}`);

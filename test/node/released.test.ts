@@ -83,7 +83,7 @@ const cases = releases.flatMap((each) => {
 });
 
 describe.each(cases)("data of $commit, with a snapshot: $withSnapshot", (each) => {
-  test("a member resumes from the data, and finds no wrong checkpoint", async () => {
+  test("a member resumes from a released version's data, and finds no mismatching checkpoint", async () => {
     const { snapshot, entries } = await recovered(each.commit, each.withSnapshot);
     expect(snapshot !== null).toBe(each.withSnapshot);
     const replicated = createReplicated(options);
@@ -109,7 +109,7 @@ describe.each(cases)("data of $commit, with a snapshot: $withSnapshot", (each) =
     });
   });
 
-  test("a repeated increment gets its first response", async () => {
+  test("an increment that is repeated on a released version's data gets its first response", async () => {
     const { snapshot, entries } = await recovered(each.commit, each.withSnapshot);
     const machine = createStateMachine(options);
     if (snapshot !== null) {
@@ -176,7 +176,7 @@ test.each(releases)(
 );
 
 /** It continues 2ec4a629: two puts, a snapshot, an overwrite, another snapshot, and a put that is only in the log. */
-test("a directory with state 3 opens with its incremental index, values in files and history", async () => {
+test("a data directory in state format 3 opens with its incremental index, its value files and its history", async () => {
   const {
     machine,
     recovered: read,

@@ -40,7 +40,7 @@ function createLibrary() {
 const createBooks = (prefix: string, count: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${at}`, prefix]));
 
-test("a copy ends up correct if rows are written, changed and deleted between two pages", () => {
+test("a paged copy of a table ends up correct if rows are written, changed and deleted between two pages", () => {
   const { copy, put, remove, lend, take, rows } = createLibrary();
   put(createBooks("m", 2_500));
   lend("m1");

@@ -10,7 +10,7 @@ const id = fc.constantFrom("", "a", "a/b", "b", "é", "z");
 const change: fc.Arbitrary<Change> = fc.record({ id, row: fc.option(fc.nat(9)) });
 const changes = fc.array(change, { maxLength: 8 });
 
-test("a command reads its own writes, as the next command does", () => {
+test("a command reads its own uncommitted writes in the same way as the next command reads them", () => {
   const seen: unknown[] = [];
   const rows = service("rows", { rows: table(z.int()), other: table(z.int()) });
   rows.command("POST /rows", { body: z.array(z.any()) }, ({ rows, other, body }) => {

@@ -11,7 +11,7 @@ const height = heights.report("height", z.number(), ({ told, member, cluster, in
 });
 heights.query("GET /height", ({ told }) => Math.max(0, ...[...told.entries()].map(([, at]) => at)));
 
-test("each member reports for itself, and clients cannot send reports", () => {
+test("each member reports only its own value, and clients cannot send member reports", () => {
   const cluster = inMemory([heights]);
   const [first, second] = cluster.cluster.members;
   cluster.report(height, 7, [first ?? expect.unreachable()]);

@@ -3,7 +3,7 @@ import { requireCallPermission } from "../../../node/src/framework/rights.ts";
 import { enabledKey, resolveRights } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
 
-test("anonymous callers may make only open calls while permissions are on", () => {
+test("anonymous callers may make only public calls while authentication is enabled", () => {
   const stranger = resolveRights((key) => (key === enabledKey ? toBytes("1") : null), null);
   for (const kind of ["command", "query"] as const) {
     const call = (open: boolean) => () =>

@@ -104,7 +104,7 @@ test("a command that throws or returns a promise writes nothing", () => {
   expect(cluster.call("GET /notes").body).toEqual({});
 });
 
-test("rows of an older shape are read through defaults or upgrade, and are not rewritten", () => {
+test("rows in an older format are read through defaults or an upgrade function, and are not rewritten", () => {
   const shape = z.object({ text: z.string() });
   const before = service("notes", { notes: table(z.object({ note: z.string() })) }).command(
     "PUT /notes/:id",
@@ -170,7 +170,7 @@ test.each([
     () => service("a", {}).effect("e", z.preprocess(Number, z.int()), async () => 1),
     "a: the effect e: its schema transforms",
   ],
-])("an invalid declaration throws with the reason (%#)", (declare, reason) => {
+])("an invalid service declaration throws with the reason (%#)", (declare, reason) => {
   expect(declare).toThrow(reason);
 });
 
@@ -282,7 +282,7 @@ test("hanging or failing effects do not block timers, new effects or other servi
   expect(done.toSorted()).toEqual(all.toSorted());
 });
 
-test("hanging or failing effects do not block others, and timers fire in order", async () => {
+test("hanging or failing effects do not block other effects, and timers fire in order", async () => {
   const done: string[] = [];
   const odd = service("odd", { hits: table(z.int()) });
   const fail = odd.effect("fail", z.int(), async () => {

@@ -31,7 +31,7 @@ test.each<[z.ZodType, unknown, string]>([
   [z.string().min(3, "expected a name"), "b", "expected a name"],
   [z.date(), 4, "Invalid input: expected date, received number"],
 ])(
-  "%# a validation error says what was expected, in the framework's or the author's words",
+  "%# a validation error says what was expected, with the framework's message or the schema author's",
   (schema, input, message) => {
     expect(parseInput(schema, "body", input)).toEqual({ problems: [`body: ${message}`] });
   },

@@ -5,7 +5,7 @@ import type { Headers } from "../../../node/src/http/http2/hpack.ts";
 const scheme = [":scheme", "https"] as const;
 const get: Headers = [[":method", "GET"], scheme, [":path", "/a?b"]];
 
-test("the authority becomes the host, and a body of unknown length comes in chunks", () => {
+test("converting HTTP/2 to HTTP/1 turns :authority into Host, and sends a body of unknown length in chunks", () => {
   const headers: Headers = [...get, [":authority", "node"], ["host", "other"], ["te", "trailers"]];
   expect(toHttp1RequestHead(headers, true)).toEqual({
     text: "GET /a?b HTTP/1.0\r\nhost: node\r\ntransfer-encoding: chunked\r\n\r\n",
@@ -32,6 +32,6 @@ test.each<[string, Headers]>([
   ["a wish for chunks", [...get, ["te", "chunked"]]],
   ["a length that is not a number", [...get, ["content-length", "-1"]]],
   ["two lengths", [...get, ["content-length", "1"], ["content-length", "2"]]],
-])("a request with %s is malformed", (_, headers) => {
+])("an HTTP/2 request with %s is malformed", (_, headers) => {
   expect(toHttp1RequestHead(headers, false)).toBeNull();
 });

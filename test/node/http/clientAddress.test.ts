@@ -13,27 +13,30 @@ test.each([
   ["an address has one spelling", "::1", "[2001:0DB8:0::1]:80", "2001:db8::1"],
   ["an entry that is not an address ends the list", "10.0.0.1", "192.0.2.9, unknown", "10.0.0.1"],
   ["a proxy without the header is the client", "10.0.0.1", undefined, "10.0.0.1"],
-])("%s", (_rule, connectedFrom, header, client) => {
+])("the client's address is determined: %s", (_rule, connectedFrom, header, client) => {
   expect(find(connectedFrom, header)).toBe(client);
 });
 
 test.each([
   [["127.0.0.1"], false],
   [[], true],
-])("with the proxies %j, clients share a rate limit: %s", async (trustedProxies, isShared) => {
-  const options = {
-    host: "127.0.0.1",
-    port: 0,
-    tls: null,
-    drainMs: 0,
-    rateLimit: 1,
-    trustedProxies,
-  };
-  const http = await startHttp({ ...fixture(), ...options });
-  onTestFinished(http.close);
-  const statuses = Array.from({ length: 30 }, async (_, nth) => {
-    const headers = { "x-forwarded-for": `192.0.2.${nth}` };
-    return (await fetch(`http://127.0.0.1:${http.port}/status`, { headers })).status;
-  });
-  expect((await Promise.all(statuses)).includes(429)).toBe(isShared);
-});
+])(
+  "with the trusted proxies %j, clients share a rate limit: %s",
+  async (trustedProxies, isShared) => {
+    const options = {
+      host: "127.0.0.1",
+      port: 0,
+      tls: null,
+      drainMs: 0,
+      rateLimit: 1,
+      trustedProxies,
+    };
+    const http = await startHttp({ ...fixture(), ...options });
+    onTestFinished(http.close);
+    const statuses = Array.from({ length: 30 }, async (_, nth) => {
+      const headers = { "x-forwarded-for": `192.0.2.${nth}` };
+      return (await fetch(`http://127.0.0.1:${http.port}/status`, { headers })).status;
+    });
+    expect((await Promise.all(statuses)).includes(429)).toBe(isShared);
+  },
+);

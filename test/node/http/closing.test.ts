@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { expect, test } from "vitest";
 import { createBlockingService, host, increment, readUntilClosed, start } from "./wire.ts";
 
-test("closing lets a request in flight finish, and ends idle connections at once", async () => {
+test("closing the server lets a request in flight finish, and closes idle connections immediately", async () => {
   const { service, arrived, letGo } = createBlockingService();
   const { open, server } = await start(service, { drainMs: 60_000 });
   const [busy, idle] = [await open(), await open()];
@@ -20,7 +20,7 @@ test("closing lets a request in flight finish, and ends idle connections at once
   await closed;
 });
 
-test("closing refuses new connections", async () => {
+test("a closing server refuses new connections", async () => {
   const { service, arrived, letGo } = createBlockingService();
   const { open, server } = await start(service);
   const busy = await open();
@@ -34,7 +34,7 @@ test("closing refuses new connections", async () => {
   await closed;
 });
 
-test("closing drops requests that do not finish in time", async () => {
+test("closing the server drops requests that do not finish in time", async () => {
   const { service, arrived } = createBlockingService();
   const { open, server } = await start(service, { drainMs: 50 });
   const busy = await open();
@@ -45,7 +45,7 @@ test("closing drops requests that do not finish in time", async () => {
   expect(await received).toBe("");
 });
 
-test("closing twice is harmless", async () => {
+test("closing the server twice is harmless", async () => {
   const { server } = await start();
   await Promise.all([server.close(), server.close()]);
 });

@@ -63,7 +63,7 @@ test.each(["application/grpc", "text/plain"])(
   },
 );
 
-test("a call that is sent and cancelled in one piece is never executed", async () => {
+test("a call that is sent and cancelled in the same TCP chunk is never executed", async () => {
   const store = loneStore();
   const executedKeys: string[] = [];
   const executeRequest: typeof store.executeRequest = (request, signal) => {
@@ -101,7 +101,7 @@ test("the HTTP/2 preface is recognised however it is split", async () => {
   expect((bytes as Buffer)[3]).toBe(settings);
 });
 
-test("half an HTTP/2 preface times out like half a request", async () => {
+test("an incomplete HTTP/2 preface times out like an incomplete request", async () => {
   const { server } = await start({}, { limits: { ...httpLimits, headersMs: 30 } });
   const received = await sendRaw(server.port, [preface.subarray(0, 10)]);
   expect(received.toString()).toMatch(/^HTTP\/1.1 408/);

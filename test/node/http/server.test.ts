@@ -76,7 +76,7 @@ test("a body sent in chunks is read", async () => {
   expect(asked).toMatchObject([["command", { idempotencyKey: null, caller: null }, true]]);
 });
 
-test("a body that is declared too large is refused before it is sent", async () => {
+test("a body whose Content-Length is too large is refused before it is sent", async () => {
   const { open, asked } = await start();
   const socket = await open();
   socket.write(increment("/increment", [json, `content-length: ${commandBytesMax + 1}`]));
@@ -165,7 +165,7 @@ test("a client that stalls in its body loses its connection, and nothing is exec
   expect(asked).toEqual([]);
 });
 
-test("reading a stalled body fails, even if the client never reads the refusal", async () => {
+test("reading a stalled body fails, even if the client never reads the error response", async () => {
   const readOutcome = Promise.withResolvers<unknown>();
   const next = nextServer();
   const reader = service("reader", {}).raw("POST /read", { open: true }, async ({ read }) => {
@@ -187,7 +187,7 @@ test("reading a stalled body fails, even if the client never reads the refusal",
   });
 });
 
-test("garbage after a request in flight closes the connection without a refusal", async () => {
+test("garbage after a request in flight closes the connection without an error response", async () => {
   const { service, arrived } = createBlockingService();
   const { open } = await start(service);
   const socket = await open();
@@ -251,7 +251,7 @@ test("fewer connections are accepted behind a gateway, so that it can still forw
   expect(counted).toEqual(["http_connections_dropped_total too-many"]);
 });
 
-test("idle connections up to the limit do not keep others out", async () => {
+test("idle connections that fill the limit do not block new clients", async () => {
   const { open } = await start(
     {},
     { limits: { ...httpLimits, connectionsMax: 1, firstRequestMs: 0 } },
@@ -272,7 +272,7 @@ test.each([
   ["half a request", "GET /hea"],
   ["half of what HTTP/2 begins with", "PRI * HT"],
   ["what HTTP/2 begins with", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"],
-])("connections that have sent no more than %s do not keep others out", async (_what, sent) => {
+])("connections that have sent no more than %s do not block new clients", async (_what, sent) => {
   const { open } = await start(
     {},
     { limits: { ...httpLimits, connectionsMax: 1, firstRequestMs: 0 } },
@@ -287,7 +287,7 @@ test.each([
   expect(await nextResponse(next)).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("an address in use is a fault that names it", async () => {
+test("listening on an address that is in use fails with an error that names the address", async () => {
   const { server } = await start();
   await expect(start({}, { port: server.port })).rejects.toMatchObject({
     message: `${host}:${server.port} is in use: expected a free address for HTTP`,
@@ -295,13 +295,13 @@ test("an address in use is a fault that names it", async () => {
   });
 });
 
-test("an address that is not this machine's is a fault that names it", async () => {
+test("listening on an address that is not this machine's fails with an error that names the address", async () => {
   await expect(start({}, { host: "192.0.2.1" })).rejects.toMatchObject({
     fault: { code: "http.cannotListen", address: "192.0.2.1:0" },
   });
 });
 
-test("pages of other sites change nothing, however a browser has them send it", async () => {
+test("web pages of other sites cannot change anything, however the browser sends their requests", async () => {
   const { open } = await start({ store: loneStore() });
   const send = async (path: string, headers: readonly string[]) => {
     const socket = await open();
@@ -314,6 +314,6 @@ test("pages of other sites change nothing, however a browser has them send it", 
   expect([await send("/increment", page), await send("/increment", form)]).toEqual([403, 400]);
 });
 
-test("the limit on client connections leaves room for members within the gateway's 2,000", () => {
+test("the limit on client connections leaves room for members within the dstack gateway's 2,000 connections", () => {
   expect(httpLimits.gatewayConnectionsMax).toBeLessThanOrEqual(2_000 - 100);
 });

@@ -25,7 +25,7 @@ const key = btoa("k");
 const largePut = JSON.stringify({ key, value: btoa("x".repeat(500_000)) });
 const watchBody = JSON.stringify({ create_request: { key } });
 
-test("routes respond as over HTTP/1.1, several at once on one connection", async () => {
+test("routes respond over HTTP/2 as they do over HTTP/1.1, with concurrent requests on one connection", async () => {
   const { ask } = await open();
   const [raised, missing, head] = await Promise.all([
     ask("POST", "/increment", '{"by":2}', { "content-type": "application/json" }),
@@ -48,7 +48,7 @@ test("a request that the server cannot parse is refused with the reason", async 
 });
 
 test.each([{}, { "content-length": largePut.length }])(
-  "bodies longer than the windows go both ways, with the headers %o",
+  "bodies larger than the flow-control windows can be sent and received, with the headers %o",
   async (headers) => {
     const { ask } = await open();
     expect((await ask("POST", "/v3/kv/put", largePut, headers)).head[":status"]).toBe(200);
@@ -89,7 +89,7 @@ test("a client that does not read its response loses that stream, and no other",
   expect((await ask("GET", "/health")).head[":status"]).toBe(200);
 });
 
-test("open requests are limited like connections, and the oldest is reset", async () => {
+test("open HTTP/2 requests are limited like connections, and the oldest request is reset", async () => {
   const { ask, begin } = await open({ connectionsMax: 2 });
   const [oldest, other] = [0, 1].map(() => begin("POST", "/v3/watch").end(watchBody).resume());
   expect((await ask("GET", "/health")).head[":status"]).toBe(200);

@@ -49,7 +49,7 @@ test("a client that speaks plain HTTP is told that this port speaks TLS", async 
   expect(asked).toEqual([]);
 });
 
-test("a plain HTTP client that stays connected after its refusal is disconnected", async () => {
+test("a plain HTTP client that stays connected after its error response is disconnected", async () => {
   const { server } = await start();
   holdTimeouts();
   const socket = connect({ port: server.port, host, allowHalfOpen: true });
@@ -97,7 +97,7 @@ test("a broken handshake is counted, and a client that only probes the port is n
   await expect.poll(() => counted).toEqual(["http_connections_dropped_total handshake"]);
 });
 
-test("closing drops clients that are still in their handshake", async () => {
+test("closing the server drops clients that are still in their TLS handshake", async () => {
   const { server } = await start({}, { drainMs: 50 });
   const [silent, halfway] = [await connectRaw(server.port), await connectRaw(server.port)];
   halfway.write(Buffer.of(0x16, 3, 1, 2, 0, 1));
@@ -106,7 +106,7 @@ test("closing drops clients that are still in their handshake", async () => {
   await closed;
 });
 
-test("a key made in the enclave is served with TLS 1.3 only, and HTTP/2 to clients that offer it", async () => {
+test("a key generated in the enclave is served with TLS 1.3 only, and with HTTP/2 to clients that offer it", async () => {
   const { server } = await start();
   const { port } = server;
   expect(await negotiate(port, {})).toBe("TLSv1.3 without ALPN");

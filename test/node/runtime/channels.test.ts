@@ -51,30 +51,30 @@ describe.each([
     },
   ],
 ])("a vote of %s", (_, vote) => {
-  test("reaches the core with its sender's signature", async () => {
+  test("a vote with its sender's valid signature is passed to the consensus core", async () => {
     const { inputs } = await deliverVote(vote(5), b.member);
     expect(inputs).toEqual([{ kind: "received", from: b, message: vote(5) }]);
   });
 
-  test("is refused and counted if its signature is invalid or from another member", async () => {
+  test("a vote is refused and counted if its signature is invalid or from another member", async () => {
     const counted = [["peer_rejected_total", { reason: "vote-signature" }]];
     for (const signer of [c.member, null]) {
       expect(await deliverVote(vote(5), signer)).toEqual({ ...dropped, counted });
     }
   });
 
-  test("is dropped if its mandate is over", async () => {
+  test("a vote for a past mandate is dropped", async () => {
     expect(await deliverVote(vote(4), b.member)).toEqual(dropped);
   });
 
-  test("triggers a read of the contract if its mandate or member is not known yet", async () => {
+  test("a vote triggers a read of the contract if its mandate or member is not known yet", async () => {
     for (const early of [vote(6), vote(5, d)]) {
       expect(await deliverVote(early, b.member)).toEqual({ ...dropped, refreshes: 1 });
     }
   });
 });
 
-test("a member that starts with a wrong clock takes the others' time as soon as a channel opens", async () => {
+test("a member that starts with a wrong clock adopts the other members' time as soon as a peer connection opens", async () => {
   function createEvents({ clock }: ReturnType<typeof startMachine>, request?: Peers["request"]) {
     const membership = { valid: new Map(), outgoing: new Map() };
     const replica = () => ({ view, membership, setup: { self: a } });
@@ -93,7 +93,7 @@ test("a member that starts with a wrong clock takes the others' time as soon as 
   expect(wrong.errorMs()).toBe(0);
 });
 
-test("a leader starts a round for a follower's read only if the request does not confirm it", async () => {
+test("a leader starts a heartbeat round for a follower's read only if the follower's request does not itself confirm the leader", async () => {
   const leader = createServingCluster([a, b, c]).replica(a);
   const round = vi.fn<Calls["read"]>(async () => ({ index: 1, term: term(1) }));
   const runner: Partial<Runner> = { replica: () => leader };

@@ -33,13 +33,13 @@ function startMonitor() {
   return { world, untilReported };
 }
 
-test("only the leader is probed while it responds", async () => {
+test("only the leader's client endpoint is probed while it responds", async () => {
   const { world, untilReported } = startMonitor();
   expect(await untilReported()).toBeNull();
   expect(world).toMatchObject({ probed: new Set([a.member]), latest: null });
 });
 
-test("a leader is reported ten seconds after the first failed probe, with the members that respond", async () => {
+test("the leader's endpoint is reported as unreachable ten seconds after the first failed probe, with the members that respond", async () => {
   const { world, untilReported } = startMonitor();
   await untilReported(20_000);
   world.blocked = new Set([a.member, b.member]);
@@ -51,7 +51,7 @@ test("a leader is reported ten seconds after the first failed probe, with the me
   expect(world.latest?.unreachableLeader).toBeNull();
 });
 
-test("time in which the leader was silent to the members too does not count", async () => {
+test("time in which the leader also sent nothing to its peers does not count towards the endpoint timeout", async () => {
   const { world, untilReported } = startMonitor();
   world.blocked.add(a.member);
   expect(await untilReported(8_000)).toBeNull();
@@ -61,7 +61,7 @@ test("time in which the leader was silent to the members too does not count", as
   expect(await untilReported()).toBe(10_000);
 });
 
-test("after three elections each further one doubles the time, for an hour", async () => {
+test("after three elections, each further election doubles the endpoint timeout, for an hour", async () => {
   const { world, untilReported } = startMonitor();
   const times = [];
   for (const { member } of [a, c, a, c, a]) {
@@ -76,7 +76,7 @@ test("after three elections each further one doubles the time, for an hour", asy
   expect(await untilReported()).toBe(10_000);
 });
 
-test("an outage that ends without an election does not lengthen the time", async () => {
+test("an outage that ends without an election does not lengthen the endpoint timeout", async () => {
   const { world, untilReported } = startMonitor();
   for (let outage = 0; outage < 5; outage += 1) {
     world.blocked.add(a.member);

@@ -54,7 +54,7 @@ async function stalledWriter() {
   return { writer, persist, release, groups, sent };
 }
 
-test("a snapshot replaces waiting entries that the replica has dropped, and nothing is lost", async () => {
+test("a snapshot replaces queued entries that the replica has compacted, and nothing is lost", async () => {
   const { persist, release, groups } = await stalledWriter();
   persist([{ kind: "promise", promised: promised(4) }, makeEntriesWrite(1, 90)], 0, 90);
   persist([{ kind: "snapshot", snapshot: makeSnapshot(80), keepAfter: 70 }], 70, 90);
@@ -70,7 +70,7 @@ test("a snapshot replaces waiting entries that the replica has dropped, and noth
   expect(written).toHaveLength(1 + 20);
 });
 
-test("a snapshot is written beside waiting entries that the replica still holds", async () => {
+test("a snapshot is written in addition to queued entries that the replica still has", async () => {
   const { persist, release, groups } = await stalledWriter();
   persist([makeEntriesWrite(1, 90)], 0, 90);
   persist([{ kind: "snapshot", snapshot: makeSnapshot(80), keepAfter: 1 }], 1, 90);
@@ -78,7 +78,7 @@ test("a snapshot is written beside waiting entries that the replica still holds"
   expect(groups.flat().map(({ kind }) => kind)).toEqual(["entries", "snapshot", "entries"]);
 });
 
-test("only the newest of the leader's snapshots waits", async () => {
+test("only the newest of the leader's snapshots stays in the write queue", async () => {
   const { persist, release, groups } = await stalledWriter();
   for (const index of [20, 40, 60]) {
     persist([{ kind: "install", snapshot: makeSnapshot(index) }], index, index);
@@ -87,7 +87,7 @@ test("only the newest of the leader's snapshots waits", async () => {
   expect(groups.flat().map(({ kind }) => kind)).toEqual(["entries", "install"]);
 });
 
-test("a damaged disk's mark is still removed, after the snapshot that replaces the waiting entries", async () => {
+test("a queued write that clears a disk's damage mark still runs, after the snapshot that replaces the queued entries", async () => {
   const { persist, release, groups } = await stalledWriter();
   persist([makeEntriesWrite(1, 90), { kind: "clear-damage" }], 0, 90);
   persist([{ kind: "snapshot", snapshot: makeSnapshot(80), keepAfter: 70 }], 70, 90);
@@ -95,7 +95,7 @@ test("a damaged disk's mark is still removed, after the snapshot that replaces t
   expect(groups[1]?.map(({ kind }) => kind)).toEqual(["install", "entries", "clear-damage"]);
 });
 
-test("only the newest messages wait", async () => {
+test("only the newest outgoing messages are kept while the disk is stalled", async () => {
   const { writer, release, sent } = await stalledWriter();
   const count = 3 * heldSendsMax;
   for (let commitIndex = 1; commitIndex <= count; commitIndex += 1) {
@@ -107,7 +107,7 @@ test("only the newest messages wait", async () => {
   expect(sent.at(-1)?.message).toMatchObject({ commitIndex: count });
 });
 
-test("a snapshot that is given up when the journal closes is not a defect, but any other failure is", async () => {
+test("a snapshot that is abandoned because the journal closes is not an internal error, but any other failure is", async () => {
   const other = new Error("a defect");
   const errors = [closedError("data"), other];
   const defects: unknown[] = [];

@@ -43,7 +43,7 @@ test("a single command is proposed immediately", () => {
   expect(taken(leader)).toBe(0);
 });
 
-test("5.11 an overloaded leader takes 1 MB of commands a second, and all reads", () => {
+test("5.11 an overloaded leader accepts 1 MB of commands per second, and all reads", () => {
   const { log, intake, taken } = setUp();
   const at = (nowMs: number) => ({ ...leader, nowMs });
   const proposeLarge = (ticket: number) => intake.propose(ticket, new Uint8Array(500_000));
@@ -59,7 +59,7 @@ test("5.11 an overloaded leader takes 1 MB of commands a second, and all reads",
   expect(taken(at(501))).toBe(1);
 });
 
-test("commands are held back while more are in flight than waiting", () => {
+test("commands are held back while more commands are in flight than are waiting", () => {
   const { log, propose, taken } = setUp();
   log.underWay = 10;
   propose(9);
@@ -76,7 +76,7 @@ test("abandoned commands take no room in a batch", () => {
   expect(taken(leader)).toBe(0);
 });
 
-test("one turn takes one batch, in the order of the calls", () => {
+test("each event loop turn proposes one batch, in the order of the calls", () => {
   const { intake, propose } = setUp();
   propose(batchMax + 5);
   const [first] = intake.takeCalls(leader);
@@ -104,7 +104,7 @@ test("a follower passes commands to the core to be declined, instead of holding 
   expect(taken(follower)).toBe(1);
 });
 
-test("calls wait while the same leader moves to a new term", () => {
+test("calls wait while the leader moves to a new term of its own", () => {
   const { intake, propose, taken } = setUp();
   propose(3);
   intake.read(4);

@@ -41,7 +41,7 @@ function setUp() {
 
 beforeEach(() => void vi.useFakeTimers());
 
-test("the next append carries the previous commit, and only the last commit is sent alone", () => {
+test("a commit index is sent with the next append, and only the last commit index is sent in a message of its own", () => {
   const { sent, send } = setUp();
   send(entry(1), commit(1), entry(2), commit(2));
   expect(sent).toEqual([entry(1), entry(2)]);
@@ -49,7 +49,7 @@ test("the next append carries the previous commit, and only the last commit is s
   expect(sent).toEqual([entry(1), entry(2), commit(2)]);
 });
 
-test("commits of writes that are far apart hardly ever wait", () => {
+test("commit notifications of infrequent writes are almost never delayed", () => {
   const { sent, send } = setUp();
   const waited = entries.filter(({ index }) => {
     send(entry(index), commit(index));
@@ -61,13 +61,13 @@ test("commits of writes that are far apart hardly ever wait", () => {
   expect(waited.filter(({ index }) => index > 1_000).length).toBeLessThan(1 + 1_000 / unheldMax);
 });
 
-test("a round of confirmation never waits", () => {
+test("a heartbeat that confirms reads is never delayed", () => {
   const { sent, send } = setUp();
   send(entry(1), commit(1, 1));
   expect(sent).toEqual([entry(1), commit(1, 1)]);
 });
 
-test("a held message is sent before another message, a message to another boot, or a flush", () => {
+test("a delayed commit notification is sent before any other message, before a message to another boot, and on a flush", () => {
   const [first, second, third] = [setUp(), setUp(), setUp()];
   for (const { send } of [first, second, third]) send(entry(1), commit(1));
   first.send(makeReport(1));
@@ -79,7 +79,7 @@ test("a held message is sent before another message, a message to another boot, 
   expect(third.sent).toEqual([entry(1), commit(1)]);
 });
 
-test("a duplicate ack is dropped, except for a heartbeat or a new round", () => {
+test("a duplicate ack is dropped, unless it responds to a heartbeat or to a new read round", () => {
   const { sent, send } = setUp();
   const ack = makeAck(1, positionAt(1));
   const confirming = { ...ack, round: 1 };
@@ -89,7 +89,7 @@ test("a duplicate ack is dropped, except for a heartbeat or a new round", () => 
   expect(sent).toEqual([ack, confirming, confirming]);
 });
 
-test("in any order, only announcements are left out, and the follower learns the last commit", () => {
+test("only commit notifications are ever dropped, and the follower learns the last commit index, for any order of messages", () => {
   const steps = fc.array(fc.constantFrom("entry", "commit", "round", "report", "wait"));
   const property = fc.property(steps, (drawn) => {
     const { sent, send } = setUp();

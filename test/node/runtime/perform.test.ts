@@ -63,7 +63,7 @@ const checkpointAt = (index: number, stateHash: Hash): Checkpoint => ({
 });
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-test("a mark produces the hash of the state at its index", () => {
+test("applying a mark entry produces the hash of the state at its index", () => {
   const { hashed } = setUp();
   expect(hashed).toEqual({ kind: "state-hashed", index: 2, stateHash: expect.any(String) });
 });
@@ -77,7 +77,7 @@ test("a checkpoint that matches this replica's state is signed", async () => {
   expect(inputs).toEqual([{ kind: "checkpoint-signed", signed: { checkpoint, signature } }]);
 });
 
-test("a checkpoint whose mark was not applied here is not signed", async () => {
+test("a checkpoint is not signed by a replica that did not apply its mark entry", async () => {
   const { perform, hashed, inputs, signed, halts, lines } = setUp();
   perform({ kind: "sign-checkpoint", checkpoint: checkpointAt(1, hashed.stateHash) });
   await turn();
@@ -103,7 +103,7 @@ test("a signing failure is logged, and has no other effect", async () => {
   expect(lines).toMatchObject([{ level: "warn", fields: { index: 2, reason: "Error: no key" } }]);
 });
 
-test("a divergence ends the process with both hashes and the index", () => {
+test("a state divergence ends the process, and reports both hashes and the index", () => {
   const { perform, following, hashed, halts, lines } = setUp();
   const checkpoint = checkpointAt(2, noHash);
   perform({ kind: "commit", entries: following({ kind: "checkpoint", checkpoint }) });
@@ -115,7 +115,7 @@ test("a divergence ends the process with both hashes and the index", () => {
   expect(lines).toMatchObject([{ level: "error", fields, sentence: halts[0]?.why }]);
 });
 
-test("a state that has diverged is neither captured nor read, and nothing is signed after", async () => {
+test("a state that has diverged is neither snapshotted nor read, and no further checkpoint is signed", async () => {
   const { perform, following, hashed, calls, inputs, signed, halts } = setUp();
   let readable = false;
   const reading = calls.applied(3).then(() => {
@@ -179,7 +179,7 @@ test.each([
   ],
   ["no-confidence-withdrawn", "", "withdrew the vote of no confidence in node1"],
   ["became-leader", "", "became-leader"],
-])("the note %s %s is logged as one line: %s", (event, cause, sentence) => {
+])("the consensus event %s %s is logged as one line: %s", (event, cause, sentence) => {
   const { perform, lines } = setUp();
   const detail = { leader: "0x1", successor: "0x2", mandate: 3, cause, waitedMs: 1_024 };
   perform({ kind: "note", severity: "info", event, detail });

@@ -69,7 +69,7 @@ test("a workload's certificate identifies it as a user, and can be exchanged for
   expect(await post("/login", {})).toMatchObject({ status: 400 });
 });
 
-test("a certificate from a clock that was ahead is refused after the correction", async () => {
+test("a certificate that was issued while the clock was ahead is refused after the clock is corrected", async () => {
   const { post, prove, clock } = await startStore();
   clock.aheadMs = 2 * 86_400_000;
   const { certificate: cert = "" } = await prove();
@@ -89,7 +89,7 @@ test("a deleted workload user is refused, although its certificate has not expir
   expect(await post("/login", {}, { cert, key })).toMatchObject({ code: "login.refused" });
 });
 
-test("a nonce is accepted once, and a made-up one never", async () => {
+test("an admission nonce is accepted only once, and a forged nonce is never accepted", async () => {
   const { post } = await startStore();
   const { nonce } = await post("/admission", {});
   expect(await post("/admission", { nonce })).toHaveProperty("certificate");
@@ -103,7 +103,7 @@ test.each<[string, KeyObject]>([
   ["was signed by others", generateKeyPairSync("ed25519").privateKey],
   ["was signed by its own key", keys.privateKey],
 ])(
-  "a certificate that %s identifies nobody, and does not end the connection",
+  "a certificate that %s authenticates no user, and does not close the connection",
   async (_what, authority) => {
     const { post, prove } = await startStore();
     await prove();

@@ -20,15 +20,18 @@ const denials = [
   new EtcdError("userEmpty"),
 ];
 
-test.each(denials)("$message: without a token it is 401, with one 403", (denial) => {
-  for (const none of [undefined, ""]) {
-    const response = respondToDenial(none, denial);
-    expect(response).toMatchObject({ status: 401, headers: { "www-authenticate": "Bearer" } });
-    expect(response.detail).toContain("no token: expected the header Authorization: Bearer …");
-  }
-  const denied = { status: 403, code: "command.denied", detail: denial.message };
-  expect(respondToDenial("somebody's", denial)).toMatchObject(denied);
-});
+test.each(denials)(
+  'the error "$message" gives 401 without a token, and 403 with a token',
+  (denial) => {
+    for (const none of [undefined, ""]) {
+      const response = respondToDenial(none, denial);
+      expect(response).toMatchObject({ status: 401, headers: { "www-authenticate": "Bearer" } });
+      expect(response.detail).toContain("no token: expected the header Authorization: Bearer …");
+    }
+    const denied = { status: 403, code: "command.denied", detail: denial.message };
+    expect(respondToDenial("somebody's", denial)).toMatchObject(denied);
+  },
+);
 
 test("an error that is not about permissions is passed on unchanged", () => {
   const error = new CallError({ code: "leader.unknown" }, "nobody leads");

@@ -97,7 +97,7 @@ test.each<[string, Partial<LoginDomain>]>([
   ["scheme", { endpoint: leaderUrl.replace("http:", "https:") }],
   ["chain", { chainId: 1 }],
   ["cluster", { contract: `0x${"34".repeat(20)}` }],
-])("a signature for another %s is refused", async (_what, other) => {
+])("a login signature for another %s is refused", async (_what, other) => {
   const { login, messageFor } = createNode(() => ownAddress);
   const offered = parseSiweMessage(await messageFor(ownAddress));
   const issuedAt = offered.issuedAt?.toISOString() ?? "";
@@ -110,7 +110,7 @@ test.each<[string, Partial<LoginDomain>]>([
   expect(await sign(loginDomain)).toMatchObject({ status: 200 });
 });
 
-test("a signature is valid once, for its own wallet, and only over the whole message", async () => {
+test("a login signature is valid only once, only for its own wallet, and only over the whole message", async () => {
   const { login, messageFor } = createNode(() => ownAddress);
   const message = await messageFor(ownAddress);
   const signature = await account.signMessage({ message });
@@ -140,7 +140,7 @@ test("a hardware wallet's signature with v 0 or 1 is accepted", async () => {
   expect(await login({ message, signature })).toMatchObject({ status: 200 });
 });
 
-test("a signature may be pasted with blanks around it, and in capitals", async () => {
+test("a login signature may have surrounding whitespace, and may be in upper case", async () => {
   const { login, messageFor } = createNode(() => ownAddress);
   const message = await messageFor(ownAddress);
   const signature = ` ${(await account.signMessage({ message })).toUpperCase()}\n`;
@@ -184,7 +184,7 @@ test.each([
   ["https://listed.example", true],
   ["https://other.example", false],
   ["http://localhost:1", false],
-])("the text names the site %s only if that is trusted: %s", async (site, isNamed) => {
+])("the login message names the site %s only if the site is trusted: %s", async (site, isNamed) => {
   const { login } = createNode(() => ownAddress, {}, { origins: ["https://listed.example"] });
   const { message = "" } = await login({ address: ownAddress }, `${site}/login`);
   const { host, origin } = new URL(isNamed ? site : leaderUrl);
@@ -198,7 +198,7 @@ test.each([
   [{ address: "0x12" }, "address"],
   [{ address: 5 }, "address"],
   [{ name: "root" }, "name"],
-])("the body %j is refused with what was expected", async (body, name) => {
+])("the login body %j is refused with an error that says what was expected", async (body, name) => {
   const { status: httpStatus, text } = await createNode(() => ownAddress).login(body);
   expect(httpStatus).toBe(400);
   expect(text).toContain(`${name}`);

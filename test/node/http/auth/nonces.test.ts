@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createNonces } from "../../../../node/src/http/auth/nonces.ts";
 
-test("a nonce is valid once, within its lifetime, and only where it was issued", () => {
+test("a nonce is valid once, within its lifetime, and only at the node that issued it", () => {
   let nowMs = 1_000;
   const nonces = createNonces(100, () => nowMs);
   const [first, second, third] = [nonces.issue(), nonces.issue(), nonces.issue()];

@@ -84,7 +84,7 @@ async function startStore() {
 const denied = "etcdserver: permission denied";
 const anonymousError = "etcdserver: user name is empty";
 
-test("a certificate's common name is the user, in JSON and in gRPC", async () => {
+test("a client certificate's common name is used as the user name, in JSON and in gRPC", async () => {
   const { post, postOverHttp2, range } = await startStore();
   const ada = await operators.issue({ subject: "CN=ada, O=somebody" });
   // Ada is a known user without permission, not an unknown caller.
@@ -129,14 +129,17 @@ test.each<[string, CertificateOptions]>([
   ["names two users", { subject: "CN=ada, CN=root" }],
   ["names nobody", { subject: "O=root" }],
   ["names a wallet, which signs for itself", { subject: `CN=${wallet}` }],
-])("a certificate that %s leaves its client anonymous", async (_what, certificateOptions) => {
-  const { post, range } = await startStore();
-  const identity = await operators.issue(certificateOptions);
-  expect(await post("/v3/auth/user/list", {}, identity)).toContain(anonymousError);
-  expect(await range(identity)).toBe(anonymousError);
-});
+])(
+  "a client with a certificate that %s is treated as anonymous",
+  async (_what, certificateOptions) => {
+    const { post, range } = await startStore();
+    const identity = await operators.issue(certificateOptions);
+    expect(await post("/v3/auth/user/list", {}, identity)).toContain(anonymousError);
+    expect(await range(identity)).toBe(anonymousError);
+  },
+);
 
-test("a certificate from another authority with the same name leaves its client anonymous", async () => {
+test("a client with a certificate from another CA of the same name is treated as anonymous", async () => {
   const { post } = await startStore();
   const others = await createAuthority();
   const identity = await others.issue({ subject: "CN=root" });
@@ -158,7 +161,7 @@ test("a client with an untrusted certificate still gets the response to its requ
   expect(await response).toMatch(/^HTTP\/1.1 200 /);
 });
 
-test("a certificate that expires makes its client anonymous, even on an open connection", async () => {
+test("a client becomes anonymous when its certificate expires, even on an open connection", async () => {
   const { post } = await startStore();
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   onTestFinished(() => agent.destroy());

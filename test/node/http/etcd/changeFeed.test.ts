@@ -107,7 +107,7 @@ test("a write wakes no client that waits for a lock", async () => {
   expect(await Promise.race(waiting)).toHaveProperty("key");
 });
 
-test("an idle watch outlasts a compaction and reports the newest revision; one that lags is cancelled", async () => {
+test("an idle watch survives a compaction and reports the latest revision, while a lagging watch is cancelled", async () => {
   const { ask, put, openStream } = createCountingMember();
   const [idle, lagging] = [openStream(), openStream()];
   idle.request({ create_request: { key: base64("quiet") } });
@@ -145,7 +145,7 @@ test("an idle watch is cancelled when its permission is revoked", async () => {
     .toMatchObject([{ watch_id: 1, cancel_reason: "etcdserver: permission denied" }]);
 });
 
-test("each watch gets all its changes once and in order, while its client lags and drains", async () => {
+test("each watch gets all its changes once and in order, while its client falls behind and catches up", async () => {
   const name = fc.constantFrom("a", "b", "c");
   const step = fc.oneof(
     fc.record({

@@ -54,7 +54,7 @@ const oldReads = [
 
 for (const stepsBefore of [0, 1]) {
   test.each(oldReads)(
-    `%s at an old revision is refused if a compaction passes it after ${stepsBefore} steps`,
+    `%s at an old revision fails if the revision is compacted after ${stepsBefore} steps of the read`,
     async (_name, method, requestAt) => {
       const { ask, putAll, compactTo, interrupt } = interruptedAfter(stepsBefore);
       const [old, newest] = [await putAll("old"), await putAll("new")];
@@ -63,7 +63,7 @@ for (const stepsBefore of [0, 1]) {
     },
   );
 
-  test(`a range at the newest revision restarts if a compaction passes it after ${stepsBefore} steps`, async () => {
+  test(`a range at the latest revision restarts if the revision is compacted after ${stepsBefore} steps of the read`, async () => {
     const { ask, putAll, compactTo, interrupt } = interruptedAfter(stepsBefore);
     await putAll("old");
     interrupt(async () => compactTo(await putAll("new")));
@@ -72,7 +72,7 @@ for (const stepsBefore of [0, 1]) {
     });
   });
 
-  test(`a hash of the newest revision restarts if a compaction passes it after ${stepsBefore} steps`, async () => {
+  test(`a hash of the latest revision restarts if the revision is compacted after ${stepsBefore} steps of the read`, async () => {
     const { ask, putAll, compactTo, interrupt } = interruptedAfter(stepsBefore);
     await putAll("old");
     interrupt(async () => compactTo(await putAll("new")));

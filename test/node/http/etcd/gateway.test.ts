@@ -63,7 +63,7 @@ async function startStore(attempts: readonly Attempt[], overrides: Partial<Store
     });
 }
 
-test("an operation with two requests is refused with advice", async () => {
+test("a transaction operation with two requests is refused, and the error says how to fix it", async () => {
   const { server } = await start({ store: loneStore() });
   const success = [{ request_range: { key: "YQ==" }, request_put: { key: "YQ==" } }];
   const url = `http://${host}:${server.port}/v3/kv/txn`;
@@ -130,7 +130,7 @@ test.each([
   },
 );
 
-test("a long response is encoded and written one piece per turn, and has a Content-Length", async () => {
+test("a long response is encoded and written one chunk per event loop turn, and has a Content-Length", async () => {
   const { server } = await start({ store: loneStore() });
   const post = (path: string, body: object) =>
     fetch(`http://${host}:${server.port}/v3/${path}`, {
@@ -177,7 +177,7 @@ test("a lease is renewed although the leader was lost meanwhile", async () => {
   expect(await response.json()).toMatchObject({ result: { ID: "7", TTL: "20" } });
 });
 
-test("an expired token may renew a lease, but may not write", async () => {
+test("a client with an expired token may renew a lease, but may not write", async () => {
   const { read } = createReplicated({ ...storeOptions, rootPassword: "scrypt:00:00" });
   const post = await startStore([renewed], { read: async (_consistency, reader) => read(reader) });
   const headers = { authorization: "ended" };
@@ -192,7 +192,7 @@ test("a write whose response was lost is not retried", async () => {
   expect(await response.json()).toMatchObject({ error: "etcdserver: request timed out", code: 14 });
 });
 
-test("a stream that fails before its first response has an error status", async () => {
+test("a stream that fails before its first response gets an HTTP error status", async () => {
   const post = await startStore([], await createStoreWithLease());
   const response = await post("lease/keepalive", { ID: "7" });
   expect(response.status).toBe(429);
@@ -206,7 +206,7 @@ test("a stream that fails before its first response has an error status", async 
   });
 });
 
-test("a stream that fails later ends with the error", async () => {
+test("a stream that fails after its first response ends with an error message", async () => {
   const replicated = createReplicated(storeOptions);
   let reads = 0;
   const post = await startStore([], {

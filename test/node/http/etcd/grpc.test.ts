@@ -130,7 +130,7 @@ test("a large revision reaches a watch whole, before what follows it, by gRPC an
   ).toEqual(expected);
 });
 
-test("a client may send a long message at once, when its length is known", async () => {
+test("a client gets a flow-control window for a whole long message once the message's length is known", async () => {
   const { session } = await open();
   const message = put("large", "x".repeat(1_048_576));
   const stream = openStream(session, "etcdserverpb.KV/Put");
@@ -140,7 +140,7 @@ test("a client may send a long message at once, when its length is known", async
   expect(await trailers).toMatchObject([{ "grpc-status": "0" }, 5, expect.anything()]);
 });
 
-test("a connection with 1,100 watches serves a read, and lasts when they are cancelled", async () => {
+test("a connection with 1,100 watches serves a read, and stays open when the watches are cancelled", async () => {
   const { session } = await open();
   const create_request = create(schema.watchCreateRequest, { key: toBytes("k") });
   const watches = Array.from({ length: 1_100 }, () =>

@@ -12,7 +12,7 @@ const keys = ["", "a", "a\0", "ab", "b", "c", "d", "e", "\xff"].map(toBytes);
 const key = fc.constantFrom(...keys);
 const interval = fc.oneof(key.map(singleKey), fc.record({ from: key, to: fc.option(key) }));
 
-test("the index finds exactly the items whose interval contains a key, as items come and go", () => {
+test("the interval index finds exactly the items whose interval contains a key, as items are added and removed", () => {
   const intervals = fc.array(interval, { minLength: 30, maxLength: 30 });
   const toggles = fc.array(fc.nat(29), { minLength: 60, maxLength: 120 });
   fc.assert(

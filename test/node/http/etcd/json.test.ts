@@ -27,7 +27,7 @@ test.each(messages)(
   },
 );
 
-test("no piece has more than one key of a response", () => {
+test("no chunk of a JSON response contains more than one key", () => {
   const pieces = [...jsonPieces(schema.rangeResponse, range)];
   expect(pieces.filter((piece) => piece.includes('"key"'))).toHaveLength(kvs.length);
 });

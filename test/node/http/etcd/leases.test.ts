@@ -30,7 +30,7 @@ test("the leader lists leases by expiry, and other members by TTL and then by ag
   expect(await grantAndList(loneStore())).toEqual([{ ID: "1" }, { ID: "3" }, { ID: "2" }]);
 });
 
-test("an anonymous client sees a lease's TTL but not its keys, and a missing lease makes no log entry", async () => {
+test("an anonymous client sees a lease's TTL but not its keys, and querying a missing lease appends no log entry", async () => {
   const store = loneStore({ rootPassword: "" });
   const commands: string[] = [];
   const { ask } = client({

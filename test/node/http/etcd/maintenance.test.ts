@@ -46,7 +46,7 @@ test("the hash of a revision is the same before and after compacting to it", asy
   });
 });
 
-test("an alarm that was raised by hand stops puts and new leases until all are disarmed", async () => {
+test("a manually raised alarm blocks puts and new leases until all alarms are disarmed", async () => {
   const etcd = client();
   const alarm = (action: string, memberID = "0", alarm = "NOSPACE") =>
     etcd.ask("etcdserverpb.Maintenance/Alarm", { action, memberID, alarm });
@@ -89,7 +89,7 @@ test("a downgrade is validated as in etcd, and never starts", async () => {
   await expect(downgrade("CANCEL", "")).rejects.toThrow("no inflight downgrade job");
 });
 
-test("a snapshot holds the store, and ends with its hash as etcdctl expects it", async () => {
+test("a snapshot contains the store, and ends with its hash as etcdctl expects", async () => {
   const etcd = client();
   for (let at = 0; at < 200; at += 1) await put(etcd, `k${at}`, "x".repeat(1_000));
   const blobs: Buffer[] = [];

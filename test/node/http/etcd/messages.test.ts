@@ -31,7 +31,7 @@ function createMessageServer(bytesMax: number) {
   };
 }
 
-test("a message is read however it is split", () => {
+test("a gRPC message is read correctly however it is split into chunks", () => {
   const { say, heard } = createMessageServer(64 * kibibyte)("a");
   const twice = Buffer.concat([message, message]);
   for (let at = 0; at < twice.length; at += 997) say(twice.subarray(at, at + 997));

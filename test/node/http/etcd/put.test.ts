@@ -23,7 +23,7 @@ function createRelay() {
   return { call, relay: async (request: Uint8Array) => await put.relay?.(call, request) };
 }
 
-test("a put's response has the leader's revision, and the rest of the header from this member", async () => {
+test("a forwarded put's response has the leader's revision, and the other header fields of the member that was called", async () => {
   const { call, relay } = createRelay();
   await relay(encode(putRequest, create(putRequest, { key, value: toBytes("first") })));
   const again = create(putRequest, { key, value: toBytes("second"), prev_kv: true });

@@ -29,7 +29,7 @@ test.each([
   ["a single put", { success: [put] }],
   ["a put and a read", { success: [put, get] }],
   ["a guard that fails", { compare: [exists], success: [put], failure: [get] }],
-])("%s gets the same response as without the relay", async (_, fields) => {
+])("%s gets the same response whether or not it is forwarded to the leader", async (_, fields) => {
   const request = create(schema.txnRequest, fields);
   const relayed = (await relay(newCall(), request)) ?? new Uint8Array();
   expect(decode(schema.txnResponse, relayed)).toEqual(await txn?.run(newCall(), request));

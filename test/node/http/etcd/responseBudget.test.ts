@@ -27,7 +27,7 @@ function stubConsumer(progress: () => number | null = () => null) {
   return { consumer, leave: () => onDone() };
 }
 
-test("a response waits until earlier ones have freed enough of the budget", async () => {
+test("a response waits until earlier responses have freed enough of the memory budget", async () => {
   const budget = createResponseBudget(limits);
   const [first, second, large, small] = [
     stubConsumer(),
@@ -50,11 +50,11 @@ test("a response waits until earlier ones have freed enough of the budget", asyn
   expect(started).toEqual(["large", "small"]);
 });
 
-test("a single response may be larger than the whole budget", () => {
+test("a single response may be larger than the whole memory budget", () => {
   expect(createResponseBudget(limits).acquire(stubConsumer().consumer, 100, never)).toBeNull();
 });
 
-test("a response whose wait is aborted, or that has too many ahead of it, is refused with the reason", async () => {
+test("a response is refused with the reason if its wait for memory is aborted, or too many responses are queued before it", async () => {
   const budget = createResponseBudget(limits);
   const first = stubConsumer();
   void budget.acquire(first.consumer, 10, never);
@@ -70,7 +70,7 @@ test("a response whose wait is aborted, or that has too many ahead of it, is ref
   await waits;
 });
 
-test("an idle reader is disconnected while others wait, and one that makes progress is not", async () => {
+test("an idle reader is disconnected while other responses wait, and a reader that makes progress is not", async () => {
   const budget = createResponseBudget({ ...limits, stallTimeoutMs: 20 });
   let taken = 0;
   const reading = stubConsumer(() => {

@@ -21,7 +21,7 @@ async function startServer() {
   };
 }
 
-test("the client that has lagged longest is disconnected, and one that caught up is not", async () => {
+test("the client that has lagged longest is disconnected, and a client that caught up is not", async () => {
   const open = await startServer();
   const backlog = createSendBacklog(25 * mebibyte);
   const piece = Buffer.alloc(10 * mebibyte);

@@ -40,7 +40,7 @@ async function setUpUsers() {
   };
 }
 
-test("a token expires by the cluster time, and one from a clock that was ahead is refused", async () => {
+test("a token expires by the cluster's time, and a token issued while the clock was ahead is refused", async () => {
   const { service, proven } = await setUpUsers();
   const token = await proven("anna");
   const identifyAfter = (minutes: number) => {
@@ -88,7 +88,7 @@ test("a workload cannot sign in with a password, even if one was set", async () 
   await expect(signIn(name, "of nobody")).rejects.toThrow("authentication failed");
 });
 
-test("a snapshot has the clients' keys, and no credentials", async () => {
+test("a snapshot contains the clients' keys, and no credentials", async () => {
   const { ask, store, proven } = await setUpUsers();
   await ask("etcdserverpb.KV/Put", { key: base64("a"), value: base64("1") });
   await proven("root");
@@ -132,7 +132,7 @@ test("a table stream ends when its token is invalidated", async () => {
   expect(await stream.read()).toMatchObject({ done: true });
 });
 
-test("an uncommitted read checks tokens locally at a node that has lost its cluster", async () => {
+test("an uncommitted read checks tokens locally at a node that is disconnected from its cluster", async () => {
   const { manage, store, proven } = await setUpUsers();
   await manage("UserGrantRole", { user: "anna", role: "root" });
   const [anna, headers] = [await proven("anna"), new Headers()];

@@ -25,7 +25,7 @@ async function createFilledStore() {
   return { ...store, keysIn };
 }
 
-test("a range of everything neither lists nor counts the cluster's keys", async () => {
+test("a range over all keys neither lists nor counts the cluster's internal keys", async () => {
   const { ask, keysIn } = await createFilledStore();
   expect(await keysIn(all)).toEqual(clientKeys);
   expect(await keysIn({ ...all, sort_order: "DESCEND", limit: 3 })).toEqual(
@@ -36,7 +36,7 @@ test("a range of everything neither lists nor counts the cluster's keys", async 
   });
 });
 
-test("a range that names the cluster's keys returns them", async () => {
+test("a range that explicitly selects the cluster's internal keys returns them", async () => {
   const { keysIn } = await createFilledStore();
   expect(await keysIn({ key: base64("dstack-cluster/counter") })).toEqual(clusterKeys.slice(0, 1));
   expect(await keysIn(toRange("dstack-cluster/", "dstack-cluster0"))).toEqual(clusterKeys);
@@ -54,7 +54,7 @@ test("a range that names the cluster's keys returns them", async () => {
   expect(await keysIn(toRange("dstack-cluster", "\0"))).toEqual(clientKeys.slice(1));
 });
 
-test("deleting everything deletes the clients' keys in one revision, and none of the cluster's", async () => {
+test("deleting all keys deletes the clients' keys in one revision, and none of the cluster's internal keys", async () => {
   const { ask, keysIn } = await createFilledStore();
   const { prev_kvs, ...response } = await ask("etcdserverpb.KV/DeleteRange", {
     ...all,
@@ -73,21 +73,26 @@ test("deleting everything deletes the clients' keys in one revision, and none of
 test.each([
   { range: all, keys: clientKeys },
   { range: toRange("dstack-cluster/", "dstack-cluster0"), keys: clusterKeys },
-])("a watch receives $keys", async ({ range, keys }) => {
-  const { listen } = await createFilledStore();
-  const controller = new AbortController();
-  onTestFinished(() => controller.abort());
-  const received: string[] = [];
-  const create_request = { ...range, start_revision: 1 };
-  void listen("etcdserverpb.Watch/Watch", { create_request }, controller.signal, (response) => {
-    const { events = [] } = response as { readonly events?: readonly { readonly kv: KeyValue }[] };
-    received.push(...keyNames(events.map(({ kv }) => kv)));
-    return true;
-  });
-  await expect.poll(() => received, patience).toEqual(keys);
-});
+])(
+  "a watch receives only the keys that are visible in its range: $keys",
+  async ({ range, keys }) => {
+    const { listen } = await createFilledStore();
+    const controller = new AbortController();
+    onTestFinished(() => controller.abort());
+    const received: string[] = [];
+    const create_request = { ...range, start_revision: 1 };
+    void listen("etcdserverpb.Watch/Watch", { create_request }, controller.signal, (response) => {
+      const { events = [] } = response as {
+        readonly events?: readonly { readonly kv: KeyValue }[];
+      };
+      received.push(...keyNames(events.map(({ kv }) => kv)));
+      return true;
+    });
+    await expect.poll(() => received, patience).toEqual(keys);
+  },
+);
 
-test("no client's key is hidden, and no later page shows the cluster's keys if the first did not", () => {
+test("pagination hides no client key, and no later page shows the cluster's internal keys if the first page did not", () => {
   const key = fc
     .tuple(
       fc.constantFrom("", "d", "dstack-cluster", "e"),

@@ -78,7 +78,7 @@ function deleteInOneRevision() {
   return { store, steps: collectEvents(resumed, { data: store.data, revision: 3 }) };
 }
 
-test("the events of a large revision are collected in steps, and come together", () => {
+test("the events of a large revision are collected in steps, and delivered together", () => {
   const { steps } = deleteInOneRevision();
   expect(steps.next().done).toBe(false);
   expect(finish(steps)).toMatchObject({ events: { length: 2_000 }, upTo: 3 });
@@ -93,7 +93,7 @@ test("a revision that is compacted between two steps is not sent in part", () =>
   expect(finish(steps)).toBeNull();
 });
 
-test("a member that is behind a resumed watch reports progress only once it has caught up", async () => {
+test("a member that is behind a resumed watch's start revision reports progress only once it has caught up", async () => {
   const store = loneStore();
   const { service } = fixture({ store });
   const watching = new AbortController();

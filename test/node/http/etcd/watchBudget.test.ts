@@ -82,7 +82,7 @@ test("watches build the events of a large revision one after another", async () 
   expect(second.state.eventCounts).toEqual([]);
 });
 
-test("a client that reads nothing is cut off only while others wait", async () => {
+test("a watch client that reads nothing is disconnected only while other watches wait", async () => {
   const clients = await open(20);
   await expect
     .poll(() => clients.map(({ state }) => state), patience)

@@ -22,7 +22,7 @@ function open(perTurn?: number) {
   return { begun, send };
 }
 
-test("a few calls start at once, until the limit for the turn is reached", async () => {
+test("a few calls start immediately, until the limit for one event loop turn is reached", async () => {
   const { begun, send } = open(4);
   send(wireFrom("a"), ["first"]);
   send(wireFrom("b"), ["second", "third"]);
@@ -36,7 +36,7 @@ test("a few calls start at once, until the limit for the turn is reached", async
   expect(begun).toHaveLength(7);
 });
 
-test("many calls in one piece are queued, and other clients' calls queue behind them", async () => {
+test("many calls that arrive in one chunk are queued, and other clients' calls queue behind them", async () => {
   const { begun, send } = open();
   send(wireFrom("a"), numbered("few", 8));
   expect(begun).toHaveLength(8);
@@ -48,7 +48,7 @@ test("many calls in one piece are queued, and other clients' calls queue behind 
   expect(begun).toHaveLength(18);
 });
 
-test("each turn starts a limited number of calls, round-robin by address and connection", async () => {
+test("each event loop turn starts a limited number of calls, round-robin by address and connection", async () => {
   const { begun, send } = open(4);
   send(wireFrom("a"), numbered("flood", 5));
   send(wireFrom("a"), numbered("more", 5));
@@ -63,7 +63,7 @@ test("each turn starts a limited number of calls, round-robin by address and con
   expect(begun).toHaveLength(12);
 });
 
-test("cancelled calls never start, and do not use up a turn", async () => {
+test("cancelled calls never start, and do not count towards the limit for an event loop turn", async () => {
   const { begun, send } = open(2);
   const wire = wireFrom("a");
   const streams = send(wire, numbered("call", 100));
@@ -75,7 +75,7 @@ test("cancelled calls never start, and do not use up a turn", async () => {
   expect(begun).toEqual(["call 51", "call 100", "later"]);
 });
 
-test("single calls in many turns all start at once, and few of them need a callback", async () => {
+test("calls that arrive one per event loop turn all start immediately, and few of them need a setImmediate callback", async () => {
   const { begun, send } = open();
   let callbacks = 0;
   const countImmediates = () =>

@@ -104,7 +104,7 @@ test.each([
     expect(answer.body.equals(bodies[at] ?? head)).toBe(true);
 });
 
-test("every character that a header may have is read", async () => {
+test("every character that is valid in a header is decoded", async () => {
   const seen: unknown[] = [];
   const { port } = await serve((stream, headers) => {
     seen.push(findHeader(headers, "x"));
@@ -119,7 +119,7 @@ test("every character that a header may have is read", async () => {
 });
 
 test.each([0, 1_024])(
-  "a client may keep a table of only %i bytes for headers",
+  "a client may limit its HPACK header table to %i bytes",
   async (headerTableSize) => {
     const { port } = await serve(echo);
     const session = open(port, { settings: { headerTableSize } });
@@ -130,7 +130,7 @@ test.each([0, 1_024])(
   },
 );
 
-test("a call with too many headers is reset alone, and the limit is in the server's settings", async () => {
+test("too many headers reset only that stream, and the limit is in the server's SETTINGS frame", async () => {
   const { port } = await serve(echo);
   const session = open(port);
   const [settings] = await once(session, "remoteSettings");
@@ -145,7 +145,7 @@ test("a call with too many headers is reset alone, and the limit is in the serve
   expect(headers[":status"]).toBe(200);
 });
 
-test("several calls together may send more than the window of one", async () => {
+test("several calls together may send more than one stream's flow-control window", async () => {
   const streams: Stream[] = [];
   const { port } = await serve((stream) => void streams.push(stream));
   const session = open(port);
@@ -157,7 +157,7 @@ test("several calls together may send more than the window of one", async () => 
   for (const answer of await Promise.all(pending)) expect(answer.body.equals(body)).toBe(true);
 });
 
-test("data that arrives before there is a listener is buffered, up to the window", async () => {
+test("data that arrives before there is a listener is buffered, up to the flow-control window", async () => {
   const streams: Stream[] = [];
   const { port } = await serve((stream) => void streams.push(stream));
   const body = Buffer.alloc(200_000, 7);
@@ -377,7 +377,7 @@ test.each<[string, readonly Buffer[], number]>([
     ],
     codes.enhanceYourCalm,
   ],
-])("the connection ends: %s", async (_what, outgoing, code) => {
+])("a protocol violation closes the connection with GOAWAY: %s", async (_what, outgoing, code) => {
   const { port } = await serve(silent);
   expect(goAwayCode(await sendFrames(port, outgoing))).toBe(code);
 });
@@ -401,7 +401,7 @@ test("calls beyond the concurrency limit are refused, and may be retried", async
   ]);
 });
 
-test("cancelled calls return their part of the connection's window", async () => {
+test("cancelled calls release their share of the connection's flow-control window", async () => {
   const { port } = await serve(echo);
   const kibibyte = Buffer.alloc(1_024);
   const outgoing = Array.from({ length: 400 }, (_, at) => [

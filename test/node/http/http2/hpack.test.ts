@@ -26,7 +26,7 @@ test("the requests of RFC 7541 §C.4 are decoded with a shared dynamic table", (
   expect(table.size).toBe(164);
 });
 
-test("the oldest entries are evicted, and an oversized entry empties the table", () => {
+test("the dynamic table evicts its oldest entries, and an oversized entry empties the table", () => {
   const table = newTable();
   const kept = (value: string) =>
     Buffer.concat([Buffer.from([0x40]), literal("k", value).subarray(1)]);

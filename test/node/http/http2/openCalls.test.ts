@@ -3,7 +3,7 @@ import { createOpenCalls } from "../../../../node/src/http/http2/openCalls.ts";
 import { close, newStream } from "../../../../node/src/http/http2/stream.ts";
 import { wireFrom } from "./wireFrom.ts";
 
-test("a call over the limit resets the oldest call of the address with the most", () => {
+test("a call over the limit resets the oldest call of the address with the most open calls", () => {
   const openCalls = createOpenCalls(4);
   const startCall = (address: string) => {
     const stream = newStream(1, wireFrom(address));

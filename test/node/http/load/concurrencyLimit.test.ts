@@ -31,7 +31,7 @@ test("no more calls than the limit are in flight at once", () => {
   expect(window.hasCapacity()).toBe(true);
 });
 
-test("a standing queue lowers the limit, down to its minimum", () => {
+test("a persistent queue lowers the concurrency limit, down to its minimum", () => {
   const { window, call } = open();
   call(60);
   expect(window.allowed()).toBe(80);
@@ -39,7 +39,7 @@ test("a standing queue lowers the limit, down to its minimum", () => {
   expect(window.allowed()).toBe(limits.callsMin);
 });
 
-test("one short wait in an interval shows that there is no standing queue", () => {
+test("one fast call in an interval keeps the concurrency limit from being lowered", () => {
   const { clock, window } = open();
   for (const _ of [1, 2]) window.start();
   clock.nowMs = 5;
@@ -49,7 +49,7 @@ test("one short wait in an interval shows that there is no standing queue", () =
   expect(window.allowed()).toBe(limits.callsInitial);
 });
 
-test("waiting for a lost leader does not lower the limit, and does not hide a queue", () => {
+test("time spent waiting for a new leader does not lower the concurrency limit, and does not hide a real queue", () => {
   const { clock, window, call } = open();
   call(60, "leaderless");
   expect(window.allowed()).toBe(limits.callsInitial);
@@ -60,13 +60,13 @@ test("waiting for a lost leader does not lower the limit, and does not hide a qu
   expect(window.allowed()).toBe(80);
 });
 
-test("an overloaded leader lowers the limit, however fast it refuses", () => {
+test("an overloaded leader lowers the concurrency limit, however quickly it refuses calls", () => {
   const { window, call } = open();
   call(1, "overloaded");
   expect(window.allowed()).toBe(80);
 });
 
-test("the limit rises again only while calls are refused without a standing queue", () => {
+test("the concurrency limit rises again only while calls are refused and there is no persistent queue", () => {
   const { window, call, fill } = open();
   call(60);
   const narrowed = window.allowed();
@@ -85,7 +85,7 @@ test("the limit rises again only while calls are refused without a standing queu
   expect(window.allowed()).toBe(limits.callsMax);
 });
 
-test("an interval without completed calls leaves the limit unchanged", () => {
+test("an interval without completed calls leaves the concurrency limit unchanged", () => {
   const { clock, window } = open();
   clock.nowMs = 1_000;
   expect(window.allowed()).toBe(limits.callsInitial);

@@ -18,7 +18,7 @@ function open(graceMs: number, addresses: readonly string[], connectionsMax = 10
   return { places, sockets, counted, cut };
 }
 
-test("the address with the most connections loses its oldest idle ones first", () => {
+test("the address with the most connections loses its oldest idle connections first", () => {
   const many = Array<string>(100).fill("10.0.0.1");
   const { places, sockets, counted, cut } = open(0, ["10.0.0.2", ...many, "10.0.0.3"]);
   for (const socket of sockets.slice(1, 11)) places.setBusyCheck(socket, () => true);

@@ -23,7 +23,7 @@ test("a flood does not delay other requests, even from behind the same gateway",
   expect(done.length).toBe(502);
 });
 
-test("a full queue refuses the requests of the client that has the most", async () => {
+test("a full queue refuses the requests of the client with the most queued requests", async () => {
   const { done, ask } = createTestQueue(20);
   const flood = Array.from({ length: 500 }, () => ask("gateway", "root").catch(String));
   const others = ["anna", "bert", "cleo"].map((name) => ask("gateway", name));
@@ -33,7 +33,7 @@ test("a full queue refuses the requests of the client that has the most", async 
   expect(done.length).toBe(504 - refused.length);
 });
 
-test("the newest request for a name waits only for the one that is running", async () => {
+test("the newest request for a user name waits only for the request that is running", async () => {
   const enqueue = createFairQueue(10_000);
   let before = 0;
   const work = async () => {

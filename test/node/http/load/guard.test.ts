@@ -21,7 +21,7 @@ async function limitAfterFault(fault: CallFault): Promise<number> {
 }
 
 test.each<[CallFault]>([[{ code: "leader.lost" }], [{ code: "leader.unknown" }]])(
-  "a call that fails because there is no leader does not lower the limit: $code",
+  "a call that fails because there is no leader does not lower the concurrency limit: $code",
   async (fault) => {
     expect(await limitAfterFault(fault)).toBe(limits.callsInitial);
   },
@@ -30,15 +30,18 @@ test.each<[CallFault]>([[{ code: "leader.lost" }], [{ code: "leader.unknown" }]]
 test.each<[CallFault]>([
   [{ code: "commit.timeout", waitedMs: 5_000 }],
   [{ code: "overloaded", retryAfterMs: 1_000 }],
-])("a call that timed out or met an overloaded leader lowers the limit: $code", async (fault) => {
-  expect(await limitAfterFault(fault)).toBe(8);
-});
+])(
+  "a call that timed out or reached an overloaded leader lowers the concurrency limit: $code",
+  async (fault) => {
+    expect(await limitAfterFault(fault)).toBe(8);
+  },
+);
 
 test.each([
   [true, limits.callsInitial],
   [false, 8],
 ])(
-  "a slow success lowers the limit unless there was an election: %s",
+  "a slow successful call lowers the concurrency limit unless there was an election: %s",
   async (wasLeaderless, allowed) => {
     const slow: Partial<NodeApi> = {
       command: async () => ({ index: 1, term: term(1), result: "" }),
@@ -50,11 +53,11 @@ test.each([
   },
 );
 
-test("quote requests have a limit of their own, apart from reads", async () => {
+test("quote requests have their own concurrency limit, separate from reads", async () => {
   expect(await countAdmitted("attestation", (service) => service.attestation("00"))).toBe(4);
 });
 
-test("proof requests have a limit of their own, apart from reads", async () => {
+test("proof requests have their own concurrency limit, separate from reads", async () => {
   expect(await countAdmitted("proof", (service) => service.proof(toBytes("a")))).toBe(32);
 });
 

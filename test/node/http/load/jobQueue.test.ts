@@ -3,7 +3,7 @@ import { createApp } from "../../../../node/src/http/app.ts";
 import { createJobQueue } from "../../../../node/src/http/load/jobQueue.ts";
 import { fixture } from "../fixture.ts";
 
-test("jobs run later, in the order of arrival", async () => {
+test("queued jobs run asynchronously, in the order of arrival", async () => {
   const enqueue = createJobQueue(8);
   const done: number[] = [];
   const all = [1, 2, 3, 4].map((piece) => enqueue(() => done.push(piece)));

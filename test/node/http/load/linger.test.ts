@@ -31,16 +31,19 @@ test.each([
   ["/increment?forward=true", /^413 .*expected at most 1572864 bytes/],
   ["/login", /^413 .*expected at most 65536 bytes/],
   ["/v3/kv/put", /^413 .*etcdserver: request is too large.*expected at most 2796202 bytes/],
-])("fetch always receives the refusal when 20 MiB are too much for %s", async (path, refusal) => {
-  const { server } = await start({ store: loneStore() }, { limits: longLingerLimits });
-  const workerData = { url: `http://${host}:${server.port}${path}`, rounds: 5 };
-  const worker = new Worker(sender, { eval: true, workerData });
-  onTestFinished(() => void worker.terminate());
-  const [responses] = (await once(worker, "message")) as [readonly string[]];
-  expect(responses).toEqual(Array(5).fill(expect.stringMatching(refusal)));
-});
+])(
+  "fetch always receives the error response when a 20 MiB body is too large for %s",
+  async (path, refusal) => {
+    const { server } = await start({ store: loneStore() }, { limits: longLingerLimits });
+    const workerData = { url: `http://${host}:${server.port}${path}`, rounds: 5 };
+    const worker = new Worker(sender, { eval: true, workerData });
+    onTestFinished(() => void worker.terminate());
+    const [responses] = (await once(worker, "message")) as [readonly string[]];
+    expect(responses).toEqual(Array(5).fill(expect.stringMatching(refusal)));
+  },
+);
 
-test("a client that reads only after sending everything receives the refusal", async () => {
+test("a client that reads only after sending its whole body receives the error response", async () => {
   const { open } = await start({}, { limits: longLingerLimits });
   const socket = await open();
   const body = Buffer.alloc(20 * 1_024 * 1_024, " ");
@@ -52,7 +55,7 @@ test("a client that reads only after sending everything receives the refusal", a
   expect(await response).toMatch(/^HTTP\/1\.1 413 /);
 });
 
-test("bytes sent after a refusal are dropped, not parsed as a request", async () => {
+test("bytes sent after an error response are dropped, not parsed as a request", async () => {
   const { open, asked } = await start({}, { limits: longLingerLimits });
   const socket = await open();
   socket.write(increment("/increment", [json, "content-length: 2000000"]));
@@ -65,7 +68,7 @@ test("bytes sent after a refusal are dropped, not parsed as a request", async ()
 test.each([
   ["sends too much", { lingerBytesMax: 1_000_000 }],
   ["takes too long", { lingerMs: 10 }],
-])("a client that %s after its refusal is disconnected", async (_how, limits) => {
+])("a client that %s after an error response is disconnected", async (_how, limits) => {
   const { server } = await start({}, { limits: { ...longLingerLimits, ...limits } });
   // This client stays connected when the server closes. Only a reset ends it.
   const socket = connect({ port: server.port, host, allowHalfOpen: true });

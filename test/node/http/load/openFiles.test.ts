@@ -22,12 +22,17 @@ test("the configured maximum applies if the system reports no limit", () => {
   expect(limitConnections(12_000, null)).toBe(12_000);
 });
 
-test.runIf(process.platform === "linux")("the process's own limit is read", () => {
-  const shell = 'ulimit -n 1024; exec "$0" --input-type=module --eval "$1"';
-  const module = new URL("../../../../node/src/http/load/openFiles.ts", import.meta.url);
-  const script = `import { limitConnections, readLimits } from ${JSON.stringify(module.href)};
+test.runIf(process.platform === "linux")(
+  "the process's limit on open files is read from the system",
+  () => {
+    const shell = 'ulimit -n 1024; exec "$0" --input-type=module --eval "$1"';
+    const module = new URL("../../../../node/src/http/load/openFiles.ts", import.meta.url);
+    const script = `import { limitConnections, readLimits } from ${JSON.stringify(module.href)};
     console.log(limitConnections(12000, readLimits()))`;
-  const { stdout } = spawnSync("sh", ["-c", shell, process.execPath, script], { encoding: "utf8" });
-  expect(stdout.trim()).toBe("512");
-  expect(readLimits()).toMatch(/^Max open files/m);
-});
+    const { stdout } = spawnSync("sh", ["-c", shell, process.execPath, script], {
+      encoding: "utf8",
+    });
+    expect(stdout.trim()).toBe("512");
+    expect(readLimits()).toMatch(/^Max open files/m);
+  },
+);

@@ -8,7 +8,7 @@ const frozenClock = { nowMs: () => 0, pause: () => Promise.reject(new Error("nob
 const requestFrom = (remoteAddress: string, url = "/status", headers = {}) =>
   ({ url, headers, socket: { remoteAddress } }) as unknown as IncomingMessage;
 
-test("each address has its own count, which resets every second", () => {
+test("each address has its own request count, which resets every second", () => {
   let nowMs = 5_000;
   const { check: checkLimit } = createRateLimit(2, fixture().service, {
     ...frozenClock,
@@ -23,7 +23,7 @@ test("each address has its own count, which resets every second", () => {
   expect(isRefused("192.0.2.1")).toBe(false);
 });
 
-test("requests for /health and /metrics are not counted", () => {
+test("requests for /health and /metrics do not count towards the rate limit", () => {
   const { check: checkLimit } = createRateLimit(1, fixture().service, frozenClock);
   const refusals = ["/health", "/health?_=1", "/metrics"].map((url) =>
     checkLimit(requestFrom("a", url)),
@@ -31,7 +31,7 @@ test("requests for /health and /metrics are not counted", () => {
   expect(refusals).toEqual([null, null, null]);
 });
 
-test("a request with an invalid token counts towards its address", async () => {
+test("a request with an invalid token counts towards its address's rate limit", async () => {
   const { check: checkLimit } = createRateLimit(1, fixture().service, frozenClock);
   const headers = { authorization: "Bearer made-up" };
   expect(await checkLimit(requestFrom("192.0.2.1", "/status", headers))).toBeNull();
@@ -45,7 +45,7 @@ const call = (remoteAddress: string, waits = false) => ({
   signal: new AbortController().signal,
 });
 
-test("gRPC calls and HTTP requests share one count, and a refusal says when to retry", async () => {
+test("gRPC calls and HTTP requests share one rate limit, and the error says when to retry", async () => {
   const { admit, check: checkLimit } = createRateLimit(2, fixture().service, frozenClock);
   await admit(call("192.0.2.1"));
   expect(await checkLimit(requestFrom("192.0.2.1"))).toBeNull();
@@ -55,7 +55,7 @@ test("gRPC calls and HTTP requests share one count, and a refusal says when to r
   expect(await checkLimit(requestFrom("192.0.2.1"))).toMatchObject({ message });
 });
 
-test("a streaming call waits for the next second, and its messages are counted", async () => {
+test("a streaming call over the rate limit waits for the next second, and its messages count towards the limit", async () => {
   let nowMs = 0;
   const pause = async (ms: number) => {
     nowMs += ms;

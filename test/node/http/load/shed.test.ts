@@ -68,7 +68,7 @@ test("status, health, metrics and local reads are served at an overloaded node",
   letGo();
 });
 
-test("reads have a limit of their own", async () => {
+test("reads have their own concurrency limit, separate from writes", async () => {
   const { open, letGo } = await startSaturatedServer();
   const socket = await open();
   socket.write(get("/counter"));
@@ -123,7 +123,7 @@ function releaseRepeatedly(letGo: () => void): void {
   onTestFinished(() => clearInterval(timer));
 }
 
-test("refusals are counted like other responses", async () => {
+test("responses to shed requests are counted in the metrics like other responses", async () => {
   const { open, counted, letGo } = await startSaturatedServer();
   const socket = await open();
   socket.write(increment("/increment"));

@@ -87,7 +87,7 @@ test("a slow call does not count as a stalled client", async () => {
   expect(counted.filter((name) => name.startsWith("http_connections"))).toEqual([]);
 });
 
-test("unread response bytes are bounded, and the client with the most is disconnected", async () => {
+test("unread response bytes are limited, and the client with the most unread bytes is disconnected", async () => {
   const limits = { ...httpLimits, unsentBytesMax: 20 * 1_048_576, checkMs: 60_000 };
   const { open, counted } = await start(largeLog, { limits });
   const [greedy, modest] = [await open(), await open()];

@@ -30,7 +30,7 @@ afterEach(() => void vi.useRealTimers());
 const one = { readingMin: 1, readingMax: 1, callsMs: never };
 const two = { readingMin: 2, readingMax: 2, callsMs: never };
 
-test("while nothing is refused, no connection is paused", async () => {
+test("no connection is paused while no call is being refused", async () => {
   const socketRotation = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
   const clients = sockets(10);
   for (const client of clients) socketRotation.onCall(client);
@@ -47,7 +47,7 @@ test("while calls are refused, only a limited number of connections are read", a
   expect(paused(clients)).toBe(8);
 });
 
-test("a connection that sent its call yields to the one that waited longest", async () => {
+test("a connection that has sent its call is paused in favour of the connection that has waited longest", async () => {
   const socketRotation = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
   const clients = sockets(4);
   const states = () => clients.map((each) => (each.paused ? "paused" : "read"));
@@ -60,7 +60,7 @@ test("a connection that sent its call yields to the one that waited longest", as
   expect(states()).toEqual(["paused", "read", "read", "paused"]);
 });
 
-test("silent connections do not keep others from being read", async () => {
+test("idle connections do not keep other connections from being read", async () => {
   const socketRotation = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
   const clients = sockets(6);
   const read = new Set<number>();
@@ -113,7 +113,7 @@ test("fewer connections are read at a time when calls are slow, and more when th
   expect(await read(never, 10)).toBe(limits.readingMax);
 });
 
-test("closed connections take no turn", async () => {
+test("closed connections are skipped in the rotation of connections", async () => {
   const socketRotation = createSocketRotation({ ...one, turnMs: never, cooldownMs: never });
   const [gone, waits] = [socket(), socket()];
   socketRotation.onRefusal();

@@ -8,7 +8,7 @@ const createRequest = (headers: Record<string, string>) => {
 };
 
 test.each([[{}], [{ "content-length": "400000" }]])(
-  "a long body is joined, or passed on piece by piece (headers %o)",
+  "a long body is read whole, or passed on chunk by chunk (headers %o)",
   async (headers) => {
     const whole = Buffer.concat(pieces);
     expect(whole.equals(await readBytes(createRequest(headers), 400_000))).toBe(true);

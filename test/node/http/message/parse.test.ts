@@ -41,7 +41,7 @@ test("a field named __proto__ is an ordinary field", () => {
   expect(JSON.stringify(parse(json))).toBe(json);
 });
 
-test("a long list is read in many steps", () => {
+test("a long JSON list is parsed in many steps", () => {
   const steps = parseSteps(`[${"[],".repeat(10_000)}1]`, Number);
   let count = 0;
   while (steps.next().done !== true) count += 1;

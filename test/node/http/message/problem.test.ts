@@ -75,15 +75,18 @@ test.each([
   ["[]", 'body: expected an object with "by", got []'],
   ["null", 'body: expected an object with "by", got null'],
   ["7", 'body: expected an object with "by", got 7'],
-])("the body %s is refused with what was wrong and what was expected", async (body, detail) => {
-  const appOptions = fixture();
-  const problem = await fetchProblem("/increment", increment(body), appOptions);
-  expect(problem).toMatchObject({ status: 400, code: "request.invalid", detail });
-  expect(problem).toMatchObject({ problems: [detail] });
-  expect(appOptions.asked).toEqual([]);
-});
+])(
+  "the body %s is refused with an error that says what was wrong and what was expected",
+  async (body, detail) => {
+    const appOptions = fixture();
+    const problem = await fetchProblem("/increment", increment(body), appOptions);
+    expect(problem).toMatchObject({ status: 400, code: "request.invalid", detail });
+    expect(problem).toMatchObject({ problems: [detail] });
+    expect(appOptions.asked).toEqual([]);
+  },
+);
 
-test("a body may have 1000 levels, and a deeper one is refused before it is parsed", async () => {
+test("a JSON body may be nested 1000 levels deep, and a deeper body is refused before it is parsed", async () => {
   const nested = (lists: number) => `{"by": ${"[".repeat(lists)}${"]".repeat(lists)}}`;
   expect(await fetchProblem("/increment", increment(nested(999)))).toMatchObject({
     status: 400,
@@ -97,7 +100,7 @@ test("a body may have 1000 levels, and a deeper one is refused before it is pars
   });
 });
 
-test("brackets inside strings do not count as levels", async () => {
+test("brackets inside JSON strings do not count as nesting levels", async () => {
   const text = JSON.stringify(`\\"${"[".repeat(2_000)}`);
   const problem = await fetchProblem("/increment", increment(`{"by": ${text}}`));
   expect(problem).toMatchObject({ detail: expect.stringContaining(byExpected) });
@@ -145,25 +148,31 @@ test("a compressed body is refused with 415 and the accepted encodings", async (
 test.each([
   ["declared", { "content-length": String(commandBytesMax + 1) }],
   ["found", {}],
-])("a body larger than a command may be, as %s, is refused", async (_case, headers) => {
-  const init = increment(" ".repeat(commandBytesMax + 1), { ...json, ...headers });
-  const problem = await fetchProblem("/increment", init);
-  expect(problem).toMatchObject({ status: 413, code: "request.tooLarge" });
-  expect(problem.headers.get("connection")).toBe("close");
-});
+])(
+  "a body above the maximum command size is refused when it is sent as %s",
+  async (_case, headers) => {
+    const init = increment(" ".repeat(commandBytesMax + 1), { ...json, ...headers });
+    const problem = await fetchProblem("/increment", init);
+    expect(problem).toMatchObject({ status: 413, code: "request.tooLarge" });
+    expect(problem.headers.get("connection")).toBe("close");
+  },
+);
 
-test("a body as large as a command may be is read", async () => {
+test("a body of exactly the maximum command size is accepted", async () => {
   const body = `{"by":2${" ".repeat(commandBytesMax - 8)}}`;
   const response = await createApp(fixture()).request("/increment", increment(body));
   expect(response.status).toBe(200);
 });
 
-test.each(["", "k".repeat(256), "caf\u00e9", "a\tb"])("the key %j is refused", async (key) => {
-  const headers = { "idempotency-key": key };
-  const problem = await fetchProblem("/increment", { method: "POST", headers });
-  expect(problem).toMatchObject({ status: 400, code: "request.invalid" });
-  expect(problem.detail).toMatch(/^Idempotency-Key: expected 1 to 255 characters of printable/);
-});
+test.each(["", "k".repeat(256), "caf\u00e9", "a\tb"])(
+  "the idempotency key %j is refused",
+  async (key) => {
+    const headers = { "idempotency-key": key };
+    const problem = await fetchProblem("/increment", { method: "POST", headers });
+    expect(problem).toMatchObject({ status: 400, code: "request.invalid" });
+    expect(problem.detail).toMatch(/^Idempotency-Key: expected 1 to 255 characters of printable/);
+  },
+);
 
 test.each([
   [
@@ -189,7 +198,7 @@ test.each([
   ["/attestation?nonce=abc", 'expected hex of 0 to 32 bytes, two digits each, got "abc"'],
   ["/attestation?nonce=0xab", "expected hex of 0 to 32 bytes"],
   [`/attestation?nonce=${"0".repeat(66)}`, "expected hex of 0 to 32 bytes"],
-])("GET %s is refused with what was expected", async (path, detail) => {
+])("GET %s is refused with an error that says what was expected", async (path, detail) => {
   const appOptions = fixture();
   const problem = await fetchProblem(path, {}, appOptions);
   expect(problem).toMatchObject({ status: 400, code: "request.invalid", outcome: "definite" });
@@ -218,7 +227,7 @@ test.each([
 );
 
 test.each(["/incr/ement", "/Increment", "/receipts", "/receipts/7/path", "/status.json"])(
-  "the path %s is unknown",
+  "the path %s returns 404",
   async (path) => {
     const problem = await fetchProblem(path, { method: "POST" });
     expect(problem).toMatchObject({ status: 404, code: "request.unknownPath" });
@@ -239,13 +248,16 @@ const faults: readonly [CallFault, number, "definite" | "indefinite"][] = [
 ];
 
 // Clients: "definite (it did not and will not happen: 4xx, 503 with Retry-After) or indefinite".
-test.each(faults)("the fault %j has its status and its outcome", async (fault, code, outcome) => {
-  const appOptions = fixture(failing(fault));
-  const problem = await fetchProblem("/increment", { method: "POST" }, appOptions);
-  expect(problem).toMatchObject({ status: code, code: fault.code, outcome });
-  expect(problem.headers.has("retry-after")).toBe(code === 503);
-  expect(appOptions.logged).toEqual([]);
-});
+test.each(faults)(
+  "the error %j maps to its HTTP status and its outcome",
+  async (fault, code, outcome) => {
+    const appOptions = fixture(failing(fault));
+    const problem = await fetchProblem("/increment", { method: "POST" }, appOptions);
+    expect(problem).toMatchObject({ status: code, code: fault.code, outcome });
+    expect(problem.headers.has("retry-after")).toBe(code === 503);
+    expect(appOptions.logged).toEqual([]);
+  },
+);
 
 const receiptFaults: readonly [ReceiptFault, number, object, string | null][] = [
   [{ code: "receipt.notYet", certifiedIndex: 6 }, 404, { certifiedIndex: 6 }, "1"],
@@ -253,7 +265,7 @@ const receiptFaults: readonly [ReceiptFault, number, object, string | null][] = 
 ];
 
 test.each(receiptFaults)(
-  "the fault %j says which receipts are available",
+  "the error %j says which receipts are available",
   async (fault, ...expected) => {
     const [status, indexes, retryAfter] = expected;
     const problem = await fetchProblem("/receipts/7", {}, fixture(failing(fault)));
@@ -262,14 +274,14 @@ test.each(receiptFaults)(
   },
 );
 
-test("every 503 is definite and every 504 is not", () => {
+test("every 503 error has a definite outcome, and every 504 error has an indefinite one", () => {
   for (const { status, outcome } of Object.values(problems)) {
     if (status < 500 || status === 503) expect(outcome).toBe("definite");
     else if (status === 504) expect(outcome).toBe("indefinite");
   }
 });
 
-test("a problem's detail includes the fault's data", async () => {
+test("a problem document's detail includes the error's data", async () => {
   const detail = async (fault: CallFault) =>
     (await fetchProblem("/increment", { method: "POST" }, fixture(failing(fault)))).detail;
   expect(await detail({ code: "command.refused", reason: "the counter is full" })).toBe(
@@ -282,7 +294,7 @@ test("a problem's detail includes the fault's data", async () => {
   expect(await detail({ code: "leader.unknown" })).toBe("as the service said");
 });
 
-test("an overloaded node says for how many whole seconds to wait", async () => {
+test("an overloaded node sends Retry-After in whole seconds", async () => {
   const busy = fixture(failing({ code: "overloaded", retryAfterMs: 2_500 }));
   const problem = await fetchProblem("/increment", { method: "POST" }, busy);
   expect(problem.headers.get("retry-after")).toBe("3");
@@ -296,7 +308,7 @@ test("a follower names the leader in the body and in Location", async () => {
 });
 
 test.each(["", "javascript:alert(1)", "http://a\r\nset-cookie: b", "not a URL"])(
-  "the endpoint %j from the contract is not passed on as it is",
+  "the leader's endpoint %j from the contract is sanitized before it is returned",
   async (endpoint) => {
     const appOptions = fixture(failing({ code: "leader.elsewhere", leaderUrl: endpoint }));
     const problem = await fetchProblem("/increment?forward=false", { method: "POST" }, appOptions);
@@ -306,7 +318,7 @@ test.each(["", "javascript:alert(1)", "http://a\r\nset-cookie: b", "not a URL"])
   },
 );
 
-test("a bug returns an indefinite 500 without its message, and is logged", async () => {
+test("an unexpected exception returns a 500 with an indefinite outcome and without the exception's message, and is logged", async () => {
   const appOptions = fixture({ query: () => Promise.reject(new TypeError("secret detail")) });
   const problem = await fetchProblem("/counter", {}, appOptions);
   expect(problem).toMatchObject({ status: 500, code: "node.failed", outcome: "indefinite" });

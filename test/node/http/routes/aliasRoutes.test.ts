@@ -37,7 +37,7 @@ const devices = "/api/idle-compute/devices";
 const device = { capabilities: { cpu: 1, memory_mb: 64, docker: false, wasm: true } };
 const register = "POST /api/v1/workers/register";
 
-test("a call that is signed for an alias is accepted as its signer's", async () => {
+test("a call that is signed for an alias route is accepted and attributed to its signer", async () => {
   const signed = signCall(key, loneCluster, { route: `POST ${devices}`, body: device });
   expect(await sendRequest(devices, signed)).toMatchObject({
     status: 200,
@@ -45,7 +45,7 @@ test("a call that is signed for an alias is accepted as its signer's", async () 
   });
 });
 
-test("a call through an alias can be retried with one idempotency key, also with permissions on", async () => {
+test("a call through an alias can be retried with the same idempotency key, even with authentication enabled", async () => {
   const app = createApp(fixture({ store: loneStore({ rootPassword: "its hash" }) }));
   const signed = signCall(key, loneCluster, { route: `POST ${devices}`, body: device });
   const headers = { "content-type": "application/json", "idempotency-key": "once" };
@@ -55,7 +55,7 @@ test("a call through an alias can be retried with one idempotency key, also with
   expect(await again.json()).toEqual(await first.json());
 });
 
-test("a redirect to the leader keeps the alias that was signed", async () => {
+test("a redirect to the leader keeps the alias path that was signed", async () => {
   const app = createApp(fixture(failing({ code: "leader.elsewhere", leaderUrl })));
   const signed = signCall(key, loneCluster, { route: `POST ${devices}`, body: device });
   const init = { method: "POST", body: JSON.stringify(signed) };

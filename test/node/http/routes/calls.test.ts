@@ -32,7 +32,7 @@ test.each([
   ["%2541", "%41"],
   ["%C3%BC%20%F0%9F%98%80", "ü 😀"],
   ["a%3Fb%23c%5Cd+", "a?b#c\\d+"],
-])("the parameter %s in a path means %j", async (encoded, decoded) => {
+])("the path parameter %s is decoded as %j", async (encoded, decoded) => {
   const app = createApp(fixture());
   expect(await sendRequest(app, `PUT /flags/${encoded}`, { on: true })).toMatchObject({
     status: 200,
@@ -77,7 +77,7 @@ test("a command without a result returns 204", async () => {
   expect([status, headers.get("content-length"), body]).toEqual([204, null, ""]);
 });
 
-test("an idempotency key repeats the first response, even a refusal, and is valid for one command", async () => {
+test("a repeated idempotency key returns the first response, even an error, and is valid for only one command", async () => {
   const app = createApp(fixture());
   const first = await sendRequest(app, "DELETE /flags/a", undefined, "k");
   expect(first.status).toBe(404);
@@ -227,7 +227,7 @@ test("a large table is read in steps", async () => {
   expect(Object.keys((await sendRequest(app, "GET /flags")).body)).toHaveLength(200);
 });
 
-test("a stream needs its table's permission, and HEAD starts no stream", async () => {
+test("a table stream needs permission for its table, and HEAD starts no stream", async () => {
   const headers = { accept: "text/event-stream" };
   const closed = createApp(fixture({ store: loneStore({ rootPassword: "its hash" }) }));
   const denied = await closed.request("/flags", { headers });
@@ -248,7 +248,7 @@ test("a stream ends instead of sending a heartbeat once its member is unhealthy"
   expect(pieces).toEqual([expect.stringMatching(/^event: state/), ": alive\n\n"]);
 });
 
-test("a query that throws fails definitely, so clients do not retry it", async () => {
+test("a query that throws fails with a definite outcome, so clients do not retry it", async () => {
   const slips = service("slips", { rows: table(z.int()) })
     .query("GET /slips", () => {
       throw new Error("a slip");

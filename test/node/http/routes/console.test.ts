@@ -18,14 +18,14 @@ const renderPage = (...endpoints: readonly string[]) => {
 const connectSources = (response: ReturnType<typeof renderPage>) =>
   /connect-src ([^;]*)/.exec(response.headers["content-security-policy"] ?? "")?.[1];
 
-test("browsers get the page, and programs the list", () => {
+test("browsers get the console page, and other clients get the list of routes", () => {
   expect(wantsPage("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8")).toBe(true);
   expect(wantsPage("*/*")).toBe(false);
   expect(wantsPage("application/json")).toBe(false);
   expect(wantsPage()).toBe(false);
 });
 
-test("the page may connect to the members' origins only, whatever their endpoints contain", () => {
+test("the console page may connect only to the members' origins, whatever their endpoints contain", () => {
   expect(connectSources(renderPage("https://a.example/x", "http://b.example:81"))).toBe(
     "'self' https://a.example wss://a.example http://b.example:81 ws://b.example:81",
   );

@@ -5,7 +5,7 @@ import { fixture } from "../fixture.ts";
 
 const app = createApp({ ...fixture(), services });
 
-test("the page loads nothing but what this node serves", async () => {
+test("the /docs page loads only files that this node serves", async () => {
   const response = await app.request("/docs");
   expect(response.headers.get("content-security-policy")).toMatch(
     /default-src 'none'; script-src 'self';/,
@@ -27,7 +27,7 @@ test("/redoc shows the same page as /docs", async () => {
   expect([redoc.status, await redoc.text()]).toEqual([200, await docs.text()]);
 });
 
-test("a browser that has a file is not sent it again", async () => {
+test("a file that the browser has cached gets 304 Not Modified", async () => {
   const url = "/docs/begin-swagger-ui.js";
   const etag = (await app.request(url)).headers.get("etag") ?? "";
   const again = await app.request(url, { headers: { "if-none-match": `W/"other", ${etag}` } });
@@ -35,7 +35,7 @@ test("a browser that has a file is not sent it again", async () => {
 });
 
 test.each(["package.json", "..%2f..%2fpackage.json", "__proto__", "constructor"])(
-  "no other file is served: %s",
+  "/docs serves no file other than its own assets: %s",
   async (name) => {
     const response = await app.request(`/docs/${name}`);
     expect(response.status).toBe(404);

@@ -63,7 +63,7 @@ async function nextReport(socket: WebSocket): Promise<LiveReport> {
   return JSON.parse(String(data)) as LiveReport;
 }
 
-test("the first document is sent at once, and the next as soon as the leader changes", async () => {
+test("the live stream sends the first status immediately, and the next as soon as the leader changes", async () => {
   const baseReport = newService().live();
   let term = 1;
   const { open } = await serve({}, () => ({
@@ -76,7 +76,7 @@ test("the first document is sent at once, and the next as soon as the leader cha
   expect((await nextReport(socket)).status.term).toBe(2);
 });
 
-test("a client that reads nothing loses its stream", async () => {
+test("the live stream of a client that reads nothing is closed", async () => {
   const baseReport = newService().live();
   const version = "0".repeat(4 * 1_024 * 1_024);
   const startNode = { ...baseReport.status.node, version };
@@ -91,7 +91,7 @@ test("a client that reads nothing loses its stream", async () => {
   await expect.poll(() => counted).toContainEqual(dropped);
 });
 
-test("the network with the most streams loses its oldest one when there are too many", async () => {
+test("the client network with the most live streams loses its oldest stream when there are too many", async () => {
   const { open, counted } = await serve({ streamsMax: 2 });
   const sockets = [open()];
   for (const opened of sockets) {
@@ -137,7 +137,7 @@ test("a stopping node closes all streams with code 1001", async () => {
   expect(code).toBe(1001);
 });
 
-test("a stream is not closed with the idle connections", async () => {
+test("a live stream is not closed when idle connections are evicted", async () => {
   const limits = { ...httpLimits, connectionsMax: 2, firstRequestMs: 0 };
   const { server, counted } = await startNode({ limits });
   const socket = connect(server.port);

@@ -49,7 +49,7 @@ test("the document lists exactly the routes that are served", async () => {
   expect(described).toContain("PUT /flags/{name}");
 });
 
-test("a command's entry describes its body, its idempotency key and the permission that it needs", async () => {
+test("a command's OpenAPI entry describes its body, its idempotency key and the permission that it needs", async () => {
   const { paths } = await fetchDocument();
   const put = paths["/flags/{name}"]?.put;
   expect(put).toMatchObject({
@@ -65,7 +65,7 @@ test("a command's entry describes its body, its idempotency key and the permissi
   expect(paths["/increment"]?.post).toMatchObject({ requestBody: { required: false } });
 });
 
-test("a query's entry marks its required parameters", async () => {
+test("a query's OpenAPI entry marks its required parameters", async () => {
   const { paths } = await fetchDocument();
   const parameters = paths["/trees"]?.get?.parameters;
   expect(parameters).toMatchObject([
@@ -75,7 +75,7 @@ test("a query's entry marks its required parameters", async () => {
   ]);
 });
 
-test("an alias's entry has its target's input, under the alias's field names", async () => {
+test("an alias's OpenAPI entry has the input of its target route, under the alias's field names", async () => {
   const { paths } = await fetchDocument();
   expect(paths["/api/tokenomics/balance"]?.get?.parameters).toMatchObject([
     { name: "address", in: "query", required: true },

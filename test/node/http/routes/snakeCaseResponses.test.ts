@@ -23,7 +23,7 @@ test.each([
 });
 
 test.each(["/api/v1/workers/stats/overview", "/api/idle-compute/stats"])(
-  "%s has snake_case only with the setting",
+  "the response of %s has snake_case fields only if SNAKE_CASE is set",
   async (path) => {
     const sendRequest = (hasSnakeCase: boolean, method = "GET") =>
       createApp({ ...fixture(), services, hasSnakeCase }).request(path, { method });

@@ -3,7 +3,7 @@ import { createApp } from "../../../../node/src/http/app.ts";
 import { loadBuiltIn, noExternalSystems, summaries } from "../../../../node/src/services/load.ts";
 import { fixture, status } from "../fixture.ts";
 
-test("the dashboard has each service's figures, or the reason why not", async () => {
+test("the dashboard has each service's statistics, or the reason why they are unavailable", async () => {
   const services = await loadBuiltIn(noExternalSystems, ["benchmark"]);
   const app = createApp({ ...fixture(), services, summaries, servicesOff: ["benchmark"] });
   await app.request("/increment", { method: "POST" });

@@ -34,7 +34,7 @@ async function serve(store = loneStore()) {
   return { app, sockets, streams, open };
 }
 
-test("a client gets the table, then its changes, and leaves nothing behind", async () => {
+test("a WebSocket client gets the table and then its changes, and its stream is released when it disconnects", async () => {
   const { app, open, streams } = await serve();
   const messages: unknown[] = [];
   const client = open().on("message", (data) => messages.push(JSON.parse(String(data))));
@@ -57,7 +57,7 @@ test("a WebSocket needs the route's permission", async () => {
   expect([error.message, streams.size]).toEqual([expect.stringContaining("401"), 0]);
 });
 
-test("a client beyond the limit is refused, and the others are notified when the node stops", async () => {
+test("a WebSocket client beyond the limit is refused, and the connected clients are notified when the node stops", async () => {
   const { open, sockets, streams } = await serve();
   const clients = [open(), open()];
   await Promise.all(clients.map((client) => once(client, "open")));
@@ -68,7 +68,7 @@ test("a client beyond the limit is refused, and the others are notified when the
   await expect.poll(() => streams.size).toBe(0);
 });
 
-test("a network that holds all streams loses its oldest one to another network", async () => {
+test("a client network that holds all streams loses its oldest stream to a client from another network", async () => {
   const { open, sockets } = await serve();
   const oldest = open();
   await once(oldest, "open");

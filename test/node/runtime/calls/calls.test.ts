@@ -51,7 +51,7 @@ test("a command resolves with the outcome of the entry at its index", async () =
   expect(await outcome).toEqual(applied(7, term(2)));
 });
 
-test("a command whose caller has gone is dropped unless it is already in the log", async () => {
+test("a command whose caller has disconnected is dropped unless it is already in the log", async () => {
   const { calls, tickets, place } = setUp();
   const [gone, late] = [new AbortController(), new AbortController()];
   const first = getOutcome(calls.command((ticket) => tickets.push(ticket), gone.signal));
@@ -76,7 +76,7 @@ test("a command that timed out before it was appended is not executed later", as
   expect(tickets.map(calls.isAwaited)).toEqual([false]);
 });
 
-test("a command whose index went to another term's entry fails as definite", async () => {
+test("a command whose log index was taken by another term's entry fails with a definite outcome", async () => {
   const { calls, command, place } = setUp();
   const outcome = command();
   place(7, term(2));
@@ -144,7 +144,7 @@ test("commands of an earlier term do not delay those of the next term", async ()
   expect(await next).toEqual(applied(8, term(4)));
 });
 
-test("a stopping node reports appended commands as unknown, and declines the others", async () => {
+test("a stopping node reports an unknown outcome for appended commands, and rejects the other calls", async () => {
   const { calls, command, place, read } = setUp();
   const inLog = command();
   place(7, term(2));

@@ -91,7 +91,7 @@ const count: Query<object> = ({ data }, at, _lookup, seen) => ({
 });
 const readIndex: PeerResponse = { kind: "read-index", index: 0, term: term(1) };
 
-test("a follower sends one read-index request for all linearizable reads of a turn", async () => {
+test("a follower sends one read-index request for all linearizable reads of an event loop turn", async () => {
   const requests: string[] = [];
   const service = createApi(async (to, { kind }) => {
     requests.push(`${kind} of ${to.member}`);
@@ -161,7 +161,7 @@ function createApiThatLosesOneCall(): NodeApi {
   );
 }
 
-test("a call that is lost with its leader is sent again, unless it could be applied twice", async () => {
+test("a call that was in flight when the leader was lost is sent again, unless it could be applied twice", async () => {
   expect(await createApiThatLosesOneCall().query("linearizable", count)).toMatchObject({
     value: null,
   });
@@ -198,7 +198,7 @@ test("a local read sends no request to other members", async () => {
   expect(await service.query("local", count)).toMatchObject({ value: null, consistency: "local" });
 });
 
-test("a forbidden read is denied with the same fault as a forbidden write", async () => {
+test("a forbidden read is denied with the same error as a forbidden write", async () => {
   const service = createApi(() => Promise.reject(new Error("asked")));
   const denied = service.query("local", () => {
     throw new EtcdError("permissionDenied");
@@ -257,7 +257,7 @@ test("a member that has rejoined serves no local reads until it has applied its 
   expect(() => service.store.size()).toThrow(reason);
 });
 
-test("a local read is as old as the last linearizable read, at a leader as at a follower", async () => {
+test("a local read reports its age as the time since the last linearizable read, on leaders and followers alike", async () => {
   function createApiWithStateAge(replica: Replica): NodeApi {
     let clockMs = -29_000;
     const catchUp = () => expect.unreachable();

@@ -32,7 +32,7 @@ function followerIn(number: number, leader: typeof a, changes: Partial<Following
   return { ...replica, following: { ...following, ...changes } };
 }
 
-test("a follower keeps its leader across a mandate that only changes the members", () => {
+test("a follower keeps its leader across a mandate that only changes the membership", () => {
   expect(servingLeaderId(followerIn(1, a, {}))).toBe(a.member);
   expect(servingLeaderId(followerIn(2, a, {}))).toBe(a.member);
   const starting = { term: term(2), mandate: mandate(2), active: false, wasActiveBefore: true };
@@ -50,7 +50,7 @@ test.each([
   ["starting", true, true],
   ["gathering", true, true],
 ] as const)(
-  "a named leader in stage %s, previously active: %s, leads: %s",
+  "whether the contract's leader counts as leading (stage %s, previously active: %s) is %s",
   (stage, wasActiveBefore, isLeading) => {
     const replica = registered(a, makeView(roster, 1, a), [b, c]);
     const leadership = replica.leadership;
@@ -88,7 +88,7 @@ test("the serving leader is reported with its term, and whether it is this boot"
   });
 });
 
-test("a replica is stable while it hears a leader that serves under the contract's mandate", () => {
+test("a replica counts as stable while it hears from an active leader of the contract's current mandate", () => {
   const stable = followerIn(1, a, {});
   expect(isStable(stable)).toBe(true);
   const suspicion = { ...stable.suspicion, sinceMs: 0 };
@@ -100,7 +100,7 @@ test("a replica is stable while it hears a leader that serves under the contract
   expect(isStable({ ...stable, view: { ...view, confirmed: false } })).toBe(false);
 });
 
-test("a leader without a quorum is not stable, because another leader may be named", () => {
+test("a leader without a quorum does not count as stable, because the contract may name another leader", () => {
   const replica = registered(a, makeView(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
   const leading = { ...replica, leadership: { ...held, stage: "active" } as Leadership };

@@ -17,7 +17,7 @@ function setUp() {
   return { clock, forwarded, answer, call };
 }
 
-test("a forwarded call settles like the leader's response", async () => {
+test("a forwarded call resolves or rejects according to the leader's response", async () => {
   const succeeded = setUp();
   succeeded.answer.resolve("done");
   expect(await succeeded.call).toBe("done");
@@ -40,7 +40,7 @@ test.each([
   ["no other leader is known", 5_000, null],
   ["its leader goes on", 5_000, byA],
   ["the leader may just be handing over", 499, byB],
-])("a call waits while %s", async (_, waitedMs, serving) => {
+])("a forwarded call keeps waiting while %s", async (_, waitedMs, serving) => {
   const { clock, forwarded, answer, call } = setUp();
   clock.nowMs = waitedMs;
   forwarded.sweep(serving);

@@ -33,7 +33,7 @@ async function forwardAll(leader: (payload: Uint8Array) => Promise<PeerResponse>
   return { ...sent, results: outcomes.map(({ result }) => result) };
 }
 
-test("the keep-alives of one turn share requests to the leader, and each gets its own result", async () => {
+test("the keep-alives of one event loop turn are batched into requests to the leader, and each gets its own result", async () => {
   const forwarded = await forwardAll((payload) => handleKeepAlives(payload, echo));
   expect(forwarded).toEqual({ batches: 2, alone: 0, results: commands });
 });
@@ -44,7 +44,7 @@ test("a leader of an earlier release gets each keep-alive as a command", async (
   expect(await forwardAll(async () => refusal)).toMatchObject({ alone: 300, results: commands });
 });
 
-test("a leader's fault reaches the follower", async () => {
+test("the leader's error for a batch of keep-alives reaches the follower", async () => {
   const deposed = () => Promise.reject(new CallError({ code: "leader.unknown" }, "deposed"));
   const forwarded = forwardAll((payload) => handleKeepAlives(payload, deposed));
   await expect(forwarded).rejects.toThrow("leader.unknown");

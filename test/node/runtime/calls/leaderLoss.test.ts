@@ -40,7 +40,7 @@ function follower() {
   };
 }
 
-test("a leader is lost three suspicion times after it became suspect, until one is heard", () => {
+test("a leader counts as lost three times SUSPECT_AFTER_MS after it was first suspected, until a leader is heard from again", () => {
   const { isLost, pass, hearLeader } = follower();
   for (const _ of ["first outage", "second outage"]) {
     pass(3.5);
@@ -52,7 +52,7 @@ test("a leader is lost three suspicion times after it became suspect, until one 
   }
 });
 
-test("an election that waits for the chain has thirty suspicion times", () => {
+test("a leader counts as lost only after thirty times SUSPECT_AFTER_MS while the election waits for the chain", () => {
   const { isLost, pass, awaitChain } = follower();
   pass(1);
   awaitChain();

@@ -60,7 +60,7 @@ test.each([
 );
 
 test.each([lost, overloaded])(
-  "a write without a key is not sent again after $code",
+  "a write without an idempotency key is not sent again after $code",
   async (fault) => {
     const call = start("write", [fault]);
     call.hasLeader = true;
@@ -69,14 +69,14 @@ test.each([lost, overloaded])(
   },
 );
 
-test("a call fails as definite when no leader comes within its time", async () => {
+test("a call fails with a definite outcome if no leader is elected before its timeout", async () => {
   const call = start("write", [unknown]);
   await vi.advanceTimersByTimeAsync(callMsMax + 20);
   expect(call).toMatchObject({ attempts: 1, result: "leader.unknown" });
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("a write that may have happened is never reported as definite", async () => {
+test("a write that may have been applied is never reported as a definite failure", async () => {
   const call = start("repeatable-write", [lost, unknown, overloaded]);
   call.hasLeader = true;
   await vi.advanceTimersByTimeAsync(callMsMax);
@@ -91,7 +91,7 @@ test("the time limit covers all attempts together", async () => {
   expect(call).toMatchObject({ attempts: 2, result: "commit.timeout", signal: { aborted: true } });
 });
 
-test("a write is not sent once its client has gone", async () => {
+test("a write is not sent once its client has disconnected", async () => {
   const client = { aborted: false };
   const call = start("write", [unknown], client);
   await vi.advanceTimersByTimeAsync(100);

@@ -57,7 +57,7 @@ function follower() {
   };
 }
 
-test("heartbeats do not lower the age, and a late confirmation counts from its request", async () => {
+test("heartbeats do not lower the reported state age, and a late read-index response counts from the time of its request", async () => {
   const { age, pass, confirm } = follower();
   pass(suspectAfterMs);
   pass(30_000);
@@ -78,7 +78,7 @@ test("a lagging follower's state age grows until it has applied the confirmed in
   expect(age.ageMs()).toBe(0);
 });
 
-test("a member probes once per suspicion time, and once per heartbeat while clients ask for the age", () => {
+test("a member measures its state age once per SUSPECT_AFTER_MS, and once per heartbeat while clients ask for the age", () => {
   const { age, pass, probes } = follower();
   pass(suspectAfterMs - 1);
   expect(probes).toHaveLength(0);

@@ -58,7 +58,7 @@ test("missing, unconfirmed or malformed times from members are ignored", async (
   expect(encodeTime(clock)).toHaveLength(0);
 });
 
-test("a member that starts behind the chain queries the others every second until one responds", async () => {
+test("a member that starts with a clock behind the chain's time queries the other members every second until one responds", async () => {
   let getResponses = (_trueMs: number): (string | null)[] => [null, null];
   const { run, readNewBlock, errorMs } = startMonitor(-dayMs, (trueMs) => getResponses(trueMs));
   readNewBlock();
@@ -68,7 +68,7 @@ test("a member that starts behind the chain queries the others every second unti
   expect(errorMs()).toBe(0);
 });
 
-test("without other members, the pending block confirms the time after a start and a suspension", async () => {
+test("without other members, the chain's pending block confirms the time after a start and after a system suspend", async () => {
   const { time, clock, run, suspend, errorMs } = startMonitor(0, () => []);
   await run(20);
   expect(encodeTime(clock).toString()).toBe(String(time.trueMs));
@@ -85,6 +85,6 @@ test("a chain that is unreachable does not stop the cluster time", async () => {
   expect(errorMs()).toBe(0);
 });
 
-test("the clock request uses a valid service name, since members close the channel otherwise", () => {
+test("the clock request uses a valid service name, because members would otherwise close the connection", () => {
   expect(isServiceName(clockService)).toBe(true);
 });

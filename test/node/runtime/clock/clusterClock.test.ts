@@ -6,7 +6,7 @@ import { dayMs, startMachine } from "./machine.ts";
 describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) => {
   const jumpMs = days * dayMs;
 
-  test("does not move the cluster time, however long the chain is idle or unreachable", () => {
+  test("a wall clock jump does not move the cluster time, however long the chain is idle or unreachable", () => {
     const { time, clock, pass, errorMs, readIdleChain } = startMachine();
     time.wallErrorMs = jumpMs;
     for (const ms of [25_000, 3_600_000, 30 * dayMs]) {
@@ -17,7 +17,7 @@ describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) =
     }
   });
 
-  test("is reported until it is corrected", () => {
+  test("a wall clock jump is reported until it is corrected", () => {
     const { time, clock, errorMs, readNewBlock } = startMachine();
     time.wallErrorMs = jumpMs;
     readNewBlock();
@@ -34,7 +34,7 @@ describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) =
     expect([clock.status().ok, errorMs()]).toEqual([true, 0]);
   });
 
-  test("is not followed if only a minority of the members has that time", () => {
+  test("a wall clock jump is ignored if only a minority of the members has the new time", () => {
     const { time, clock, errorMs } = startMachine();
     clock.recordMemberTimes([time.trueMs], 2);
     time.wallErrorMs = jumpMs;
@@ -42,7 +42,7 @@ describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) =
     expect(errorMs()).toBe(0);
   });
 
-  test("is not followed against the chain, even if all other members have that time", () => {
+  test("a wall clock jump that contradicts the chain is ignored, even if all other members have the new time", () => {
     const { time, clock, errorMs, readNewBlock } = startMachine();
     readNewBlock();
     time.wallErrorMs = jumpMs;
@@ -72,7 +72,7 @@ test.each<[string, (machine: Machine) => void]>([
     "most other members",
     ({ clock, time }) => clock.recordMemberTimes([time.trueMs, time.trueMs], 2),
   ],
-])("after a suspension, the wall clock is followed once %s confirms it", (_source, confirm) => {
+])("after a system suspend, the wall clock is followed once %s confirms it", (_source, confirm) => {
   const machine = startMachine();
   machine.clock.recordMemberTimes([machine.time.trueMs], 2);
   machine.suspend(dayMs);
@@ -82,19 +82,22 @@ test.each<[string, (machine: Machine) => void]>([
 });
 
 describe("a member that starts with a wrong wall clock", () => {
-  test.each([2, -2])("takes the other members' time (%i days)", (days) => {
-    const { time, clock, errorMs } = startMachine(days * dayMs);
-    clock.recordMemberTimes([time.trueMs], 2);
-    expect([errorMs(), clock.status().ok]).toEqual([0, false]);
-  });
+  test.each([2, -2])(
+    "a member that starts with a wrong clock adopts the other members' time (%i days)",
+    (days) => {
+      const { time, clock, errorMs } = startMachine(days * dayMs);
+      clock.recordMemberTimes([time.trueMs], 2);
+      expect([errorMs(), clock.status().ok]).toEqual([0, false]);
+    },
+  );
 
-  test("goes back to the time of the first new block", () => {
+  test("a member that starts with its clock ahead goes back to the time of the first new block", () => {
     const { errorMs, readNewBlock } = startMachine(400 * dayMs);
     readNewBlock();
     expect(errorMs()).toBe(0);
   });
 
-  test("treats no time as passed, and shares no time, until it is confirmed", () => {
+  test("a member whose time is unconfirmed treats no deadline as passed, and does not share its time", () => {
     const { time, clock, readIdleChain, readNewBlock } = startMachine(2 * dayMs);
     const [yesterdayMs, tomorrowMs] = [time.trueMs - dayMs, time.trueMs + dayMs];
     readIdleChain();
@@ -104,12 +107,15 @@ describe("a member that starts with a wrong wall clock", () => {
     expect([clock.hasPassed(yesterdayMs), clock.hasPassed(tomorrowMs)]).toEqual([true, false]);
   });
 
-  test.each([2, -2])("follows its correction once the chain confirms it (%i days)", (days) => {
-    const { time, clock, errorMs } = startMachine(days * dayMs);
-    time.wallErrorMs = 0;
-    clock.recordPendingBlock(time.trueMs);
-    expect([errorMs(), clock.status().ok]).toEqual([0, true]);
-  });
+  test.each([2, -2])(
+    "a member that starts with a wrong clock follows the clock's correction once the chain confirms it (%i days)",
+    (days) => {
+      const { time, clock, errorMs } = startMachine(days * dayMs);
+      time.wallErrorMs = 0;
+      clock.recordPendingBlock(time.trueMs);
+      expect([errorMs(), clock.status().ok]).toEqual([0, true]);
+    },
+  );
 });
 
 test("the last block of an idle chain is ignored, even if it is returned as the pending block", () => {
@@ -122,16 +128,19 @@ test("the last block of an idle chain is ignored, even if it is returned as the 
   expect(clock.status()).toMatchObject({ ok: true, aheadMs: { chain: null } });
 });
 
-test.each([100_000, dayMs])("a block that is first read after %i ms raises no alarm", (gapMs) => {
-  const { time, clock, pass, errorMs, readIdleChain } = startMachine();
-  readIdleChain();
-  const timestampMs = time.trueMs;
-  pass(gapMs);
-  clock.recordBlock({ number: 2n, timestampMs });
-  expect([errorMs(), clock.status().ok]).toEqual([0, true]);
-});
+test.each([100_000, dayMs])(
+  "a block that is first read after %i ms causes no clock warning",
+  (gapMs) => {
+    const { time, clock, pass, errorMs, readIdleChain } = startMachine();
+    readIdleChain();
+    const timestampMs = time.trueMs;
+    pass(gapMs);
+    clock.recordBlock({ number: 2n, timestampMs });
+    expect([errorMs(), clock.status().ok]).toEqual([0, true]);
+  },
+);
 
-test("a chain in the future is reported and not followed, and times that both have reached have passed", () => {
+test("a chain whose time is in the future is reported and not followed, and a deadline passes only when both clocks have reached it", () => {
   const { time, clock, errorMs, readNewBlock } = startMachine();
   readNewBlock(9 * dayMs);
   expect(errorMs()).toBe(0);
@@ -139,7 +148,7 @@ test("a chain in the future is reported and not followed, and times that both ha
   expect([clock.hasPassed(time.trueMs), clock.hasPassed(time.trueMs + 1)]).toEqual([true, false]);
 });
 
-test("an endpoint that falls behind does not turn back a confirmed time", () => {
+test("an RPC endpoint that falls behind does not turn back a confirmed time", () => {
   const { errorMs, readNewBlock } = startMachine();
   readNewBlock();
   readNewBlock(-dayMs);

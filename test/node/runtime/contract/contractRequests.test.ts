@@ -91,15 +91,18 @@ test.each([
   { error: "AnchorNotNewer(12, 30)", outcome: "overtaken", warnings: 0 },
   { error: "NotVoted(5, 1)", outcome: "overtaken", warnings: 0 },
   { error: "NotLeader()", outcome: "failed", warnings: 1 },
-])("a request that $error refuses is $outcome", async ({ error, outcome, warnings }) => {
-  const handOver: ContractRequest = { kind: "hand-over", mandate: mandate(5), successor: b };
-  const result = await submit(handOver, {}, reverted("handOver", error));
-  expect(result.warnings).toHaveLength(warnings);
-  expect(result.counted).toContainEqual([
-    "contract_requests_total",
-    { kind: "hand-over", outcome },
-  ]);
-});
+])(
+  "a contract request that reverts with $error has the outcome $outcome",
+  async ({ error, outcome, warnings }) => {
+    const handOver: ContractRequest = { kind: "hand-over", mandate: mandate(5), successor: b };
+    const result = await submit(handOver, {}, reverted("handOver", error));
+    expect(result.warnings).toHaveLength(warnings);
+    expect(result.counted).toContainEqual([
+      "contract_requests_total",
+      { kind: "hand-over", outcome },
+    ]);
+  },
+);
 
 const anchor = (signatures: readonly ReturnType<typeof signed>[]): ContractRequest => ({
   kind: "anchor",
@@ -191,17 +194,20 @@ test.each([
   ["no signature", signed(c, "0x"), {}],
   ["a stranger's", signed(d), {}],
   ["a revoked member's", signed(c), { revoked: [c] }],
-])("%s is left out of a certificate, which still holds a quorum", async (_, wrong, changes) => {
-  const { sent, warnings } = await submit(anchor([wrong, signed(a), signed(b)]), changes);
-  const signatures = [
-    { slot: 3, signature: fakeSignature(a) },
-    { slot: 7, signature: fakeSignature(b) },
-  ];
-  expect({ sent, warnings }).toMatchObject({
-    sent: [["anchor", { checkpoint, signatures }]],
-    warnings: [],
-  });
-});
+])(
+  "%s is left out of a certificate if the remaining signatures are still a quorum",
+  async (_, wrong, changes) => {
+    const { sent, warnings } = await submit(anchor([wrong, signed(a), signed(b)]), changes);
+    const signatures = [
+      { slot: 3, signature: fakeSignature(a) },
+      { slot: 7, signature: fakeSignature(b) },
+    ];
+    expect({ sent, warnings }).toMatchObject({
+      sent: [["anchor", { checkpoint, signatures }]],
+      warnings: [],
+    });
+  },
+);
 
 test("a certificate without a quorum of valid signatures is not sent, and the invalid signers are logged", async () => {
   const { sent, warnings } = await submit(
@@ -217,7 +223,7 @@ test("one member's signature, given twice, is not a quorum", async () => {
   expect({ sent, warnings }).toMatchObject({ sent: [], warnings: [failure("anchor", reason)] });
 });
 
-test("evidence goes to the chain as the member signed it", async () => {
+test("equivocation evidence is sent to the chain exactly as the member signed it", async () => {
   const { sent } = await submit(report(fakeSignature(b), fakeSignature(b, otherRoot)));
   const evidence = [
     { checkpoint, signature: fakeSignature(b) },
@@ -226,7 +232,7 @@ test("evidence goes to the chain as the member signed it", async () => {
   expect(sent).toEqual([["reportEquivocation", evidence]]);
 });
 
-test("evidence that the accused member did not sign is not sent", async () => {
+test("equivocation evidence that the accused member did not sign is not sent", async () => {
   const byOther = await submit(report(fakeSignature(b), fakeSignature(a, otherRoot)));
   const what = `the evidence of index 12 against ${b} is signed by`;
   expect(byOther).toMatchObject({

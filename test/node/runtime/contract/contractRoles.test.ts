@@ -11,7 +11,7 @@ const workloads = [
 ];
 const hourMs = 3_600_000;
 
-test("the owner is root, until the contract has not been read for an hour", () => {
+test("the contract's owner has the root role, unless the contract could not be read for an hour", () => {
   let nowMs = 5;
   let known: { view: ChainView; readAtMs: number } | null = null;
   const lookUpRoles = createContractRoleLookup(

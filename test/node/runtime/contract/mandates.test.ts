@@ -37,7 +37,7 @@ function createFakeChain(leaders: readonly number[]) {
   return { asked, mandates: trackMandates(read, names, log) };
 }
 
-test("the chain is queried once per change, for the blocks since the last query", async () => {
+test("mandate events are queried once per change, for the blocks since the last query", async () => {
   const { asked, mandates } = createFakeChain([0, 2, 1]);
   mandates.onView(viewAt(2, 25n));
   await expect.poll(() => mandates.latest().map(({ leader }) => leader)).toEqual([2, 0]);
@@ -69,7 +69,7 @@ test("a mandate that a reorganisation gave to another leader is read again", asy
   await expect.poll(() => mandates.latest()[0]?.leader).toBe(1);
 });
 
-test("a failed read is retried with the next view", async () => {
+test("a failed read of mandate events is retried at the next read of the contract", async () => {
   let fails = true;
   const read = async () => {
     if (fails) throw new Error("no logs here");
@@ -100,7 +100,7 @@ test("a mandate names the members who held the slots at that time, even if a slo
   ]);
 });
 
-test("an endpoint that searches only a few blocks still shows how a new mandate began", async () => {
+test("the event that started a new mandate is found even if the RPC endpoint searches only a few blocks at a time", async () => {
   async function read(from: bigint, to: bigint): Promise<readonly MandateEvent[]> {
     if (to - from >= 10n) throw new ChainError({ code: "chain.tooLarge", reason: "" }, "too large");
     return [makeMandateEvent(1, 0), makeMandateEvent(50, 1)].filter(

@@ -32,7 +32,7 @@ function open(find: FindTokenNames) {
   return { names, lookup, lines, searches, show };
 }
 
-test("each name is looked up once, also an empty one", async () => {
+test("each token name is looked up only once, even if it is empty", async () => {
   const { names, searches, show } = open(async ({ tokenIds, onName }) => {
     for (const id of tokenIds) onName(id, id === 2n ? "" : `node${id}`);
   });
@@ -59,7 +59,7 @@ test("a lookup that keeps failing pauses between attempts, gives up after five, 
   ]);
 });
 
-test("a search that hangs is not repeated, does not hold up other tokens, and is not awaited for ever", async () => {
+test("a name lookup that hangs is not repeated, does not delay other tokens, and is not awaited forever", async () => {
   const { lookup, searches, show } = open(() => new Promise(() => undefined));
   lookup.onView(createChainView({ tokens: [1] }));
   expect(lookup.isExpected(1n)).toBe(true);

@@ -87,7 +87,7 @@ const refused = () => {
   return Promise.reject(new ClusterError(fault, "the contract refused reregister"));
 };
 
-test("a process that registers is the boot that the contract lists", async () => {
+test("a process that registers is recognised as the boot that the contract lists", async () => {
   expect(await startRegistration([token], mined).outcome).toBe("this-boot");
 });
 
@@ -95,7 +95,7 @@ test("a registration counts if it was mined but its response was lost", async ()
   expect(await startRegistration([token, registered(own)], lost).outcome).toBe("this-boot");
 });
 
-test("a restart is announced, and is not the boot that registered", async () => {
+test("a restarted node announces its new boot, and does not count as the boot that registered", async () => {
   const { outcome, sent, announced } = startRegistration([registered(former)], mined);
   expect(await outcome).toBe("earlier-boot");
   expect({ sent, announced }).toEqual({ sent: [], announced: [own] });

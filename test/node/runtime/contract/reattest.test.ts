@@ -58,7 +58,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
   return { state, told, lines, onBlock, reattest, controller };
 }
 
-test("boots are verified again periodically, and refusals are reported once", async () => {
+test("peers' attestations are verified again periodically, and rejections are reported once", async () => {
   const { state, told, lines } = start({ everyMs: 2 });
   state.listed.delete(second);
   await expect.poll(() => told).toEqual([[second]]);
@@ -78,12 +78,12 @@ test("boots are verified again periodically, and refusals are reported once", as
   ]);
 });
 
-test("a boot that is no longer in use is not kept", async () => {
+test("the attestation of a boot that is no longer in use is discarded", async () => {
   const { state } = start({ everyMs: 2, inUse: () => new Set([second]) });
   await expect.poll(() => state.kept).toEqual([false, true]);
 });
 
-test("a change of the contract's admission rules triggers verification at once", async () => {
+test("a change of the contract's admission rules triggers re-attestation immediately", async () => {
   const queriedRanges: (readonly [bigint, bigint])[] = [];
   const { state, told, onBlock } = start({
     policyChanged: async (from, to) => {
@@ -106,14 +106,14 @@ test("a change of the contract's admission rules triggers verification at once",
   ]);
 });
 
-test("a boot refused on connection between two rounds is reported too", async () => {
+test("a boot that is rejected when it connects, between two re-attestation rounds, is reported too", async () => {
   const { state, told } = start();
   state.refused = [first];
   await expect.poll(() => told).toEqual([[first]]);
   expect(state.rounds).toBe(0);
 });
 
-test("a failed verification round keeps the verdicts and is retried", async () => {
+test("a failed re-attestation round keeps the earlier results and is retried", async () => {
   let tries = 0;
   const { told, lines } = start({
     everyMs: 2,
@@ -134,7 +134,7 @@ test("a failed verification round keeps the verdicts and is retried", async () =
   });
 });
 
-test("a change that could not be looked up is found with the next blocks", async () => {
+test("a policy change that could not be looked up is found when the next blocks are searched", async () => {
   const queriedRanges: (readonly [bigint, bigint])[] = [];
   let isUnreachable = true;
   const { state, onBlock, lines } = start({
@@ -154,7 +154,7 @@ test("a change that could not be looked up is found with the next blocks", async
   expect(queriedRanges).toEqual([[2n, 3n]]);
 });
 
-test("a range with too many blocks to search counts as a change", async () => {
+test("a block range that is too large to search counts as a policy change", async () => {
   const { state, onBlock } = start({ policyChanged: () => expect.unreachable("it was asked") });
   onBlock(1n);
   onBlock(1_002n);

@@ -3,7 +3,7 @@ import { bootKey, mandate, memberId, term } from "../../../../node/src/consensus
 import { createDuties } from "../../../../node/src/runtime/hosting/duties.ts";
 import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
 
-test("a new leader looks for effects only once it has applied the earlier terms, which may have finished them", () => {
+test("a new leader checks for pending effects only after applying the earlier terms' entries, which may have completed them", () => {
   const store = emptyStore();
   const state = { isTermApplied: false, reads: 0 };
   const unused = () => Promise.reject(new Error("the store has no duties"));

@@ -115,7 +115,7 @@ function warningHost() {
   return { host, warnings };
 }
 
-test("a slow command is reported from its second run on", () => {
+test("a slow command is reported, except on its first run", () => {
   const { host, warnings } = warningHost();
   for (const ms of [200, 50, 51]) host.onTaken("rows", "POST /row", ms);
   host.onTaken("rows", "POST /looks", 200);

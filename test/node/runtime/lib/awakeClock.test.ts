@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createAwakeClock } from "../../../../node/src/runtime/lib/awakeClock.ts";
 
-test("the clock follows real time, but leaves out a pause", () => {
+test("the awake clock follows real time, but excludes time in which the process was paused", () => {
   let realMs = 500;
   const clock = createAwakeClock(() => realMs);
   const readings = [600, 1_600, 9_600, 9_700].map((atMs) => {

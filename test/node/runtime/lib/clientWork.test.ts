@@ -42,7 +42,7 @@ function setUp() {
   };
 }
 
-test("work runs synchronously while the turn has time left", () => {
+test("work runs synchronously while the event loop turn has time left", () => {
   const { work, short, long, due, turn } = setUp();
   expect(work.run(short("a", 1))).toBe("a");
   expect(work.runSteps(long("b", 0))).toBe("b");
@@ -50,7 +50,7 @@ test("work runs synchronously while the turn has time left", () => {
   expect(turn()).toBe("a");
 });
 
-test("eight tasks that each fill a turn run in eight turns", async () => {
+test("eight tasks that each use up the time budget of an event loop turn run in eight turns", async () => {
   const { work, short, turn } = setUp();
   const all = [..."12345678"].map((name) => work.run(short(name, 40)));
   expect([..."12345678"].map(turn)).toEqual([..."12345678"]);
@@ -70,14 +70,14 @@ test("long work runs in slices, and short work does not wait for it to finish", 
   expect(await Promise.all([first, second, late])).toEqual(["a", "b", "+"]);
 });
 
-test("long work has a slice of each turn, however much short work there is", () => {
+test("long work gets a time slice in each event loop turn, however much short work there is", () => {
   const { work, short, long, turn } = setUp();
   void work.runSteps(long("a", 6));
   for (const name of "12345") void work.run(short(name, 10));
   expect([turn(), turn(), turn()]).toEqual(["aa1", "aa2", "aa3"]);
 });
 
-test("new work in steps runs before work that is known to be long", () => {
+test("new incremental work runs before work that is known to be long", () => {
   const { work, short, long, turn } = setUp();
   void work.runSteps(long("a", 20));
   void work.run(short("1", 10));
@@ -110,7 +110,7 @@ test("nested work counts as part of the outer work", () => {
 
 const workCount = fc.integer({ min: 2, max: 20 });
 
-test("long tasks that arrive together finish in order, and the first one early", () => {
+test("long tasks that arrive together finish in order, and the first task finishes long before the last", () => {
   fc.assert(
     fc.property(workCount, fc.integer({ min: 20, max: 200 }), (count, steps) => {
       const { work, long, due, turn } = setUp();

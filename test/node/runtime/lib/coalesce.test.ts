@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { coalesce } from "../../../../node/src/runtime/lib/coalesce.ts";
 
-test("calls of one turn share one piece of work, which begins after all of them", async () => {
+test("calls in the same event loop turn share one execution, which starts after all of them", async () => {
   const events: string[] = [];
   const call = coalesce(async () => events.push("work"));
   const calls = ["one", "two", "three"].map((name) => {
@@ -13,7 +13,7 @@ test("calls of one turn share one piece of work, which begins after all of them"
   expect(events).toEqual(["one", "two", "three", "work"]);
 });
 
-test("a call that comes once the work has begun does not share it", async () => {
+test("a call that arrives after the execution has started does not share it", async () => {
   const started: PromiseWithResolvers<number>[] = [];
   const call = coalesce(() => {
     const work = Promise.withResolvers<number>();

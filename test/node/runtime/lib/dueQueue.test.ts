@@ -9,7 +9,7 @@ const step = fc.oneof(
   fc.record({ passMs: fc.nat(40), takesMax: fc.nat(4) }),
 );
 
-test("an item is taken once, never before it is due, and at most 10 ms later", () => {
+test("an item is dequeued once, never before it is due, and at most 10 ms late", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       let nowMs = 1_003;

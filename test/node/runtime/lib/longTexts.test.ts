@@ -11,7 +11,7 @@ import {
   writer,
 } from "../../../../node/src/store/codec.ts";
 
-test("the native text conversion matches the store's own", () => {
+test("the native text conversion gives the same result as the store's own conversion", () => {
   const convertWith = (by: TextCodec | null, bytes: Uint8Array, from: number) => {
     setNativeTextCodec(by);
     const text = decodeLatin1(bytes, from, bytes.length);

@@ -40,7 +40,7 @@ test("a proof with arbitrary bytes survives a round trip", () => {
   );
 });
 
-test("the text field must match the bytes, and is left out for long values", () => {
+test("a proof's text field must match its bytes, and is omitted for long values", () => {
   const withKeyText = (text: string) => ({
     ...toProofJson(keyProof),
     key: { base64: "YQ==", text },

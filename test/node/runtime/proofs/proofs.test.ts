@@ -108,7 +108,7 @@ test("a proof waits for the next checkpoint only if its own key has changed", as
   expect(await absent).toMatchObject({ revision: 5, held: null });
 });
 
-test("a proof is returned at once if nothing has changed since a certified mark", async () => {
+test("a proof is returned immediately if nothing has changed since a certified checkpoint", async () => {
   const { commit, raise, certify, of, stateHash } = node();
   commit(raise(5), mark);
   await certify();
@@ -128,7 +128,7 @@ test("a proof is returned at once if nothing has changed since a certified mark"
   expect((await of("none")).held).toBeNull();
 });
 
-test("a proof is taken at a mark in the middle of a batch, and returned once that is signed", async () => {
+test("a proof is made at a mark entry in the middle of a batch, and returned once its checkpoint is signed", async () => {
   const { commit, raise, certify, of, pass, stateHash } = node();
   commit(raise(1), mark, raise(1));
   await certify();
@@ -155,7 +155,7 @@ test("a proof times out without a quorum's signatures", async () => {
   expect(await pending).toEqual({ code: "proof.unsigned", waitedMs: 10_000 });
 });
 
-test("a proof waits for the Merkle tree, and fails with that reason if it takes too long", async () => {
+test("a proof waits for the Merkle tree to be built, and fails with that reason if building takes too long", async () => {
   let isBuildingTree = true;
   const { commit, raise, certify, of, pass } = node(() => isBuildingTree);
   commit(raise(1), mark);

@@ -119,7 +119,7 @@ const withFakeSignatures = (certificate: Omit<Certificate, "signatures">): Certi
 });
 const longLog = createEntries(70);
 
-test("paths stay right while the log grows, is certified further and is compacted", async () => {
+test("Merkle paths stay correct while the log grows, gets newer certificates and is compacted", async () => {
   const offset = fc.nat({ max: 10_000 });
   const moves = fc.array(
     fc.record({ further: offset, compacted: offset, asked: fc.array(offset) }),
@@ -150,7 +150,7 @@ test("paths stay right while the log grows, is certified further and is compacte
   );
 });
 
-test("further paths under the same certificate need few hashes", async () => {
+test("further Merkle paths under the same certificate need few hash computations", async () => {
   const many = createEntries(1_000);
   const certificate = withFakeSignatures({ checkpoint: createCheckpoint(many, many.length) });
   const replica = createTestReplica({ entries: many, certificate, roster });
@@ -200,7 +200,7 @@ test("an entry that was compacted away has no receipt any more", async () => {
   await expect(node.of(13)).resolves.toMatchObject({ prevHash: prefixed(entries[11]?.hash ?? "") });
 });
 
-test("a certificate ahead of what is committed here does not hide the one before", async () => {
+test("a certificate ahead of this member's commit index does not hide the previous certificate", async () => {
   const node = createNode(createTestReplica({ entries, certificate: await certified(20), roster }));
   await node.of(3);
   node.become(
@@ -223,7 +223,7 @@ async function forgedBy(slot: number, index: number, slots: readonly number[]) {
   return { ...honest, signatures };
 }
 
-test("a signature that its member did not make is left out", async () => {
+test("a forged signature is left out of a receipt", async () => {
   const certificate = await forgedBy(1, 20, [0, 1, 2]);
   const { signatures } = await createNode(createTestReplica({ entries, certificate, roster })).of(
     3,
@@ -268,7 +268,7 @@ test("a checkpoint from before the last cold start has no receipts", async () =>
   expect(await catchFault(createNode(later).of(3))).toEqual(notYet(0));
 });
 
-test("each signature of a certificate is recovered once", async () => {
+test("the signer of each signature in a certificate is recovered only once", async () => {
   const node = createNode(createTestReplica({ entries, certificate: await certified(20), roster }));
   await Promise.all([1, 2, 3, 4].map((index) => node.of(index)));
   await node.of(5);

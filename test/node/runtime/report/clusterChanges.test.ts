@@ -80,7 +80,7 @@ test("members that joined between two reads are counted one by one", async () =>
   ]);
 });
 
-test("a cold start is reported although the leader stays", async () => {
+test("a cold start is reported even if the leader is unchanged", async () => {
   expect(
     await follow([makeMandateEvent(2, 0, "cold-start")], [first, { ...first, mandate: 2 }]),
   ).toEqual([
@@ -97,7 +97,7 @@ test("every change of leader between two reads is reported", async () => {
   ]);
 });
 
-test("a member that joins or leaves is reported, and the leader that stays is not", async () => {
+test("a member that joins or leaves is reported, and an unchanged leader is not", async () => {
   const changes = [
     { tokens: [1, 2, 3, 4], mandate: 4 },
     { tokens: [1, 3, 4], mandate: 5 },
@@ -108,7 +108,7 @@ test("a member that joins or leaves is reported, and the leader that stays is no
   ]);
 });
 
-test("a new leader is reported even if the endpoint returns no logs", async () => {
+test("a new leader is reported even if the RPC endpoint returns no logs", async () => {
   expect(await follow(null, [first, second])).toEqual([
     "new-leader: node2 is the new leader: the RPC endpoint did not return the votes and the transaction",
   ]);

@@ -10,7 +10,7 @@ function setUp() {
   return { clock, dependencies, lines, note: dependencies.add("database", "no copy") };
 }
 
-test("a dependency is unreachable from its first failure until it responds, with the newest reason", async () => {
+test("a dependency is reported as unreachable from its first failure until it responds, with the latest reason", async () => {
   const { clock, dependencies, lines, note } = setUp();
   expect(await dependencies.all()).toEqual([]);
   note("refused");

@@ -17,19 +17,22 @@ function open() {
 test.each([
   ["memory", "STORE_MEMORY_QUOTA"],
   ["disk", "STORE_DISK_QUOTA"],
-])("an exceeded %s quota is logged once, with its variable", (kind, variable) => {
-  const { log, change } = open();
-  change({ [kind]: 100 });
-  change({ [kind]: 101 });
-  change({ ms: 60_000 });
-  expect(log.error.mock.calls).toEqual([
-    [{ usedBytes: 101, quotaBytes: 100 }, expect.stringContaining(variable)],
-  ]);
-  change({ [kind]: 7 });
-  expect(log.info.mock.calls).toEqual([
-    [{ usedBytes: 7, quotaBytes: 100 }, `the store is within its ${kind} quota again`],
-  ]);
-});
+])(
+  "an exceeded %s quota is logged once, with the name of the variable that sets it",
+  (kind, variable) => {
+    const { log, change } = open();
+    change({ [kind]: 100 });
+    change({ [kind]: 101 });
+    change({ ms: 60_000 });
+    expect(log.error.mock.calls).toEqual([
+      [{ usedBytes: 101, quotaBytes: 100 }, expect.stringContaining(variable)],
+    ]);
+    change({ [kind]: 7 });
+    expect(log.info.mock.calls).toEqual([
+      [{ usedBytes: 7, quotaBytes: 100 }, `the store is within its ${kind} quota again`],
+    ]);
+  },
+);
 
 test("a store that hovers at its quota does not flood the log", () => {
   const { log, change } = open();
