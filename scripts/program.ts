@@ -57,7 +57,7 @@ function overview(): string {
     ]),
     "",
     "`dstack-cluster COMMAND --help` has its options, and examples. With --json each prints exactly one",
-    'JSON document, {"error": "…"} where it fails, and says all else on the standard error.',
+    'JSON document, {"error": "…"} on failure. Other output goes to standard error.',
   ].join("\n");
 }
 

@@ -31,7 +31,7 @@ export function requireRunningRecord(layout: Layout): ClusterRecord {
       );
     }
     throw new ChangeError(
-      `no cluster is running in ${layout.dataDir}; ${startCommand(layout)} starts its cluster again`,
+      `nothing runs on ${layout.dataDir}; ${startCommand(layout)} starts its cluster again`,
     );
   }
   return record;

@@ -50,7 +50,7 @@ describe.each([
     const durationMs = 0;
     const schedule = drawSchedule({ seed, faults, nodeCount, durationMs, each: true });
     const done = await run({
-      subject,
+      testCluster: subject,
       schedule,
       seed,
       clientCount: 4,

@@ -130,7 +130,10 @@ test("deploying a release starts three members that serve requests and pass veri
 test("allowlist entries that members use are not removed, and members keep serving", async () => {
   const other = `0x${"d2".repeat(32)}`;
   const added = await deploy("--dry-run", "--device", other);
-  expect(added).toMatchObject({ code: 0, stdout: expect.stringContaining("allowed already") });
+  expect(added).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining("--device has no effect"),
+  });
   expect(added.stdout).toContain("No transactions are needed");
 
   const before = await readFile(join(deployment, "deployment.json"), "utf8");

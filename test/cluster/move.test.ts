@@ -314,7 +314,11 @@ test("repeating `move` still reports merged users, extra permissions, and contra
   expect(await move()).toMatchObject({
     exitCode: 1,
     toDo: containingTexts("Have the new members follow"),
-    notes: containingTexts("role extra", "roles of their namesakes", "Once the new members follow"),
+    notes: containingTexts(
+      "role extra",
+      "roles that they have in the old cluster",
+      "Once the new members follow",
+    ),
   });
   await fetch(source, { method: "PUT", headers, body });
 });

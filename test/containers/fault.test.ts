@@ -88,7 +88,7 @@ test("disk, clone, handover and block faults work on containers", async () => {
   const handed = await fault("handover", String(successor));
   expect(findLeader(handed)).toBe(successor);
   await count(handed);
-  expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks taken back");
+  expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks reverted");
 });
 
 test.each(failureScripts)("the failure script %s passes", async (name) => {
@@ -99,7 +99,7 @@ test.each(failureScripts)("the failure script %s passes", async (name) => {
 });
 
 test("faults that Docker cannot inject are refused with a reason", async () => {
-  expect(await refused("clock", "1", "+1h")).toContain("the clock of their machine");
+  expect(await refused("clock", "1", "+1h")).toContain("share their host's clock");
   expect(await refused("slow", "1", "200")).toContain(
     "Docker can cut a network, but cannot slow it down",
   );

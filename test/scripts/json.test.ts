@@ -18,7 +18,7 @@ const quick: Readonly<Record<string, readonly [args: readonly string[], document
   join: [["--data-dir", folder], { error: expect.stringContaining("no cluster") }],
   leave: [["2", "--data-dir", folder], { error: expect.stringContaining("no cluster") }],
   fault: [["heal", "--data-dir", folder], { error: expect.stringContaining("no cluster") }],
-  new: [[appCompose], { error: expect.stringContaining("cannot name a service") }],
+  new: [[appCompose], { error: expect.stringContaining("is not a valid service name") }],
   "compose-hash": [[appCompose], { composeHash: expect.stringMatching(/^44136fa355/) }],
   chaos: [["--dry-run", "--seed", "7"], { seed: 7, schedule: expect.any(Array) }],
   sim: [["--seed", "7"], { seed: 7, violation: null }],

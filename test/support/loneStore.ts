@@ -31,9 +31,9 @@ export const loneHost: Host = {
   leader: () => loneUrl,
   cluster: () => loneCluster,
   nowMs: () => 0,
-  within: (_service, run) => run(),
+  runInServiceScope: (_service, run) => run(),
   onFailure: () => undefined,
-  onTaken: () => undefined,
+  onDuration: () => undefined,
 };
 const ownHandlers = createHandlers(services, loneHost, aliases);
 

@@ -46,13 +46,13 @@ follow({ onReport, onUnreachable });
 route();
 
 /**
- * @param {Report} next
+ * @param {Report} newReport
  * @param {string} origin
  */
-function onReport(next, origin) {
+function onReport(newReport, origin) {
   // The addresses that this page may reach were fixed when it was served, by a node that did not know the members yet.
-  if (report?.members === null && next.members !== null) location.reload();
-  report = withNames(next);
+  if (report?.members === null && newReport.members !== null) location.reload();
+  report = withNames(newReport);
   byId("simulated").hidden = report.status.attestationRoot !== "other";
   waiting.hidden = true;
   const isHome = origin === location.origin;
@@ -88,12 +88,13 @@ function announce(text) {
 /** "#store/KEY" is the store with a key open. */
 function route() {
   const [name, ...rest] = location.hash.slice(1).split("/");
-  const shown = Object.hasOwn(views, name) ? name : "overview";
-  for (const [each, { element }] of Object.entries(views)) element.hidden = each !== shown;
+  const activeView = Object.hasOwn(views, name) ? name : "overview";
+  for (const [viewName, { element }] of Object.entries(views))
+    element.hidden = viewName !== activeView;
   for (const link of byId("views").querySelectorAll("a")) {
-    setAttribute(link, "aria-current", link.hash === `#${shown}` ? "page" : null);
+    setAttribute(link, "aria-current", link.hash === `#${activeView}` ? "page" : null);
   }
-  views[shown].open?.(rest.join("/"));
+  views[activeView].open?.(rest.join("/"));
 }
 
 /** @param {Event} event */

@@ -22,22 +22,24 @@ export function summarizeAttestation(wallet, report, reports) {
   const verdicts = collectVerdicts(wallet, report, reports);
   /** @param {Member["attestation"]} kind */
   const withVerdict = (kind) => verdicts.filter(({ attestation }) => attestation === kind);
-  /** @param {typeof verdicts} some */
-  const by = (some) => nameList(some.map((verdict) => verdict.by));
+  /** @param {typeof verdicts} selected */
+  const listNames = (selected) => nameList(selected.map((verdict) => verdict.by));
   const [refused, verified] = [withVerdict("refused"), withVerdict("verified")];
   // One refusal outweighs all other verdicts, because the leader removes a member that it refuses.
   if (refused.length > 0) {
     const reason = refusalReason(refused[0]);
-    return { tone: "bad", text: `refused by ${by(refused)}`, reason, attested: null };
+    return { tone: "bad", text: `refused by ${listNames(refused)}`, reason, attested: null };
   }
-  const isSimulated = [report.status, ...verified].some((one) => one.attestationRoot === "other");
+  const isSimulated = [report.status, ...verified].some(
+    (entry) => entry.attestationRoot === "other",
+  );
   if (verified.length === 0) {
     const text = isSimulated ? "simulated, not checked" : "not checked";
     const reason = "No member that this page can reach has checked its quote.";
     return { tone: isSimulated ? "warn" : null, text, reason, attested: null };
   }
   const attested = /** @type {Measurements} */ (verified[0].attested);
-  const accepted = `Accepted by ${by(verified)}, checked ${ago(attested.agoMs)}.`;
+  const accepted = `Accepted by ${listNames(verified)}, checked ${ago(attested.agoMs)}.`;
   if (isSimulated) {
     return { tone: "warn", text: "simulated", reason: `${simulatedNote} ${accepted}`, attested };
   }
@@ -57,16 +59,16 @@ export function summarizeAttestation(wallet, report, reports) {
  */
 function collectVerdicts(wallet, report, reports) {
   const others = [...reports.values()]
-    .filter((one) => one !== null)
+    .filter((entry) => entry !== null)
     .filter(({ status }) => status.node.wallet !== report.status.node.wallet);
   return [report, ...others].flatMap(({ status, members }) => {
-    const found = (members ?? []).find((member) => member.wallet === wallet);
-    if (found === undefined || found.attestation === "self") return [];
+    const listed = (members ?? []).find((member) => member.wallet === wallet);
+    if (listed === undefined || listed.attestation === "self") return [];
     return {
       by: memberName(status.node.wallet ?? ""),
       attestationRoot: status.attestationRoot,
-      attestation: found.attestation,
-      attested: found.attested,
+      attestation: listed.attestation,
+      attested: listed.attested,
     };
   });
 }

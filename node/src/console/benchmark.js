@@ -65,10 +65,18 @@ export function benchmark() {
     setText(statusLine, writes.count === 0 ? "No write was acknowledged." : "Done.");
     results.element.hidden = writes.count === 0;
     /** @param {number | null} ms */
-    const within = (ms) => (ms === null ? "–" : `${ms.toFixed(1)} ms`);
+    const formatMs = (ms) => (ms === null ? "–" : `${ms.toFixed(1)} ms`);
     /** @param {typeof writes} figures */
-    const shown = ({ perSecond, p50Ms, p99Ms }) => [count(perSecond), within(p50Ms), within(p99Ms)];
-    results.show([...shown(writes), ...shown(reads), count(writes.failed + reads.failed)]);
+    const formatFigures = ({ perSecond, p50Ms, p99Ms }) => [
+      count(perSecond),
+      formatMs(p50Ms),
+      formatMs(p99Ms),
+    ];
+    results.show([
+      ...formatFigures(writes),
+      ...formatFigures(reads),
+      count(writes.failed + reads.failed),
+    ]);
   }
 
   return {

@@ -15,22 +15,27 @@ export function chainPanel() {
     "Contract last read",
     "Log anchored up to",
   ]);
-  const stake = h("p");
-  const where = h("p", { class: "quiet hash" });
+  const rollbackRisk = h("p");
+  const contractAddress = h("p", { class: "quiet hash" });
   return {
-    element: panel("Contract and nodes", verdict, rows.element, stake, where),
+    element: panel("Contract and nodes", verdict, rows.element, rollbackRisk, contractAddress),
     update(report) {
-      setText(verdict, agreement(report));
-      rows.show([named(report), followed(report), read(report), anchored(report)]);
-      setText(stake, describeRollbackRisk(report));
+      setText(verdict, describeAgreement(report));
+      rows.show([
+        describeContractLeader(report),
+        describeServingLeader(report),
+        describeLastRead(report),
+        describeAnchor(report),
+      ]);
+      setText(rollbackRisk, describeRollbackRisk(report));
       const { id, contract } = report.status.chain;
-      setText(where, contract === null ? "" : `${contract} on chain ${id}`);
+      setText(contractAddress, contract === null ? "" : `${contract} on chain ${id}`);
     },
   };
 }
 
 /** @param {Report} report */
-function agreement({ status, contract, health }) {
+function describeAgreement({ status, contract, health }) {
   if (contract === null) return "The contract has not been read yet.";
   if (status.chain.problem !== undefined)
     return "The chain is unreachable. This is its last known state.";
@@ -42,25 +47,25 @@ function agreement({ status, contract, health }) {
 }
 
 /** @param {Report} report */
-function named(report) {
+function describeContractLeader(report) {
   const slot = report.contract?.leader ?? null;
   if (slot === null) return "none yet";
   return `${nameInSlot(report, slot)}, mandate ${report.status.mandate}`;
 }
 
 /** @param {Report} report */
-function followed({ status, health }) {
+function describeServingLeader({ status, health }) {
   if (status.leader === null || !health.ok) return "none";
   return `${memberName(status.leader.wallet)}, term ${status.term}`;
 }
 
 /** @param {Report} report */
-function read({ status: { chain } }) {
+function describeLastRead({ status: { chain } }) {
   return chain.ageMs === null ? "never" : `${ago(chain.ageMs)}, block ${count(chain.block ?? 0)}`;
 }
 
 /** @param {Report} report */
-function anchored({ status: { anchor } }) {
+function describeAnchor({ status: { anchor } }) {
   return anchor === null ? "no anchor yet" : `entry ${count(anchor.index)}`;
 }
 

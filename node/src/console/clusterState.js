@@ -38,13 +38,13 @@ export function failureTolerance(report) {
 }
 
 /**
- * Since when the leader has led, by the contract: milliseconds since the Unix epoch; null: not known.
+ * When the current leader took office according to the contract, in milliseconds since the Unix epoch; null if unknown.
  *
  * @param {Report} report
  */
 export function leaderSinceMs({ status, mandates }) {
-  const other = mandates.findIndex(({ leader }) => leader !== status.leader?.slot);
-  const first = other < 0 ? mandates.at(-1) : mandates[other - 1];
+  const otherLeaderIndex = mandates.findIndex(({ leader }) => leader !== status.leader?.slot);
+  const first = otherLeaderIndex < 0 ? mandates.at(-1) : mandates[otherLeaderIndex - 1];
   return first?.timeMs ?? null;
 }
 
@@ -87,8 +87,8 @@ export function leaderChanges(report) {
     leaderName: item.leaderName ?? nameInSlot(report, item.leader),
     voterNames: item.voterNames ?? item.voters.map((slot) => nameInSlot(report, slot)),
   }));
-  return mandates.flatMap((item, at) => {
-    const how = describeByReason[item.reason]?.(item, mandates[at + 1]);
+  return mandates.flatMap((item, index) => {
+    const how = describeByReason[item.reason]?.(item, mandates[index + 1]);
     return how === undefined ? [] : [{ ...item, how }];
   });
 }
@@ -107,21 +107,24 @@ export function linkFinder({ status, peers }, reports) {
 /**
  * One sentence for each dependency that some member cannot reach, with the details of the longest outage.
  *
- * @param {Status} own
+ * @param {Status} localStatus
  * @param {Reports} reports
  */
-function outages(own, reports) {
+function describeOutages(localStatus, reports) {
   const others = [...reports.values()].flatMap((item) => item?.status ?? []);
-  const statuses = [own, ...others.filter(({ node }) => node.wallet !== own.node.wallet)];
+  const statuses = [
+    localStatus,
+    ...others.filter(({ node }) => node.wallet !== localStatus.node.wallet),
+  ];
   const all = statuses.flatMap(({ node, away = [] }) =>
     away.map((outage) => ({ ...outage, wallet: node.wallet })),
   );
   all.sort((a, b) => a.since.localeCompare(b.since));
-  return [...Map.groupBy(all, ({ part }) => part).values()].map((same) => {
-    const [{ part, since, affects, reason }] = same;
-    const names = same.flatMap(({ wallet }) => (wallet === null ? [] : memberName(wallet)));
-    const where = names.length === 0 ? "" : ` for ${nameList(names)}`;
-    return `the ${part} is unreachable${where} since ${formatTime(Date.parse(since))}: ${affects} (${reason})`;
+  return [...Map.groupBy(all, ({ part }) => part).values()].map((group) => {
+    const [{ part, since, affects, reason }] = group;
+    const names = group.flatMap(({ wallet }) => (wallet === null ? [] : memberName(wallet)));
+    const memberSuffix = names.length === 0 ? "" : ` for ${nameList(names)}`;
+    return `the ${part} is unreachable${memberSuffix} since ${formatTime(Date.parse(since))}: ${affects} (${reason})`;
   });
 }
 
@@ -140,7 +143,7 @@ export function warnings({ status, health, members }, reports = new Map()) {
   const refused = (members ?? []).filter(({ attestation }) => attestation === "refused");
   return [
     health.ok ? null : health.reason,
-    ...outages(status, reports),
+    ...describeOutages(status, reports),
     status.chain.disagreeing.length === 0
       ? null
       : `RPC endpoints disagree with the majority: ${status.chain.disagreeing.join(", ")}`,

@@ -33,7 +33,7 @@ export function confirmDialog() {
 
   return {
     element,
-    /** @param {Confirmation} next `act` is called for a yes; what it throws is shown, and can be tried again */
+    /** @param {Confirmation} next `act` is called on confirmation; if it throws, the error is shown and the user can retry */
     confirm(next) {
       act = next.act;
       setText(title, next.title);

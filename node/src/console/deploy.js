@@ -23,21 +23,21 @@ export function deployForm({ confirm, onChange }) {
   const image = h("input", { required: true, spellcheck: "false", placeholder: "nginx:1.29" });
   const replicas = h("input", { type: "number", min: 0, max: 100, placeholder: "1" });
   const port = h("input", { type: "number", min: 1, max: 65_535, placeholder: "none" });
-  const more = h("textarea", { rows: 4, spellcheck: "false", placeholder: example });
+  const extraFields = h("textarea", { rows: 4, spellcheck: "false", placeholder: example });
   const statusLine = h("p", { role: "status" });
   const fields = Object.entries({ Image: image, Replicas: replicas, Port: port });
-  const rest = h(
+  const extraSection = h(
     "details",
     {},
     h("summary", {}, "More, as JSON"),
-    h("label", {}, "As ", h("a", { href: "docs" }, "POST /deploy"), " takes it", more),
+    h("label", {}, "As ", h("a", { href: "docs" }, "POST /deploy"), " accepts it", extraFields),
   );
   const element = h(
     "form",
     { class: "deploy", submit, "aria-label": "Deploy" },
     ...fields.map(([name, input]) => h("label", {}, name, input)),
     h("button", { class: "main" }, "Deploy"),
-    rest,
+    extraSection,
     statusLine,
   );
 
@@ -65,9 +65,9 @@ export function deployForm({ confirm, onChange }) {
       image: image.value.trim(),
       ...(replicas.value === "" ? {} : { replicas: replicas.valueAsNumber }),
       ...(port.value === "" ? {} : { ports: [{ port: port.valueAsNumber }] }),
-      ...parseExtraFields(more.value),
+      ...parseExtraFields(extraFields.value),
     };
-    return { name: nameFor(request.image), ...request };
+    return { name: deriveName(request.image), ...request };
   }
 
   /** @param {{ name: string }} request */
@@ -87,7 +87,7 @@ export function deployForm({ confirm, onChange }) {
   function onSubmitted({ name }) {
     setText(statusLine, `Submitted ${name}.`);
     element.reset();
-    rest.open = false;
+    extraSection.open = false;
     onChange();
   }
 
@@ -99,7 +99,7 @@ export function deployForm({ confirm, onChange }) {
  *
  * @param {string} image
  */
-function nameFor(image) {
+function deriveName(image) {
   const [last] = image.slice(image.lastIndexOf("/") + 1).split(/[:@]/);
   const name = last.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   return /^[a-z]/.test(name) ? name.slice(0, 40).replace(/-$/, "") : "app";

@@ -1,4 +1,4 @@
-/** One deployment: its replicas, what happened to it last, and what they print. */
+/** The view of one deployment: its replicas, recent events and logs. */
 
 import { change, read, readText } from "./api.js";
 import { h, setAttribute, setText, syncList } from "./dom.js";
@@ -41,37 +41,37 @@ const columns = {
 export function deploymentView(name, { confirm, onChange }) {
   const state = h("span", { class: "badge" });
   const image = h("p", { class: "quiet hash" });
-  const [release, waiting] = [h("p", { class: "waiting" }), h("p", { class: "waiting" })];
+  const [rollout, waiting] = [h("p", { class: "waiting" }), h("p", { class: "waiting" })];
   const replicas = liveTable({ title: `Replicas of ${name}`, columns, getKey: ({ id }) => id });
-  const [tools, past, logs] = [
+  const [controls, events, logs] = [
     deploymentControls(name, { confirm, onChange }),
     eventList(name),
     logView(name),
   ];
   const placement = placementList();
   const title = h("h2", { id: `deployment-${name}` }, name, " ", state);
-  const head = h("div", { class: "head" }, title, tools.element);
-  const below = h("div", { class: "columns two" }, past.element, logs.element);
+  const head = h("div", { class: "head" }, title, controls.element);
+  const below = h("div", { class: "columns two" }, events.element, logs.element);
   return {
     element: h(
       "section",
       { class: "opened", "aria-labelledby": `deployment-${name}` },
-      ...[head, image, release, waiting, replicas.element, placement.element, below],
+      ...[head, image, rollout, waiting, replicas.element, placement.element, below],
     ),
     update({ deployment, mayChange }) {
       const [text, tone] = summarize(deployment);
       setText(state, text);
       setAttribute(state, "data-tone", tone);
       setText(image, describeImage(deployment));
-      setText(release, describeRollout(deployment));
+      setText(rollout, describeRollout(deployment));
       setText(waiting, deployment.waiting === null ? "" : `Waiting: ${deployment.waiting}`);
       replicas.show(
         deployment.replicas.map((replica) => ({ ...replica, done: isDone(replica, deployment) })),
       );
-      tools.element.hidden = !mayChange;
-      tools.update(deployment);
+      controls.element.hidden = !mayChange;
+      controls.update(deployment);
       placement.update(deployment);
-      past.update(deployment);
+      events.update(deployment);
       logs.update();
     },
   };
@@ -138,9 +138,9 @@ function isDone({ state, exitCode }, { spec }) {
 function describeRollout({ replicas, generation, spec }) {
   const wanted = replicas.filter((replica) => replica.wanted);
   const newest = wanted.filter((replica) => replica.generation === generation).length;
-  const before = wanted.length - newest;
-  if (before === 0) return "";
-  return `Replicas of the newest generation: ${count(newest)} of ${count(spec.replicas)}. Replicas of the previous generation: ${count(before)}.`;
+  const previousCount = wanted.length - newest;
+  if (previousCount === 0) return "";
+  return `Replicas of the newest generation: ${count(newest)} of ${count(spec.replicas)}. Replicas of the previous generation: ${count(previousCount)}.`;
 }
 
 /** @param {Deployment} deployment */
@@ -175,7 +175,7 @@ function deploymentControls(name, { confirm, onChange }) {
   });
   const path = `api/v1/deployments/${name}`;
   /** @type {string | null} */
-  let former = null;
+  let formerImage = null;
   let hasVolumes = false;
   /**
    * @param {string} verb
@@ -186,7 +186,7 @@ function deploymentControls(name, { confirm, onChange }) {
     return h("button", { type: "button", click, "aria-label": `${verb} ${name}` }, verb);
   };
   const rollback = confirmButton("Roll back", () => ({
-    about: `The deployment returns to ${former} and that version's settings. The number of replicas is kept, and so is the front of each port that version had.`,
+    about: `The deployment returns to ${formerImage} and that version's settings. The number of replicas is kept, and so is the front of each port that version had.`,
     act: () => change("POST", `${path}/rollback`).then(onChange),
   }));
   const remove = confirmButton("Remove", () => ({
@@ -201,15 +201,15 @@ function deploymentControls(name, { confirm, onChange }) {
     update(deployment) {
       image.update(deployment);
       replicas.update(deployment);
-      former = deployment.formerImage;
+      formerImage = deployment.formerImage;
       hasVolumes = (deployment.spec.volumes?.length ?? 0) > 0;
-      rollback.hidden = former === null;
+      rollback.hidden = formerImage === null;
     },
   };
 }
 
 /**
- * Changes one thing of a deployment, and nothing else.
+ * A form that changes a single setting of a deployment.
  *
  * @param {{ title: string, verb: string, input: Attributes, currentValue(deployment: Deployment): string, save(input: HTMLInputElement): Promise<unknown>, onChange(): void }} options
  * @returns {Component<Deployment>}
@@ -219,7 +219,7 @@ function changeForm({ title, verb, input: attributes, currentValue, save, onChan
   const statusLine = h("span", { role: "status" });
   const label = h("label", {}, h("span", {}, title), input);
   const element = h("form", { submit }, statusLine, label, h("button", {}, verb));
-  let shown = "";
+  let displayedValue = "";
 
   /** @param {Event} event */
   async function submit(event) {
@@ -238,14 +238,14 @@ function changeForm({ title, verb, input: attributes, currentValue, save, onChan
     update(deployment) {
       const next = currentValue(deployment);
       // Do not overwrite what the user is typing.
-      if (next !== shown) input.value = next;
-      shown = next;
+      if (next !== displayedValue) input.value = next;
+      displayedValue = next;
     },
   };
 }
 
 /**
- * Fetched again after a change.
+ * The deployment's recent events, which are fetched again after each change.
  *
  * @param {string} name
  * @returns {Component<Deployment>}
@@ -262,19 +262,19 @@ function eventList(name) {
       return { element, update: () => undefined };
     },
   );
-  let seen = "";
+  let lastState = "";
   return {
     element: h("div", {}, h("h3", {}, "Recent events"), list),
     update({ changedMs, image, waiting, replicas }) {
       const states = replicas.map(({ id, state, sinceMs }) => [id, state, sinceMs]);
-      const now = JSON.stringify([changedMs, image, waiting, states]);
-      if (now === seen) return;
-      seen = now;
+      const currentState = JSON.stringify([changedMs, image, waiting, states]);
+      if (currentState === lastState) return;
+      lastState = currentState;
       read(`deployments/${name}/events?consistency=local`).then(
         (/** @type {DeploymentEvent[]} */ all) =>
           show(all.slice(-eventsMax).reverse().map(describeEvent)),
         () => {
-          seen = "";
+          lastState = "";
         },
       );
     },
@@ -290,7 +290,7 @@ function describeEvent(event) {
 }
 
 /**
- * Fetched only while the user has them open.
+ * The logs are fetched only while the user has them open.
  *
  * @param {string} name
  */

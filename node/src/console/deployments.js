@@ -21,7 +21,7 @@ export function deployments() {
   /** @type {readonly Member[]} */
   let members = [];
   let mayChange = true;
-  /** Once the user may not even read, asking again would not help. */
+  /** False once a read was denied. Polling stops then, because it would be denied again. */
   let mayRead = true;
   let isLoading = false;
 
@@ -73,20 +73,20 @@ const isDenial = (error) => error instanceof ApiError && [401, 403].includes(err
 
 /** Checks the permission with a write request that has no effect. */
 function checkWritePermission() {
-  const nothing = { image: "any", replicas: 0 };
-  return change("POST", "api/v1/deployments/any/plan", nothing).then(
+  const noOpSpec = { image: "any", replicas: 0 };
+  return change("POST", "api/v1/deployments/any/plan", noOpSpec).then(
     () => true,
     (error) => !isDenial(error),
   );
 }
 
-const denial =
+const readOnlyText =
   'You have read-only access. Changes need write permission for "dstack-cluster/deployments".';
 
 /** @param {{ onChange(): void }} options */
 function contentView({ onChange }) {
   const hint = h("p");
-  const rights = h("p", { class: "quiet" }, denial);
+  const readOnlyNotice = h("p", { class: "quiet" }, readOnlyText);
   const { element: dialog, confirm } = confirmDialog();
   const form = deployForm({ confirm, onChange });
   const list = h("div");
@@ -97,25 +97,25 @@ function contentView({ onChange }) {
     ({ deployment }) => deploymentView(deployment.name, { confirm, onChange }),
   );
   const machineTable = machineList();
-  const parts = [rights, form.element, list, machineTable.element];
+  const parts = [readOnlyNotice, form.element, list, machineTable.element];
   const element = h("div", { hidden: "" }, hint, ...parts, dialog);
   return {
     element,
     /** @param {{ all: readonly Deployment[], machines: readonly Machine[], members: readonly Member[], mayChange: boolean }} data */
     show({ all, machines, members, mayChange }) {
-      const known = members.flatMap(
+      const memberMachines = members.flatMap(
         ({ wallet }) => machines.find(({ member }) => member === wallet) ?? [],
       );
-      const canRun = known.some(({ capacity, sealed }) => capacity !== null || sealed);
-      const isNothing = all.length === 0 && !canRun;
+      const canRun = memberMachines.some(({ capacity, sealed }) => capacity !== null || sealed);
+      const isUnconfigured = all.length === 0 && !canRun;
       element.hidden = false;
-      for (const part of parts) part.hidden = isNothing;
-      setText(hint, isNothing ? setupHint(known) : "");
-      if (isNothing) return;
-      rights.hidden = mayChange;
+      for (const part of parts) part.hidden = isUnconfigured;
+      setText(hint, isUnconfigured ? setupHint(memberMachines) : "");
+      if (isUnconfigured) return;
+      readOnlyNotice.hidden = mayChange;
       form.element.hidden = !mayChange;
       show(all.map((deployment) => ({ deployment, mayChange })));
-      machineTable.show(known, all);
+      machineTable.show(memberMachines, all);
     },
   };
 }
@@ -123,6 +123,6 @@ function contentView({ onChange }) {
 /** @param {readonly Machine[]} machines */
 function setupHint(machines) {
   const reasons = [...new Set(machines.flatMap(({ reason }) => reason ?? []))];
-  const why = reasons.length === 0 ? "" : `: ${reasons.join("; ")}`;
-  return `No member can run containers${why}. To enable this, start nodes with DOCKER_SOCKET=/var/run/docker.sock.`;
+  const reasonSuffix = reasons.length === 0 ? "" : `: ${reasons.join("; ")}`;
+  return `No member can run containers${reasonSuffix}. To enable this, start nodes with DOCKER_SOCKET=/var/run/docker.sock.`;
 }

@@ -7,7 +7,7 @@ import { amount, count, duration, units } from "./format.js";
  */
 
 const wordDigits = 64;
-/** For values that mean nothing to a person. */
+/** Calldata of unknown functions is truncated to this many characters. */
 const shownMax = 500;
 
 /**
@@ -15,7 +15,7 @@ const shownMax = 500;
  *
  * @type {Record<string, Decoder>}
  */
-const known = {
+const knownFunctions = {
   "0x2c2db520": decoder(["text", "number"], (name, value) => `Sets ${name} to ${count(value)}`),
   "0x30f738be": decoder(
     ["number", "address"],
@@ -74,7 +74,7 @@ const known = {
   "0xa660aca5": decoder(["address"], (to) => `Makes ${to} the guardian, who can cancel proposals`),
   "0xece40cc1": decoder(
     ["integer"],
-    (least) => `Requires proposers to stake at least ${units(least)} tokens`,
+    (threshold) => `Requires proposers to stake at least ${units(threshold)} tokens`,
   ),
   "0x79051887": decoder(
     ["number"],
@@ -96,11 +96,11 @@ export function describeCall({ to, value, data }) {
   const coins = value === "0" ? "" : `, with ${amount(value, null)}`;
   const selector = data.slice(0, 10);
   if (selector === "0x") return `Sends ${amount(value, null)} to ${to}.`;
-  const decoded = Object.hasOwn(known, selector)
-    ? tryDecode(known[selector], data.slice(10))
+  const decoded = Object.hasOwn(knownFunctions, selector)
+    ? tryDecode(knownFunctions[selector], data.slice(10))
     : null;
-  const shown = data.length > shownMax ? `${data.slice(0, shownMax)}…` : data;
-  return `${decoded ?? `Calls a function that this page does not know, ${shown}`}${coins}: contract ${to}.`;
+  const truncatedData = data.length > shownMax ? `${data.slice(0, shownMax)}…` : data;
+  return `${decoded ?? `Calls a function that this page does not know, ${truncatedData}`}${coins}: contract ${to}.`;
 }
 
 /**
@@ -111,10 +111,10 @@ export function describeCall({ to, value, data }) {
  */
 function decoder(types, describe) {
   return (args) => {
-    const values = types.map((type, at) => {
+    const values = types.map((type, position) => {
       /** @type {(word: string, args: string) => unknown} */
       const read = readers[type];
-      return read(wordAt(args, at * wordDigits), args);
+      return read(wordAt(args, position * wordDigits), args);
     });
     return Reflect.apply(describe, undefined, values);
   };
@@ -141,9 +141,9 @@ const readers = {
   hex: (word) => `0x${word}`,
   address: (word) => `0x${word.slice(-40)}`,
   text(word, args) {
-    const at = 2 * Number(`0x${word}`);
-    const length = 2 * Number(`0x${wordAt(args, at)}`);
-    const digits = args.slice(at + wordDigits, at + wordDigits + length);
+    const position = 2 * Number(`0x${word}`);
+    const length = 2 * Number(`0x${wordAt(args, position)}`);
+    const digits = args.slice(position + wordDigits, position + wordDigits + length);
     const bytes = (digits.match(/../g) ?? []).map((byte) => Number.parseInt(byte, 16));
     if (digits.length !== length) throw new RangeError("it ends before its text does");
     return quoted(new TextDecoder("utf-8", { fatal: true }).decode(Uint8Array.from(bytes)));
@@ -156,19 +156,19 @@ const readers = {
  * @param {string} text
  */
 function quoted(text) {
-  const isUnseen = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+  const invisiblePattern = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
   return JSON.stringify(text).replace(
-    isUnseen,
-    (one) => `\\u{${one.codePointAt(0)?.toString(16)}}`,
+    invisiblePattern,
+    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
   );
 }
 
 /**
  * @param {string} args
- * @param {number} at
+ * @param {number} position
  */
-function wordAt(args, at) {
-  const word = args.slice(at, at + wordDigits);
+function wordAt(args, position) {
+  const word = args.slice(position, position + wordDigits);
   if (word.length === wordDigits) return word;
   throw new RangeError("it ends before its arguments do");
 }

@@ -62,31 +62,31 @@ export function setText(element, text) {
 }
 
 /**
- * Keeps one child for each item, in order, so that a user who reads or has opened one does not lose it.
+ * Keeps one child for each item, in order, so that an element that the user is reading or has opened is not replaced.
  *
  * @template Item
  * @param {Element} parent
  * @param {(item: Item, index: number) => unknown} getKey
- * @param {(item: Item) => Component<Item, Element>} make called once for each key: gives `{ element, update(item) }`
+ * @param {(item: Item) => Component<Item, Element>} createRow called once for each key: gives `{ element, update(item) }`
  * @returns {(items: readonly Item[]) => void}
  */
-export function syncList(parent, getKey, make) {
+export function syncList(parent, getKey, createRow) {
   /** @type {Map<unknown, Component<Item, Element>>} */
-  const known = new Map();
+  const rowsByKey = new Map();
   return (items) => {
     const keys = new Set(items.map(getKey));
-    for (const [key, { element }] of known) {
+    for (const [key, { element }] of rowsByKey) {
       if (keys.has(key)) continue;
       element.remove();
-      known.delete(key);
+      rowsByKey.delete(key);
     }
-    for (const [at, item] of items.entries()) {
-      const key = getKey(item, at);
-      const row = known.get(key) ?? make(item);
-      known.set(key, row);
+    for (const [position, item] of items.entries()) {
+      const key = getKey(item, position);
+      const row = rowsByKey.get(key) ?? createRow(item);
+      rowsByKey.set(key, row);
       row.update(item);
-      if (parent.children[at] !== row.element)
-        parent.insertBefore(row.element, parent.children[at]);
+      if (parent.children[position] !== row.element)
+        parent.insertBefore(row.element, parent.children[position]);
     }
   };
 }
@@ -120,18 +120,18 @@ export function panel(title, ...children) {
 }
 
 /**
- * Names and values, in the order of both.
+ * A list of names and values. `show` expects the values in the order of the names.
  *
  * @param {readonly string[]} names
  */
 export function pairs(names) {
   const values = names.map(() => h("dd"));
-  const rows = names.map((name, at) => h("div", {}, h("dt", {}, name), values[at]));
+  const rows = names.map((name, position) => h("div", {}, h("dt", {}, name), values[position]));
   return {
     element: h("dl", { class: "facts" }, ...rows),
     /** @param {readonly string[]} texts */
     show(texts) {
-      for (const [at, text] of texts.entries()) setText(values[at], text);
+      for (const [position, text] of texts.entries()) setText(values[position], text);
     },
   };
 }

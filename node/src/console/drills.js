@@ -1,4 +1,4 @@
-/** Drills: hand over the leadership, and measure how many writes the cluster takes. */
+/** Drills: hand over the leadership, and measure the cluster's write throughput. */
 import { benchmark } from "./benchmark.js";
 import { admittedMembers } from "./clusterState.js";
 import { h, panel, setText } from "./dom.js";
@@ -22,16 +22,16 @@ export function drills() {
 
 /** @returns {Component<Report>} */
 function handOver() {
-  const choice = h("select", { name: "successor" });
+  const successorSelect = h("select", { name: "successor" });
   const start = h("button", { class: "main" }, "Hand over");
   const statusLine = h("p", { role: "status" });
   const form = h(
     "form",
     { class: "tools", submit },
-    h("label", {}, h("span", {}, "To"), choice),
+    h("label", {}, h("span", {}, "To"), successorSelect),
     start,
   );
-  const elsewhere = h("p");
+  const leaderLink = h("p");
   const about =
     "The leader sends a transaction that makes another member the leader. This costs gas, so each member can do it only once in ten minutes.";
   /** @type {readonly Member[]} */
@@ -53,9 +53,10 @@ function handOver() {
     start.disabled = true;
     setText(statusLine, "Handing over…");
     try {
-      const { members: known } = await callEtcd("cluster/member/list", {});
-      const endpoint = members.find(({ wallet }) => wallet === choice.value)?.endpoint ?? "";
-      const target = known.find(({ clientURLs }) => clientURLs.includes(endpoint));
+      const { members: etcdMembers } = await callEtcd("cluster/member/list", {});
+      const endpoint =
+        members.find(({ wallet }) => wallet === successorSelect.value)?.endpoint ?? "";
+      const target = etcdMembers.find(({ clientURLs }) => clientURLs.includes(endpoint));
       if (target === undefined)
         throw new Error("That member has left the cluster. Choose another.");
       await callEtcd("maintenance/transfer-leadership", { targetID: target.ID });
@@ -67,10 +68,10 @@ function handOver() {
   }
 
   /** @param {readonly Member[]} others */
-  function offer(others) {
-    const offered = [...choice.options].map(({ value, text }) => [value, text]);
+  function updateChoices(others) {
+    const offered = [...successorSelect.options].map(({ value, text }) => [value, text]);
     if (offered.join() === others.map(({ wallet, name }) => [wallet, name]).join()) return;
-    choice.replaceChildren(
+    successorSelect.replaceChildren(
       ...others.map(({ wallet, name }) => h("option", { value: wallet }, name)),
     );
   }
@@ -80,16 +81,16 @@ function handOver() {
       "Change the leader",
       h("p", { class: "quiet" }, about),
       form,
-      elsewhere,
+      leaderLink,
       statusLine,
     ),
     update(report) {
       members = admittedMembers(report);
       const { leader, role } = report.status;
-      offer(members.filter(({ wallet }) => wallet !== leader?.wallet));
+      updateChoices(members.filter(({ wallet }) => wallet !== leader?.wallet));
       form.hidden = role !== "leader";
-      elsewhere.hidden = role === "leader";
-      showLeaderLink(elsewhere, leader);
+      leaderLink.hidden = role === "leader";
+      showLeaderLink(leaderLink, leader);
       if (drill === null || leader === null || leader.wallet === drill.from) return;
       const tookMs = Math.round(performance.now() - drill.sinceMs);
       setText(statusLine, `${memberName(leader.wallet)} leads, ${tookMs} ms after the request.`);
@@ -99,7 +100,7 @@ function handOver() {
 }
 
 /**
- * A page changes things at the node that served it, and only the leader hands over.
+ * Links to the leader's console: a page sends writes to the node that served it, and only the leader can hand over.
  *
  * @param {HTMLElement} element
  * @param {Status["leader"]} leader
@@ -107,10 +108,10 @@ function handOver() {
 function showLeaderLink(element, leader) {
   const text =
     leader === null ? "There is no leader to hand over." : "Only the leader can hand over: ";
-  const shown = leader?.wallet ?? "none";
-  if (element.dataset.leader === shown) return;
-  element.dataset.leader = shown;
-  const to =
+  const leaderKey = leader?.wallet ?? "none";
+  if (element.dataset.leader === leaderKey) return;
+  element.dataset.leader = leaderKey;
+  const links =
     leader === null
       ? []
       : [
@@ -120,5 +121,5 @@ function showLeaderLink(element, leader) {
             `the console of ${memberName(leader.wallet)} at ${hostOf(leader.endpoint)}`,
           ),
         ];
-  element.replaceChildren(text, ...to);
+  element.replaceChildren(text, ...links);
 }

@@ -68,11 +68,11 @@ export const formatBytes = (bytes) =>
 /** @param {Uint8Array} bytes */
 export function toPercent(bytes) {
   /** @param {number} byte */
-  const coded = (byte) => `%${byte.toString(16).padStart(2, "0")}`;
+  const percentEncode = (byte) => `%${byte.toString(16).padStart(2, "0")}`;
   return [...bytes]
     .map((byte) => {
       const character = String.fromCharCode(byte);
-      return /[\w.~-]/.test(character) ? character : coded(byte);
+      return /[\w.~-]/.test(character) ? character : percentEncode(byte);
     })
     .join("");
 }
@@ -100,7 +100,7 @@ export function prefixEnd(prefix) {
   return end;
 }
 
-const own = encodeText("dstack-cluster/");
+const servicesPrefix = encodeText("dstack-cluster/");
 
 /**
  * The ranges of keys with `prefix`, from one key on. The cluster's own keys are left out unless the prefix names them.
@@ -111,24 +111,26 @@ const own = encodeText("dstack-cluster/");
  * @returns `[from, to]` of each range, in their order
  */
 export function keyRanges(prefix, from) {
-  const isAround = prefix.length < own.length && prefix.every((byte, at) => byte === own[at]);
+  const spansServiceKeys =
+    prefix.length < servicesPrefix.length &&
+    prefix.every((byte, position) => byte === servicesPrefix[position]);
   const to = prefixEnd(prefix);
-  if (!isAround) return [[from, to]];
-  const behind = prefixEnd(own);
-  if (isBefore(from, own)) {
+  if (!spansServiceKeys) return [[from, to]];
+  const afterServiceKeys = prefixEnd(servicesPrefix);
+  if (isBefore(from, servicesPrefix)) {
     return [
-      [from, own],
-      [behind, to],
+      [from, servicesPrefix],
+      [afterServiceKeys, to],
     ];
   }
-  return [[isBefore(from, behind) ? behind : from, to]];
+  return [[isBefore(from, afterServiceKeys) ? afterServiceKeys : from, to]];
 }
 
 /**
- * @param {Uint8Array} character
+ * @param {Uint8Array} bytes
  * @param {Uint8Array} other
  */
-function isBefore(character, other) {
-  const at = character.findIndex((byte, index) => byte !== other[index]);
-  return at < 0 ? character.length < other.length : character[at] < (other[at] ?? -1);
+function isBefore(bytes, other) {
+  const position = bytes.findIndex((byte, index) => byte !== other[index]);
+  return position < 0 ? bytes.length < other.length : bytes[position] < (other[position] ?? -1);
 }

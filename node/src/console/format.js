@@ -18,11 +18,11 @@ export const cores = (cpu) => `${cpu} ${cpu === 1 ? "core" : "cores"}`;
  * "1 entry", "2 entries".
  *
  * @param {number} value
- * @param {string} one
+ * @param {string} singular
  * @param {string} plural
  */
-export function pluralize(value, one, plural = `${one}s`) {
-  return `${count(value)} ${value === 1 ? one : plural}`;
+export function pluralize(value, singular, plural = `${singular}s`) {
+  return `${count(value)} ${value === 1 ? singular : plural}`;
 }
 
 const dayMs = 86_400_000;
@@ -106,13 +106,13 @@ export function units(smallest) {
 }
 
 /**
- * By token.
+ * Formats amounts that are keyed by token.
  *
  * @param {Readonly<Record<string, string>>} all
  */
 export function amounts(all) {
-  const some = Object.entries(all).filter(([, value]) => value !== "0");
-  return some.map(([token, value]) => amount(value, token)).join(", ") || "nothing";
+  const nonZero = Object.entries(all).filter(([, value]) => value !== "0");
+  return nonZero.map(([token, value]) => amount(value, token)).join(", ") || "nothing";
 }
 
 /**

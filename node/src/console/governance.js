@@ -22,12 +22,19 @@ const openPhases = new Set(["pending", "active", "succeeded", "queued"]);
 /** @returns {View} */
 export function governance() {
   const empty = emptyHint();
-  const [top, parameters] = [figures(), parameterTable()];
+  const [summaryTiles, parameters] = [figures(), parameterTable()];
   const list = h("div");
-  const none = h("p", { class: "quiet" }, "There are no proposals yet.");
+  const noProposalsNotice = h("p", { class: "quiet" }, "There are no proposals yet.");
   /** @type {(proposals: readonly Proposal[]) => void} */
   const show = syncList(list, ({ id }) => id, proposalView);
-  const content = h("div", { hidden: "" }, top.element, none, list, parameters.element);
+  const content = h(
+    "div",
+    { hidden: "" },
+    summaryTiles.element,
+    noProposalsNotice,
+    list,
+    parameters.element,
+  );
 
   async function refresh() {
     /** @type {[Governance, Proposal[]]} */
@@ -39,10 +46,10 @@ export function governance() {
     empty.hidden = isGoverned;
     content.hidden = !isGoverned;
     if (!isGoverned) return;
-    none.hidden = proposals.length > 0;
-    top.update(state, proposals);
+    noProposalsNotice.hidden = proposals.length > 0;
+    summaryTiles.update(state, proposals);
     parameters.update(state);
-    show(proposals.filter(({ phase }, at) => at < shownMax || openPhases.has(phase)));
+    show(proposals.filter(({ phase }, index) => index < shownMax || openPhases.has(phase)));
   }
 
   return livePage({ title: "Governance", parts: [empty, content], refresh });
@@ -65,7 +72,7 @@ function emptyHint() {
 function figures() {
   const names = ["Open votes", "Staked", "Staking rewards"];
   const [open, staked, rewards] = names.map((name) => tile(name));
-  const tiles = [open, staked, rewards].map((one) => one.element);
+  const tiles = [open, staked, rewards].map((item) => item.element);
   return {
     element: h("dl", { class: "tiles" }, ...tiles),
     /**

@@ -23,10 +23,10 @@ import { memberName } from "./names.js";
 export function headline(report, reports) {
   const { status, health, members } = report;
   if (status.leader !== null && health.ok) return withLeader(report, status.leader.wallet);
-  const elsewhere = leaderElsewhere(status, reports);
-  // While members elect another leader they hear each other.
-  if (elsewhere !== null && (failureTolerance(report) ?? 0) < 0) {
-    const more = `the others follow ${memberName(elsewhere)}`;
+  const otherLeader = findMajorityLeader(status, reports);
+  // During an election the members still reach each other, so a node without a quorum is cut off.
+  if (otherLeader !== null && (failureTolerance(report) ?? 0) < 0) {
+    const more = `the others follow ${memberName(otherLeader)}`;
     return { tone: "bad", text: "This node is cut off", more };
   }
   if (members === null || status.role === "unregistered" || status.role === "pending") {
@@ -50,11 +50,11 @@ function withLeader(report, leader) {
     return { tone: "good", text: leads, more };
   }
   const share = `${missing.length} of ${all.length}`;
-  const left = failureTolerance(report) ?? 0;
+  const tolerance = failureTolerance(report) ?? 0;
   // The leader serves, so it reaches members that this node does not.
-  if (left < 0) return { tone: "warn", text: `This node cannot reach ${share}`, more: leads };
+  if (tolerance < 0) return { tone: "warn", text: `This node cannot reach ${share}`, more: leads };
   const state = missing.every(isReachable) ? "recovering" : "down";
-  const risk = left === 0 ? "one more failure stops" : `${left + 1} more failures stop`;
+  const risk = tolerance === 0 ? "one more failure stops" : `${tolerance + 1} more failures stop`;
   return { tone: "warn", text: `${share} ${state}: ${risk} writes`, more: leads };
 }
 
@@ -65,9 +65,9 @@ function withLeader(report, leader) {
 function withoutLeader(report) {
   const { quorum, chain } = report.status;
   const all = admittedMembers(report);
-  const heard = all.filter(isReachable).length;
-  if (quorum !== null && heard < quorum) {
-    const text = `${all.length - heard} of ${all.length} down: writes have stopped`;
+  const reachableCount = all.filter(isReachable).length;
+  if (quorum !== null && reachableCount < quorum) {
+    const text = `${all.length - reachableCount} of ${all.length} down: writes have stopped`;
     return { tone: "bad", text, more: `a quorum is ${pluralize(quorum, "member")}` };
   }
   const more =
@@ -83,11 +83,11 @@ function withoutLeader(report) {
  * @param {Status} status
  * @param {Reports} reports
  */
-function leaderElsewhere(status, reports) {
-  const named = [...reports.values()].flatMap((one) =>
-    one?.health.ok ? (one.status.leader?.wallet ?? []) : [],
+function findMajorityLeader(status, reports) {
+  const reportedLeaders = [...reports.values()].flatMap((report) =>
+    report?.health.ok ? (report.status.leader?.wallet ?? []) : [],
   );
-  const [first] = named;
-  const agree = named.length >= (status.quorum ?? Number.POSITIVE_INFINITY);
-  return agree && named.every((wallet) => wallet === first) ? first : null;
+  const [first] = reportedLeaders;
+  const agree = reportedLeaders.length >= (status.quorum ?? Number.POSITIVE_INFINITY);
+  return agree && reportedLeaders.every((wallet) => wallet === first) ? first : null;
 }

@@ -18,44 +18,44 @@ const pagesMax = 5;
  * Newest first, back to where the key was created or the store compacted.
  *
  * @param {Uint8Array} key
- * @param {KeyValue} stored what the store has of the key
+ * @param {KeyValue} stored the key's current version in the store
  * @param {number} revision the store's revision when it was read
  * @returns {Promise<Version[]>}
  *
  */
 export async function fetchHistory(key, stored, revision) {
-  const past = [stored];
-  while (past.length < stepsMax && past[past.length - 1].version !== "1") {
-    const before = String(BigInt(past[past.length - 1].mod_revision) - 1n);
+  const versions = [stored];
+  while (versions.length < stepsMax && versions[versions.length - 1].version !== "1") {
+    const before = String(BigInt(versions[versions.length - 1].mod_revision) - 1n);
     const range = { key: toBase64(key), revision: before, serializable: true };
     const { kvs = [] } = await callEtcd("kv/range", range).catch(() => ({ kvs: [] }));
     if (kvs.length === 0) break;
-    past.push(kvs[0]);
+    versions.push(kvs[0]);
   }
   // Each revision uses one log entry, so at least this many entries follow the key's last write.
-  const since = revision - Number(stored.mod_revision);
-  const { written, from } = await findWrites(formatBytes(key), past.length, since);
+  const laterEntryCount = revision - Number(stored.mod_revision);
+  const { written, from } = await findWrites(formatBytes(key), versions.length, laterEntryCount);
   // The log may hold a newer write than was read.
   const newest = formatBytes(fromBase64(stored.value));
   const first = written.findIndex(({ value }) => value === undefined || value === newest);
   const recent = first < 0 ? [] : written.slice(first);
-  return past.map((version, at) => ({ ...version, from, entry: recent[at] }));
+  return versions.map((version, position) => ({ ...version, from, entry: recent[position] }));
 }
 
 /**
  * Entries of the log that put this key, newest first, up to where it was deleted.
  *
  * @param {string} name
- * @param {number} wanted
- * @param {number} since entries at the end of the log that are later
+ * @param {number} wantedCount
+ * @param {number} laterEntryCount the minimum number of log entries after the key's last write
  *
  *
  * @returns `from`: how far back the log was read
  */
-async function findWrites(name, wanted, since) {
+async function findWrites(name, wantedCount, laterEntryCount) {
   const written = [];
-  let from = (await logPage("limit=1")).lastIndex - since + 1;
-  for (let page = 0; page < pagesMax && written.length < wanted; page += 1) {
+  let from = (await logPage("limit=1")).lastIndex - laterEntryCount + 1;
+  for (let page = 0; page < pagesMax && written.length < wantedCount; page += 1) {
     const entries = await entriesBefore(from);
     if (entries.length === 0) break;
     from = entries[0].index;
@@ -100,10 +100,10 @@ export function historyTable() {
   );
   return {
     element,
-    /** @param {readonly Version[]} past */
-    show(past) {
-      element.hidden = past.length === 0;
-      body.replaceChildren(...past.map(row));
+    /** @param {readonly Version[]} versions */
+    show(versions) {
+      element.hidden = versions.length === 0;
+      body.replaceChildren(...versions.map(row));
     },
   };
 }

@@ -53,7 +53,7 @@ export function jobList({ onChoice }) {
   /** "": the newest of any. */
   let chosen = "";
   /** @type {(states: readonly { state: string, total: number }[]) => void} */
-  const offer = syncList(
+  const showStateButtons = syncList(
     choices,
     ({ state }) => state,
     ({ state }) => {
@@ -78,7 +78,7 @@ export function jobList({ onChoice }) {
     async load({ jobs, byStatus }) {
       element.hidden = jobs === 0;
       const states = Object.entries(byStatus).map(([state, total]) => ({ state, total }));
-      offer([
+      showStateButtons([
         { state: "", total: jobs },
         ...states.filter(({ state, total }) => total > 0 || state === chosen),
       ]);
@@ -88,9 +88,11 @@ export function jobList({ onChoice }) {
       const skip = Math.max(0, all - listedMax);
       const filter = requested === "" ? "" : `&status=${requested}`;
       /** @type {Job[]} */
-      const found = await read(`jobs?consistency=local&limit=${listedMax}&skip=${skip}${filter}`);
+      const listedJobs = await read(
+        `jobs?consistency=local&limit=${listedMax}&skip=${skip}${filter}`,
+      );
       if (requested !== chosen) return;
-      table.show(found.reverse());
+      table.show(listedJobs.reverse());
       setText(rest, describeRemainder(all));
     },
   };
@@ -103,7 +105,7 @@ function describeRemainder(all) {
 }
 
 /** @type {Record<string, (job: Job) => string>} */
-const facts = {
+const detailFields = {
   State: ({ status, attempt }) => (attempt > 1 ? `${status}, attempt ${attempt}` : status),
   "Waits for": ({ after = [], notBefore }) =>
     [...after, ...(notBefore ? [formatTime(1_000 * notBefore)] : [])].join(", ") || "–",
@@ -153,7 +155,7 @@ function describeEvent({ event, from, error, by, reason }) {
 }
 
 /** @type {Columns<JobEvent>} */
-const past = {
+const historyColumns = {
   Time: ({ atMs }) => formatTime(atMs),
   Event: describeEvent,
   "New state": ({ to }) => ({ text: to, tone: to === "running" ? undefined : tones[to] }),
@@ -163,7 +165,7 @@ const past = {
 /** The details of the item named in the URL: `#jobs/c5`. */
 export function jobView() {
   const title = h("h2", { tabindex: "-1" });
-  const about = pairs(Object.keys(facts));
+  const details = pairs(Object.keys(detailFields));
   const files = h("ul", { class: "files", "aria-label": "Result" });
   /** @type {(files: readonly { cid: string, name: string }[]) => void} */
   const showFiles = syncList(
@@ -174,9 +176,13 @@ export function jobView() {
       update: () => undefined,
     }),
   );
-  const history = liveTable({ title: "History", columns: past, getKey: (_, at) => at });
+  const history = liveTable({
+    title: "History",
+    columns: historyColumns,
+    getKey: (_, index) => index,
+  });
   const output = outputView();
-  const left = h("div", {}, about.element, files, output.element);
+  const left = h("div", {}, details.element, files, output.element);
   const layout = h("div", { class: "columns two" }, left, h("div", {}, history.element));
   const element = h("section", { class: "opened", hidden: "" }, title, layout);
   /** @type {string | null} */
@@ -195,8 +201,8 @@ export function jobView() {
       /** @type {[Job, JobEvent[]]} */
       const [job, rows] = await Promise.all([read(`jobs/${id}`), read(`jobs/${id}/events`)]);
       setText(title, `Job ${job.id}`);
-      about.show(Object.values(facts).map((format) => format(job)));
-      showFiles(job.result.map((cid, at) => ({ cid, name: job.resultNames?.[at] ?? cid })));
+      details.show(Object.values(detailFields).map((format) => format(job)));
+      showFiles(job.result.map((cid, index) => ({ cid, name: job.resultNames?.[index] ?? cid })));
       history.show(rows);
       await output.show(job);
     },

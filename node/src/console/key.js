@@ -21,7 +21,7 @@ import { credentials } from "./session.js";
  * @param {{ onChange(): void }} options
  */
 export function keyView({ onChange }) {
-  const past = historyTable();
+  const history = historyTable();
   const form = keyForm({
     save: (value) => write({ request_put: { value, ...keepLease(stored) } }),
     remove: () => write({ request_delete_range: {} }),
@@ -32,7 +32,12 @@ export function keyView({ onChange }) {
     },
     reload: () => show(key),
   });
-  const element = h("section", { class: "key", "aria-label": "Key" }, form.element, past.element);
+  const element = h(
+    "section",
+    { class: "key", "aria-label": "Key" },
+    form.element,
+    history.element,
+  );
   /** @type {Uint8Array | null} */
   let key = null;
   /**
@@ -52,7 +57,7 @@ export function keyView({ onChange }) {
       const { header, kvs = [] } = await callEtcd("kv/range", { key: toBase64(key) });
       stored = kvs[0] ?? null;
       form.present(key, stored);
-      past.show(stored === null ? [] : await fetchHistory(key, stored, Number(header.revision)));
+      history.show(stored === null ? [] : await fetchHistory(key, stored, Number(header.revision)));
     } catch (error) {
       form.showStatus(errorMessage(error));
     }
@@ -76,7 +81,7 @@ export function keyView({ onChange }) {
 }
 
 /**
- * A put without its lease would keep the key for good.
+ * A put without the lease would detach it, and the key would never expire.
  *
  * @param {KeyValue | null} stored
  */
@@ -89,12 +94,12 @@ const keepLease = (stored) => (stored?.lease === undefined ? {} : { lease: store
  * @returns whether the key still held what was read, and so was written
  */
 async function replace(key, stored, operation) {
-  const coded = toBase64(key);
+  const encodedKey = toBase64(key);
   const [[kind, fields]] = Object.entries(operation);
   const revision = stored?.mod_revision ?? "0";
   const { succeeded } = await callEtcd("kv/txn", {
-    compare: [{ key: coded, target: "MOD", result: "EQUAL", mod_revision: revision }],
-    success: [{ [kind]: { key: coded, ...fields } }],
+    compare: [{ key: encodedKey, target: "MOD", result: "EQUAL", mod_revision: revision }],
+    success: [{ [kind]: { key: encodedKey, ...fields } }],
   });
   return succeeded === true;
 }
@@ -127,15 +132,15 @@ function keyForm({ save, remove, proof, reload }) {
    * @param {() => void} click
    */
   const button = (text, click) => h("button", { type: "button", click }, text);
-  const saving = h("button", { class: "main" }, "Save");
-  const removing = button("Delete", remove);
-  const others = [removing, button("Download proof", proof), button("Reload", reload)];
+  const saveButton = h("button", { class: "main" }, "Save");
+  const deleteButton = button("Delete", remove);
+  const otherButtons = [deleteButton, button("Download proof", proof), button("Reload", reload)];
   /** @param {Event} event */
   const submit = (event) => {
     event.preventDefault();
     save(toBase64(encodeText(value.value)));
   };
-  const actions = h("div", { class: "actions" }, saving, ...others);
+  const actions = h("div", { class: "actions" }, saveButton, ...otherButtons);
   return {
     element: h("form", { submit }, title, state, value, actions, statusLine),
     /** @param {string} text */
@@ -153,8 +158,8 @@ function keyForm({ save, remove, proof, reload }) {
       // The field turns every line end into a line feed, and would save that.
       const isEditable = decodeText(bytes) !== null && !bytes.includes(carriageReturn);
       value.readOnly = !isEditable;
-      saving.disabled = !isEditable;
-      removing.disabled = stored === null;
+      saveButton.disabled = !isEditable;
+      deleteButton.disabled = stored === null;
     },
   };
 }

@@ -1,4 +1,4 @@
-/** Members: what they run, and how much more they have room for. */
+/** The table of machines: what each member runs, and its free capacity. */
 import { h } from "./dom.js";
 import { cores, count } from "./format.js";
 import { memberName } from "./names.js";
@@ -48,13 +48,18 @@ export function machineList() {
     show(machines, deployments) {
       const replicas = deployments.flatMap((deployment) => deployment.replicas);
       /** @param {string} member */
-      const runsAt = (member) => {
-        const here = replicas.filter((each) => each.member === member && each.state !== "lost");
-        const names = Map.groupBy(here, ({ deployment }) => deployment);
+      const listDeploymentsOn = (member) => {
+        const memberReplicas = replicas.filter(
+          (replica) => replica.member === member && replica.state !== "lost",
+        );
+        const names = Map.groupBy(memberReplicas, ({ deployment }) => deployment);
         return [...names].map(([name, all]) => (all.length > 1 ? `${all.length} × ${name}` : name));
       };
       table.show(
-        machines.map((machine) => ({ ...machine, runs: runsAt(machine.member).join(", ") })),
+        machines.map((machine) => ({
+          ...machine,
+          runs: listDeploymentsOn(machine.member).join(", "),
+        })),
       );
     },
   };

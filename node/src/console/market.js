@@ -20,12 +20,20 @@ import { workerList, workerView } from "./workers.js";
 /** @returns {View} */
 export function market() {
   const empty = emptyHint();
-  const top = figures();
-  const opened = [jobView(), workerView()];
+  const summaryTiles = figures();
+  const detailViews = [jobView(), workerView()];
   const jobs = jobList({ onChoice: () => page.open() });
   let isSimulated = false;
   const workers = workerList(() => isSimulated);
-  const parts = [top, ...opened, jobs, placement(), scheduleList(), workers, settlement()];
+  const parts = [
+    summaryTiles,
+    ...detailViews,
+    jobs,
+    placement(),
+    scheduleList(),
+    workers,
+    settlement(),
+  ];
 
   async function refresh() {
     /** @type {JobStats} */
@@ -48,9 +56,9 @@ export function market() {
       page.update();
     },
     async open(name) {
-      for (const view of opened) view.choose(name);
+      for (const view of detailViews) view.choose(name);
       await page.open();
-      for (const view of opened) view.focus();
+      for (const view of detailViews) view.focus();
     },
   };
 }
@@ -60,7 +68,7 @@ function watchJobs() {
   /** @type {EventSource | null} */
   let source = null;
   let changed = false;
-  const note = () => {
+  const markChanged = () => {
     changed = true;
   };
   return (isVisible) => {
@@ -69,11 +77,11 @@ function watchJobs() {
       source = null;
     } else if (source === null || source.readyState === EventSource.CLOSED) {
       source = new EventSource("api/v1/jobs/live");
-      for (const kind of ["state", "change"]) source.addEventListener(kind, note);
+      for (const kind of ["state", "change"]) source.addEventListener(kind, markChanged);
     }
-    const had = changed;
+    const hadChanged = changed;
     changed = false;
-    return had;
+    return hadChanged;
   };
 }
 
@@ -103,8 +111,8 @@ const percent = (share) => `${Math.round(100 * share)} %`;
 
 function figures() {
   const names = ["Unfinished", "Started on time", "Confirmed", "In escrow"];
-  const [underWay, begun, confirmed, escrowed] = names.map((name) => tile(name));
-  const tiles = [underWay, begun, confirmed, escrowed].map((one) => one.element);
+  const [unfinished, startedOnTime, confirmed, escrowed] = names.map((name) => tile(name));
+  const tiles = [unfinished, startedOnTime, confirmed, escrowed].map((item) => item.element);
   const element = h("dl", { class: "tiles" }, ...tiles);
   return {
     element,
@@ -121,14 +129,14 @@ function figures() {
       const listed = states.map(([state, total]) => `${count(total)} ${state}`).join(", ");
       const since =
         queue.oldestMs === null ? "" : `; the oldest has waited ${duration(queue.oldestMs)}`;
-      underWay.show(count(jobs - ended), (listed || "no job is waiting or running") + since);
-      begun.show(...onTimeSummary(promises, capacity));
+      unfinished.show(count(jobs - ended), (listed || "no job is waiting or running") + since);
+      startedOnTime.show(...onTimeSummary(promises, capacity));
       const after = tookMs === null ? "" : `, after ${duration(tookMs)} on average`;
       const ofEnded = `of ${pluralize(ended, "job")} that ended${after}`;
       if (share === null) confirmed.show("–", "no job has ended yet");
       else confirmed.show(percent(share), ofEnded);
-      const [stored, paid, back] = [money.escrowed, money.paid, money.refunded].map(amounts);
-      escrowed.show(stored, `${paid} earned, ${back} refunded`);
+      const [inEscrow, paid, refunded] = [money.escrowed, money.paid, money.refunded].map(amounts);
+      escrowed.show(inEscrow, `${paid} earned, ${refunded} refunded`);
     },
   };
 }

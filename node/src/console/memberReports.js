@@ -6,10 +6,10 @@ const pollIntervalMs = 2_000;
 const timeoutMs = 1_500;
 
 /**
- * @param {() => readonly Member[]} membersNow whom to ask
- * @returns {Reports} by wallet, the report that the member gave; null: it does not answer this browser
+ * @param {() => readonly Member[]} getMembers returns the members to poll
+ * @returns {Reports} by wallet, each member's report; null if it does not respond to this browser
  */
-export function pollMembers(membersNow) {
+export function pollMembers(getMembers) {
   /** @type {Map<string, Report | null>} */
   const reports = new Map();
 
@@ -27,12 +27,12 @@ export function pollMembers(membersNow) {
     }
   }
 
-  async function round() {
-    const members = document.hidden ? [] : membersNow();
+  async function pollAll() {
+    const members = document.hidden ? [] : getMembers();
     await Promise.all(members.map(fetchReport));
-    setTimeout(round, pollIntervalMs);
+    setTimeout(pollAll, pollIntervalMs);
   }
 
-  void round();
+  void pollAll();
   return reports;
 }

@@ -73,7 +73,7 @@ function memberRow({ member: { wallet } }) {
   walletCell.append(shortHash(wallet, "", slot));
   const badge = h("span", { class: "badge" });
   role.append(badge);
-  const proof = attestationCell(attestation);
+  const showVerdict = attestationCell(attestation);
   return {
     element: h("tr", { role: "row" }, head, ...cells),
     update({ member, contract: listed, own: report, verdict }) {
@@ -86,10 +86,10 @@ function memberRow({ member: { wallet } }) {
       setText(badge, text);
       setAttribute(badge, "data-tone", tone);
       setText(contract, contractStatus(member, listed));
-      setText(own, ownView(report));
+      setText(own, describeReportedLeader(report));
       setText(lastHeardCell, describeLastHeard(member));
       setText(lag, member.lagEntries === null ? "–" : count(entriesBehind(member)));
-      proof(verdict);
+      showVerdict(verdict);
     },
   };
 }
@@ -117,7 +117,7 @@ function contractStatus({ slot, role }, state) {
 }
 
 /** @param {Report | null | undefined} own */
-function ownView(own) {
+function describeReportedLeader(own) {
   if (own === undefined) return "…";
   if (own === null) return "no response";
   const { leader, term } = own.status;
@@ -139,16 +139,16 @@ function describeLastHeard({ attestation, lastHeardMs }) {
 function attestationCell(cell) {
   const badge = h("span", { class: "badge" });
   const list = h("dl", { class: "evidence hash" });
-  const why = h("p");
-  cell.append(h("details", {}, h("summary", {}, badge), why, list));
-  let shown = "";
+  const reasonText = h("p");
+  cell.append(h("details", {}, h("summary", {}, badge), reasonText, list));
+  let displayedRows = "";
   return ({ tone, text, reason, attested }) => {
     setAttribute(badge, "data-tone", tone);
     setText(badge, text);
-    setText(why, reason);
+    setText(reasonText, reason);
     const rows = attested === null ? [] : evidence(attested);
-    if (rows.join() === shown) return;
-    shown = rows.join();
+    if (rows.join() === displayedRows) return;
+    displayedRows = rows.join();
     list.replaceChildren(
       ...rows.flatMap(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]),
     );

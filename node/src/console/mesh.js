@@ -39,7 +39,7 @@ const labelledMax = 5;
 
 /** @returns {Diagram} */
 function ring() {
-  const [lines, labels, seats] = [h("g"), h("g"), h("g")];
+  const [lines, labels, vertices] = [h("g"), h("g"), h("g")];
   /** @param {{ key: string }} item */
   const getKey = ({ key }) => key;
   /** @type {(items: readonly (Edge & { scale: number })[]) => void} */
@@ -47,20 +47,22 @@ function ring() {
   /** @type {(items: readonly Edge[]) => void} */
   const showLabels = syncList(labels, getKey, label);
   /** @type {(items: readonly Vertex[]) => void} */
-  const showSeats = syncList(seats, getKey, vertex);
-  const element = h("svg", { class: "ring", "aria-hidden": "true" }, lines, labels, seats);
+  const showVertices = syncList(vertices, getKey, vertex);
+  const element = h("svg", { class: "ring", "aria-hidden": "true" }, lines, labels, vertices);
   return {
     element,
-    show(members, channel) {
-      const placed = members.map((member, at) => {
-        const angle = (2 * Math.PI * at) / members.length - Math.PI / 2;
+    show(members, findLink) {
+      const placed = members.map((member, index) => {
+        const angle = (2 * Math.PI * index) / members.length - Math.PI / 2;
         const [x, y] = [radius * Math.cos(angle), radius * Math.sin(angle)];
         return { member, key: member.wallet, x, y };
       });
       const bottom = Math.max(...placed.map(({ y }) => y));
       setAttribute(element, "viewBox", `-140 -132 280 ${bottom + 164}`);
-      const pairs = placed.flatMap((a, at) =>
-        placed.slice(at + 1).map((b) => ({ a, b, key: a.key + b.key, ...between(a, b, channel) })),
+      const pairs = placed.flatMap((a, index) =>
+        placed
+          .slice(index + 1)
+          .map((b) => ({ a, b, key: a.key + b.key, ...describeEdge(a, b, findLink) })),
       );
       // Cut links are drawn on top, and many lines leave room between them.
       /** @param {{ state: string }} edge */
@@ -69,7 +71,7 @@ function ring() {
       const drawn = pairs.toSorted((a, b) => isCut(a) - isCut(b));
       showLines(drawn.map((pair) => ({ ...pair, scale })));
       showLabels(members.length > labelledMax ? [] : pairs);
-      showSeats(placed);
+      showVertices(placed);
     },
   };
 }
@@ -79,10 +81,10 @@ function ring() {
  *
  * @param {Vertex} first
  * @param {Vertex} second
- * @param {FindLink} channel
+ * @param {FindLink} findLink
  */
-function between({ member: a }, { member: b }, channel) {
-  const links = [channel(a, b), channel(b, a)].filter((link) => link !== undefined);
+function describeEdge({ member: a }, { member: b }, findLink) {
+  const links = [findLink(a, b), findLink(b, a)].filter((link) => link !== undefined);
   if (links.length === 0) return { state: "unknown", ms: null };
   if (links.some(({ connected }) => !connected)) return { state: "cut", ms: null };
   const measured = links.flatMap(({ roundTripMs }) => roundTripMs ?? []);
@@ -147,9 +149,9 @@ function matrix() {
   const [heads, body] = [h("tr"), h("tbody")];
   /**
    * @param {unknown} _
-   * @param {number} at
+   * @param {number} index
    */
-  const byIndex = (_, at) => at;
+  const byIndex = (_, index) => index;
   /** @type {(names: readonly string[]) => void} */
   const showHeads = syncList(heads, byIndex, () => {
     const element = h("th", { scope: "col" });
@@ -165,12 +167,12 @@ function matrix() {
   return {
     // Where many members make it wider than the window, the arrow keys move it.
     element: h("div", { class: "wide", role: "region", "aria-label": title, tabindex: 0 }, table),
-    show(members, channel) {
+    show(members, findLink) {
       showHeads(["From", ...members.map(({ name }) => `to ${name}`)]);
       showRows(
         members.map((from) => [
           { name: from.name },
-          ...members.map((to) => (from === to ? { text: "–" } : describeLink(channel(from, to)))),
+          ...members.map((to) => (from === to ? { text: "–" } : describeLink(findLink(from, to)))),
         ]),
       );
     },
@@ -178,12 +180,12 @@ function matrix() {
 }
 
 /**
- * @param {Link | undefined} channel
+ * @param {Link | undefined} link
  * @returns {MatrixCell}
  */
-function describeLink(channel) {
-  if (channel === undefined) return { text: "no response" };
-  const { connected, roundTripMs, lastHeardMs } = channel;
+function describeLink(link) {
+  if (link === undefined) return { text: "no response" };
+  const { connected, roundTripMs, lastHeardMs } = link;
   if (connected) return { text: roundTripMs === null ? "…" : latency(roundTripMs) };
   const note = lastHeardMs === null ? "never heard" : ago(lastHeardMs);
   return { text: "cut off", note, tone: "bad" };
@@ -198,13 +200,13 @@ function cell({ name }) {
     const element = h("th", { scope: "row" });
     return { element, update: (member) => setText(element, member.name ?? "") };
   }
-  const [badge, more] = [h("span", { class: "badge" }), h("span", { class: "quiet" })];
+  const [badge, noteText] = [h("span", { class: "badge" }), h("span", { class: "quiet" })];
   return {
-    element: h("td", {}, badge, " ", more),
+    element: h("td", {}, badge, " ", noteText),
     update({ text = "", note = "", tone }) {
       setText(badge, text);
       setAttribute(badge, "data-tone", tone);
-      setText(more, note);
+      setText(noteText, note);
     },
   };
 }

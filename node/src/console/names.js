@@ -44,7 +44,9 @@ export function memberName(wallet) {
  * @param {number} slot
  */
 export function nameInSlot({ members }, slot) {
-  const member = members?.find((one) => one.slot === slot && one.role !== "pending");
+  const member = members?.find(
+    (candidate) => candidate.slot === slot && candidate.role !== "pending",
+  );
   return member === undefined ? "a former member" : memberName(member.wallet);
 }
 

@@ -56,7 +56,7 @@ function summary() {
   /** @type {(warnings: readonly string[]) => void} */
   const show = syncList(
     list,
-    (_, at) => at,
+    (_, index) => index,
     () => {
       const element = h("li");
       return { element, update: (text) => setText(element, text) };
@@ -97,25 +97,29 @@ function tiles() {
     },
   );
   const [writes, lag] = [sparkline(), sparkline()];
-  const ofMembers = tile("Members up", seats);
-  const ofWrites = tile("Writes per second", h("dd", { class: "chart" }, writes.element));
-  const ofLag = tile("Replication lag", h("dd", { class: "chart" }, lag.element));
+  const membersTile = tile("Members up", seats);
+  const writesTile = tile("Writes per second", h("dd", { class: "chart" }, writes.element));
+  const lagTile = tile("Replication lag", h("dd", { class: "chart" }, lag.element));
   let lastMs = 0;
   return {
-    element: h("dl", { class: "tiles" }, ...[ofMembers, ofWrites, ofLag].map((one) => one.element)),
+    element: h(
+      "dl",
+      { class: "tiles" },
+      ...[membersTile, writesTile, lagTile].map((item) => item.element),
+    ),
     update(report) {
       const members = admittedMembers(report);
       showSeats(members);
-      ofMembers.show(...membersUp(report));
+      membersTile.show(...membersUp(report));
       const { writesPerSecond: rate, status, timeMs } = report;
-      ofWrites.show(rate === null ? "–" : count(rate), describeCommitted(status));
-      const last = slowestMember(report);
-      ofLag.show(...describeLag(last, status));
+      writesTile.show(rate === null ? "–" : count(rate), describeCommitted(status));
+      const slowest = slowestMember(report);
+      lagTile.show(...describeLag(slowest, status));
       // A change of leader is reported at once, between two regular reports.
       if (timeMs - lastMs < 700) return;
       lastMs = timeMs;
       writes.add(rate);
-      lag.add(last?.lagEntries);
+      lag.add(slowest?.lagEntries);
     },
   };
 }
@@ -127,14 +131,17 @@ const describeCommitted = ({ commitIndex }) =>
     : `${pluralize(commitIndex, "log entry", "log entries")} committed`;
 
 /**
- * @param {Member | null} last
+ * @param {Member | null} slowest
  * @param {Status} status
  * @returns {[string, string]}
  */
-function describeLag(last, { commitIndex }) {
+function describeLag(slowest, { commitIndex }) {
   if (commitIndex === null) return ["–", "not known yet"];
-  if (last === null) return ["None", "no member is known to be behind"];
-  return [pluralize(last.lagEntries ?? 0, "entry", "entries"), `${last.name} is furthest behind`];
+  if (slowest === null) return ["None", "no member is known to be behind"];
+  return [
+    pluralize(slowest.lagEntries ?? 0, "entry", "entries"),
+    `${slowest.name} is furthest behind`,
+  ];
 }
 
 /**
@@ -142,12 +149,13 @@ function describeLag(last, { commitIndex }) {
  * @returns {[string, string]}
  */
 function membersUp(report) {
-  const left = failureTolerance(report);
+  const tolerance = failureTolerance(report);
   const { members, quorum } = report.status;
-  if (left === null || quorum === null) return ["–", "the contract has not been read yet"];
-  const up = `${quorum + left} of ${members}`;
-  if (left < 0) return [up, `writes need ${quorum}: ${pluralize(-left, "member")} missing`];
-  return [up, `writes need ${quorum}: ${left === 0 ? "no member" : left} to spare`];
+  if (tolerance === null || quorum === null) return ["–", "the contract has not been read yet"];
+  const up = `${quorum + tolerance} of ${members}`;
+  if (tolerance < 0)
+    return [up, `writes need ${quorum}: ${pluralize(-tolerance, "member")} missing`];
+  return [up, `writes need ${quorum}: ${tolerance === 0 ? "no member" : tolerance} to spare`];
 }
 
 /** @returns {Panel} */
@@ -187,10 +195,10 @@ function changes() {
 
 /** @param {Pick<Mandate, "block" | "mandate" | "transaction">} change */
 function recordOnChain({ block, mandate, transaction }) {
-  const place = `Block ${count(block)}, mandate ${mandate}`;
+  const blockLabel = `Block ${count(block)}, mandate ${mandate}`;
   // Members of earlier releases do not report the transaction.
-  if (transaction === undefined) return place;
-  return shortHash(transaction, "transaction ", h("p", {}, place));
+  if (transaction === undefined) return blockLabel;
+  return shortHash(transaction, "transaction ", h("p", {}, blockLabel));
 }
 
 /** @returns {Panel} */
@@ -208,7 +216,7 @@ function nodePanel() {
     element: panel("This node", rows.element),
     update({ status, loopDelayMs, calls }) {
       /** @param {NonNullable<Report["calls"]>["reads"] | undefined} resource */
-      const room = (resource) =>
+      const formatUsage = (resource) =>
         resource === undefined ? "–" : `${count(resource.underWay)} of ${count(resource.allowed)}`;
       rows.show([
         status.node.name ?? "not known yet",
@@ -216,8 +224,8 @@ function nodePanel() {
         duration(status.uptimeMs),
         status.node.version,
         loopDelayMs === null ? "–" : `${loopDelayMs.toFixed(1)} ms (p99)`,
-        room(calls?.writes),
-        room(calls?.reads),
+        formatUsage(calls?.writes),
+        formatUsage(calls?.reads),
       ]);
     },
   };

@@ -56,7 +56,7 @@ const checkVoteWeight = (result) =>
  * @param {Step} step
  * @returns {Promise<Prepared>}
  */
-const toSign = (id, { call, fields }) =>
+const prepareTransaction = (id, { call, fields }) =>
   change("POST", `api/v1/governance/${call}`, { proposal: id, ...fields });
 
 /**
@@ -68,26 +68,31 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
   const name = `proposal-${id}`;
   const title = h("h2", { id: name }, description.split("\n")[0] || "Without a description", " ");
   title.append(phase);
-  const does = h("ul", { class: "does" }, ...calls.map((call) => h("li", {}, describeCall(call))));
-  const more = "The members know only a part of this proposal: it may do more than is shown here.";
-  const warning = descriptionHash === null ? h("p", { class: "problem" }, more) : null;
+  const callList = h(
+    "ul",
+    { class: "does" },
+    ...calls.map((call) => h("li", {}, describeCall(call))),
+  );
+  const incompleteText =
+    "The members know only a part of this proposal: it may do more than is shown here.";
+  const warning = descriptionHash === null ? h("p", { class: "problem" }, incompleteText) : null;
   const all = h("a", { href: `api/v1/governance/proposals/${id}` }, "the full proposal");
   const rest = isCut
     ? h("p", {}, "This page shows only the start of this long proposal. See ", all)
     : null;
   const when = h("p");
   const votes = pairs(["For", "Against", "Abstain", "Quorum"]);
-  const ways = proposalActions(id);
-  const trial = executionCheck(id);
+  const actions = proposalActions(id);
+  const simulation = executionCheck(id);
   const about = h("p", { class: "quiet hash" }, `Proposed by ${proposer}, as ${id}`);
   const parts = [
     h("div", { class: "head" }, title),
-    does,
+    callList,
     warning,
     rest,
     when,
     votes.element,
-    ways.element,
+    actions.element,
     about,
   ];
   return {
@@ -96,13 +101,13 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
       setText(phase, proposal.phase);
       setAttribute(phase, "data-tone", tones[proposal.phase]);
       const now = Date.now() / 1_000;
-      if (isDue(proposal, now)) trial.begin();
-      setText(when, describeState(proposal, now, trial.refusal()));
+      if (isDue(proposal, now)) simulation.begin();
+      setText(when, describeState(proposal, now, simulation.refusal()));
       const { for: yes, against: no, abstain } = proposal.votes;
       /** @param {string | null} amount */
       const tokens = (amount) => (amount === null ? "not known" : `${units(amount)} tokens`);
       votes.show([yes, no, abstain, proposal.quorum].map(tokens));
-      ways.update(proposal, now);
+      actions.update(proposal, now);
     },
   };
 }
@@ -138,19 +143,19 @@ function describeState({ phase, startsAt, endsAt, readyAt, votes, quorum }, now,
  * @param {string} id
  */
 function executionCheck(id) {
-  let isBegun = false;
+  let hasStarted = false;
   /** @type {string | null} */
   let refusal = null;
-  async function tryIt() {
-    refusal = await findRevertReason(await toSign(id, { call: "execute" }));
+  async function simulate() {
+    refusal = await findRevertReason(await prepareTransaction(id, { call: "execute" }));
   }
   return {
     refusal: () => refusal,
     begin() {
-      if (isBegun || !hasWallet()) return;
-      isBegun = true;
+      if (hasStarted || !hasWallet()) return;
+      hasStarted = true;
       // A user who executes it anyway sees the error then.
-      tryIt().catch(() => undefined);
+      simulate().catch(() => undefined);
     },
   };
 }
@@ -162,16 +167,16 @@ function proposalActions(id) {
     h("button", { type: "button", click: () => act(step) }, step.text),
   );
   const command = h("code");
-  const byHand = h("p", {}, "This browser has no wallet. Use the command line: ", command);
+  const commandLineHint = h("p", {}, "This browser has no wallet. Use the command line: ", command);
   const tools = h("div", { class: "tools" }, ...buttons);
-  const element = h("div", { class: "vote" }, tools, byHand, statusLine);
+  const element = h("div", { class: "vote" }, tools, commandLineHint, statusLine);
 
   /** @param {Step} step */
   async function act(step) {
     try {
       setText(statusLine, "Waiting for your wallet…");
       await sendByWallet(
-        await toSign(id, step),
+        await prepareTransaction(id, step),
         step.call === "vote" ? checkVoteWeight : undefined,
       );
       setText(statusLine, "Sent. It counts once the chain has it.");
@@ -187,13 +192,13 @@ function proposalActions(id) {
      * @param {number} now
      */
     update(proposal, now) {
-      for (const [at, { isAvailable }] of steps.entries())
-        buttons[at].hidden = !isAvailable(proposal, now);
+      for (const [index, { isAvailable }] of steps.entries())
+        buttons[index].hidden = !isAvailable(proposal, now);
       element.hidden = buttons.every(({ hidden }) => hidden);
-      const what = isOpen(proposal) ? `vote ${id} for` : `carry ${id}`;
-      setText(command, `npx dstack-cluster governance ${what}`);
+      const subcommand = isOpen(proposal) ? `vote ${id} for` : `carry ${id}`;
+      setText(command, `npx dstack-cluster governance ${subcommand}`);
       tools.hidden = !hasWallet();
-      byHand.hidden = hasWallet();
+      commandLineHint.hidden = hasWallet();
     },
   };
 }

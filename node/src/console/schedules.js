@@ -1,4 +1,4 @@
-/** The schedules that post jobs again and again. */
+/** The table of schedules, which post recurring jobs. */
 
 import { read } from "./api.js";
 import { panel } from "./dom.js";

@@ -14,9 +14,11 @@ export function services() {
       const response = await fetch("./", { headers: { accept: "application/json" } });
       /** @type {{ endpoints: Route[] }} */
       const { endpoints } = await response.json();
-      const groups = Map.groupBy(endpoints.map(named), ({ service }) => service);
-      // The node's own come last: they are the same everywhere.
-      const names = [...groups.keys()].sort((a, b) => Number(a === own) - Number(b === own));
+      const groups = Map.groupBy(endpoints.map(withServiceName), ({ service }) => service);
+      // The node's own routes come last, because they are the same in every cluster.
+      const names = [...groups.keys()].sort(
+        (a, b) => Number(a === nodeGroupName) - Number(b === nodeGroupName),
+      );
       lists.replaceChildren(...names.map((name) => table(name, groups.get(name) ?? [])));
       setText(problem, "");
     } catch {
@@ -27,19 +29,19 @@ export function services() {
   const title = h("h1", { class: "plain" }, "Services");
   const docs = h("a", { href: "docs" }, "Try them out");
   const description = h("a", { href: "openapi.json" }, "the OpenAPI document");
-  const ways = h("p", { class: "ways" }, docs, ", or download ", description, ".");
-  return { element: h("div", {}, title, ways, problem, lists), open: load };
+  const links = h("p", { class: "ways" }, docs, ", or download ", description, ".");
+  return { element: h("div", {}, title, links, problem, lists), open: load };
 }
 
-const own = "The node itself";
+const nodeGroupName = "The node itself";
 
 /**
  * A service's entries begin with its name.
  *
  * @param {Route} entry
  */
-function named({ about, ...route }) {
-  const [, service = own, rest = about] = /^([\w-]+): (.*)$/s.exec(about) ?? [];
+function withServiceName({ about, ...route }) {
+  const [, service = nodeGroupName, rest = about] = /^([\w-]+): (.*)$/s.exec(about) ?? [];
   return { ...route, service, about: rest };
 }
 
@@ -55,13 +57,13 @@ function table(name, routes) {
 
 /** @param {Route} route */
 function row({ method, path, about }) {
-  const isOpen =
+  const isLinkable =
     method === "GET" && !path.includes("{") && !about.includes("?key=") && path !== "/";
   return h(
     "tr",
     {},
     h("td", {}, method),
-    h("th", { scope: "row" }, isOpen ? h("a", { href: path }, path) : path),
+    h("th", { scope: "row" }, isLinkable ? h("a", { href: path }, path) : path),
     h("td", {}, about),
   );
 }

@@ -17,15 +17,15 @@ export function sparkline() {
     add(value) {
       values.push(value ?? 0);
       if (values.length > points) values.shift();
-      const most = Math.max(1, ...values);
+      const maxValue = Math.max(1, ...values);
       const step = width / (points - 1);
       const first = width - (values.length - 1) * step;
-      const places = values.map((one, at) => {
-        const y = height - 2 - (one / most) * (height - 4);
-        return `${(first + at * step).toFixed(1)} ${y.toFixed(1)}`;
+      const coordinates = values.map((sample, index) => {
+        const y = height - 2 - (sample / maxValue) * (height - 4);
+        return `${(first + index * step).toFixed(1)} ${y.toFixed(1)}`;
       });
-      setAttribute(line, "d", `M${places.join("L")}`);
-      setAttribute(area, "d", `M${first} ${height}L${places.join("L")}L${width} ${height}Z`);
+      setAttribute(line, "d", `M${coordinates.join("L")}`);
+      setAttribute(area, "d", `M${first} ${height}L${coordinates.join("L")}L${width} ${height}Z`);
     },
   };
 }

@@ -1,4 +1,4 @@
-/** The store: keys by prefix and in pages, and beside them the one that is open. */
+/** The Store tab: a paged list of keys by prefix, and beside it the open key. */
 import { h, setText } from "./dom.js";
 import {
   callEtcd,
@@ -30,7 +30,7 @@ export function store() {
     async open(key) {
       void list.load();
       await open.show(key === "" ? null : fromPercent(key));
-      // In a narrow window it stands above the list.
+      // In a narrow window the open key is shown above the list.
       if (key !== "") open.focus();
     },
   };
@@ -38,7 +38,12 @@ export function store() {
 
 function keyList() {
   const search = field({ label: "Prefix", hint: "All keys", action: "Browse", submit: restart });
-  const other = field({ label: "Key", hint: "New or existing", action: "Open", submit: openKey });
+  const keyField = field({
+    label: "Key",
+    hint: "New or existing",
+    action: "Open",
+    submit: openKey,
+  });
   const total = h("p", { class: "quiet", role: "status" });
   const body = h("tbody");
   const back = h("button", { type: "button", click: () => turnPage(-1) }, "Back");
@@ -48,36 +53,37 @@ function keyList() {
    *
    * @type {Uint8Array[]}
    */
-  let starts = [];
-  let at = 0;
+  let pageStarts = [];
+  let pageIndex = 0;
 
   async function load() {
     const prefix = encodeText(search.input.value);
-    starts[0] ??= prefix.length === 0 ? Uint8Array.of(0) : prefix;
-    const ranges = keyRanges(prefix, starts[at]);
+    pageStarts[0] ??= prefix.length === 0 ? Uint8Array.of(0) : prefix;
+    const ranges = keyRanges(prefix, pageStarts[pageIndex]);
     const { kvs, totalKeys, problem } = await page(ranges);
     body.replaceChildren(...kvs.map(row));
-    if (kvs.length > 0) starts[at + 1] = Uint8Array.of(...fromBase64(kvs[kvs.length - 1].key), 0);
-    const others =
+    if (kvs.length > 0)
+      pageStarts[pageIndex + 1] = Uint8Array.of(...fromBase64(kvs[kvs.length - 1].key), 0);
+    const exclusionNote =
       ranges.length > 1 ? ", not counting the cluster's own keys under dstack-cluster/" : "";
-    const known =
-      at === 0
-        ? pluralize(totalKeys, "key") + others
+    const countText =
+      pageIndex === 0
+        ? pluralize(totalKeys, "key") + exclusionNote
         : `${count(totalKeys)} keys from this page on`;
-    setText(total, problem ?? known);
+    setText(total, problem ?? countText);
     next.disabled = totalKeys <= kvs.length;
-    back.disabled = at === 0;
+    back.disabled = pageIndex === 0;
   }
 
   /** @param {number} by */
   function turnPage(by) {
-    at += by;
+    pageIndex += by;
     return load();
   }
 
   function restart() {
-    starts = [];
-    at = 0;
+    pageStarts = [];
+    pageIndex = 0;
     return load();
   }
 
@@ -85,9 +91,9 @@ function keyList() {
   const heads = ["Key", "Value", "Revision"].map((text) => h("th", { scope: "col" }, text));
   const head = h("thead", {}, h("tr", {}, ...heads));
   const table = h("table", { class: "keys", "aria-label": "Keys" }, head, body);
-  const tools = h("div", { class: "tools" }, search.element, other.element);
-  const turns = h("div", { class: "actions" }, back, next);
-  return { element: h("div", {}, tools, total, table, turns), load };
+  const tools = h("div", { class: "tools" }, search.element, keyField.element);
+  const pagination = h("div", { class: "actions" }, back, next);
+  return { element: h("div", {}, tools, total, table, pagination), load };
 }
 
 /** @param {string} name */
@@ -103,8 +109,8 @@ function field({ label, hint, action, submit }) {
     event.preventDefault();
     submit(input.value);
   };
-  const named = h("label", {}, h("span", {}, label), input);
-  return { input, element: h("form", { submit: send }, named, h("button", {}, action)) };
+  const labelElement = h("label", {}, h("span", {}, label), input);
+  return { input, element: h("form", { submit: send }, labelElement, h("button", {}, action)) };
 }
 
 /**
@@ -115,25 +121,25 @@ function field({ label, hint, action, submit }) {
  */
 async function page(ranges) {
   /** @type {{ kvs: KeyValue[], totalKeys: number }} */
-  const found = { kvs: [], totalKeys: 0 };
+  const result = { kvs: [], totalKeys: 0 };
   try {
     for (const [from, to] of ranges) {
-      const limit = pageSize - found.kvs.length;
+      const limit = pageSize - result.kvs.length;
       // To etcd, zero is no limit.
       const wanted = limit > 0 ? { limit } : { count_only: true };
       const range = { key: toBase64(from), range_end: toBase64(to), ...wanted };
       const { kvs = [], count: totalKeys = "0" } = await fetchRange(range);
-      found.kvs.push(...kvs);
-      found.totalKeys += Number(totalKeys);
+      result.kvs.push(...kvs);
+      result.totalKeys += Number(totalKeys);
     }
-    return found;
+    return result;
   } catch (error) {
     return { kvs: [], totalKeys: 0, problem: errorMessage(error) };
   }
 }
 
 /**
- * Without values where they are too large to be read together.
+ * Falls back to keys without values if the values are too large for one response.
  *
  * @param {object} range
  */
@@ -146,6 +152,6 @@ function row({ key, value, mod_revision: revision }) {
   const text = formatBytes(fromBase64(value));
   const preview = text.length > previewMax ? `${text.slice(0, previewMax)}…` : text;
   const link = h("a", { href: `#store/${toPercent(bytes)}` }, formatBytes(bytes));
-  const cells = [preview, count(Number(revision))].map((shown) => h("td", {}, shown));
+  const cells = [preview, count(Number(revision))].map((content) => h("td", {}, content));
   return h("tr", {}, h("th", { scope: "row" }, link), ...cells);
 }

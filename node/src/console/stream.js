@@ -1,8 +1,7 @@
 /**
  * The stream of reports: from the node that served the page, or from another member while that node is unreachable.
  *
- * A member that sends nothing for `silenceMsMax` counts as unreachable. The node that served the page is preferred: it alone
- * takes the page's writes.
+ * A member that sends nothing for `silenceMsMax` counts as unreachable. The node that served the page is preferred: only it accepts the page's writes.
  */
 
 /** @import { Report } from "../../browser/responses.ts" */
@@ -15,28 +14,28 @@ const homeRetryMs = 3_000;
 
 /**
  * `onReport`: called with each document, and the origin that it came from.
- * `onUnreachable`: called once no member answers.
+ * `onUnreachable`: called once no member responds.
  *
  * @param {{ onReport(report: Report, origin: string): void, onUnreachable(): void }} listeners
  */
 export function follow({ onReport, onUnreachable }) {
   const home = location.origin;
   let origins = [home];
-  let at = 0;
+  let originIndex = 0;
   /** @type {{ close(): void } | null} */
   let current = null;
 
   function next() {
-    at = (at + 1) % origins.length;
-    if (at === 0) {
+    originIndex = (originIndex + 1) % origins.length;
+    if (originIndex === 0) {
       onUnreachable();
       setTimeout(connect, retryMs);
     } else connect();
   }
 
   function connect() {
-    const origin = origins[at];
-    current = open(origin, { onDocument: (report) => handleReport(origin, report), lost: next });
+    const origin = origins[originIndex];
+    current = open(origin, { onDocument: (report) => handleReport(origin, report), onLost: next });
   }
 
   /**
@@ -50,35 +49,36 @@ export function follow({ onReport, onUnreachable }) {
     const others = new Set(endpoints.length > 0 ? endpoints : origins);
     others.delete(home);
     origins = [home, ...others];
-    at = Math.max(0, origins.indexOf(origin));
+    originIndex = Math.max(0, origins.indexOf(origin));
     onReport(report, origin);
   }
 
   setInterval(() => {
-    if (at === 0) return;
+    if (originIndex === 0) return;
     const attempt = open(home, {
       onDocument(report) {
         attempt.close();
-        // While it starts, others know more.
-        if (at === 0 || !report.health.ok) return;
+        // Stay with the other member until this page's own node is healthy: while it starts, its reports are
+        // incomplete.
+        if (originIndex === 0 || !report.health.ok) return;
         current?.close();
-        at = 0;
+        originIndex = 0;
         onReport(report, home);
         connect();
       },
-      lost: () => undefined,
+      onLost: () => undefined,
     });
   }, homeRetryMs);
   connect();
 }
 
 /**
- * One connection; `lost` is called once, unless it was closed from here.
+ * One connection; `onLost` is called once, unless it was closed from here.
  *
  * @param {string} origin
- * @param {{ onDocument(report: Report): void, lost(): void }} listeners
+ * @param {{ onDocument(report: Report): void, onLost(): void }} listeners
  */
-function open(origin, { onDocument, lost }) {
+function open(origin, { onDocument, onLost }) {
   const socket = new WebSocket(`${origin.replace(/^http/, "ws")}/ws/metrics`);
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
@@ -94,7 +94,7 @@ function open(origin, { onDocument, lost }) {
 
   function end() {
     close();
-    lost();
+    onLost();
   }
 
   function close() {

@@ -36,13 +36,13 @@ export function liveTable({ title, columns, getKey }) {
   const body = h("tbody", { role: "rowgroup" });
   /** @type {(items: readonly Item[]) => void} */
   const show = syncList(body, getKey, () => {
-    const cells = Object.entries(columns).map(([name, column], at) =>
-      "links" in column ? linksCell(name, column.links) : cell(name, column, at === 0),
+    const cells = Object.entries(columns).map(([name, column], index) =>
+      "links" in column ? linksCell(name, column.links) : cell(name, column, index === 0),
     );
     return {
       element: h("tr", { role: "row" }, ...cells.map(({ element }) => element)),
       update(item) {
-        for (const each of cells) each.update(item);
+        for (const rowCell of cells) rowCell.update(item);
       },
     };
   });
@@ -85,9 +85,10 @@ function cell(name, column, isFirst) {
     element,
     update(item) {
       shownRow = item;
-      const shown = renderCell(item);
+      const rendered = renderCell(item);
       /** @type {Cell} */
-      const { text, href, tone, share } = typeof shown === "string" ? { text: shown } : shown;
+      const { text, href, tone, share } =
+        typeof rendered === "string" ? { text: rendered } : rendered;
       setText(content, text);
       // Cards hide empty cells.
       setAttribute(element, "data-none", text === "–");

@@ -32,7 +32,7 @@ const refusals = {
  * @param {(result: string) => string | null} checkResult gets the simulated result of the first call, and returns a reason not to send it, or null
  *
  *
- * @throws Error whose message is for the user; the wallet's own where its person refused
+ * @throws Error whose message is for the user; the wallet's own error if the user rejected the request
  */
 export async function sendByWallet(transaction, checkResult = () => null) {
   const ethereum = provider();
@@ -55,7 +55,7 @@ export async function sendByWallet(transaction, checkResult = () => null) {
 
 /**
  * @param {Prepared} transaction
- * @returns why the contract would refuse it of anyone; null: it would not, or the wallet cannot tell
+ * @returns why the call would revert for any sender; null if it would not, or if the wallet cannot simulate it
  */
 export const findRevertReason = async (transaction) => (await simulate(transaction)).refusal;
 
@@ -64,7 +64,7 @@ export const findRevertReason = async (transaction) => (await simulate(transacti
  *
  * @param {Prepared} transaction
  * @param {string} [from] the sender; anyone by default
- * @returns {Promise<{ refusal: string | null, result?: string }>} what the contract would answer, or why it would refuse; neither where the wallet cannot tell
+ * @returns {Promise<{ refusal: string | null, result?: string }>} the call's result, or why it would revert; neither if the wallet cannot simulate it
  *
  */
 async function simulate({ chainId, toSign: [call] }, from) {
@@ -72,7 +72,7 @@ async function simulate({ chainId, toSign: [call] }, from) {
   if (ethereum === undefined) return { refusal: null };
   try {
     if ((await fetchChainId(ethereum)) !== chainId) return { refusal: null };
-    // As of the next block: at the last one's time, a vote may not have begun.
+    // Simulate in the pending block, because the vote may not have begun at the time of the latest block.
     const params = [{ from, ...call }, "pending"];
     return {
       refusal: null,

@@ -66,7 +66,7 @@ const reasons = {
 };
 
 /** @type {Columns<ReputationChange>} */
-const past = {
+const historyColumns = {
   Time: ({ atMs }) => formatTime(atMs),
   Reason: ({ reason, quality }) =>
     (reasons[reason] ?? reason) + (quality === null ? "" : `, quality ${quality}`),
@@ -79,7 +79,11 @@ const past = {
 export function workerView() {
   const title = h("h2", { class: "hash", tabindex: "-1" });
   const about = pairs(["Reputation", "Contact", "First seen"]);
-  const table = liveTable({ title: "Reputation history", columns: past, getKey: (_, at) => at });
+  const table = liveTable({
+    title: "Reputation history",
+    columns: historyColumns,
+    getKey: (_, index) => index,
+  });
   const element = h(
     "section",
     { class: "opened", hidden: "" },

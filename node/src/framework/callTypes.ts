@@ -1,6 +1,6 @@
 /** The types that tell a service's clients what to send to each call, and what it returns. */
 import type { z } from "zod";
-import type { ParamsOf } from "./route.ts";
+import type { RouteParams } from "./route.ts";
 
 export type None = z.ZodUndefined;
 
@@ -11,7 +11,7 @@ export type CallTypes<
   Result,
 > = {
   readonly [Name in Route]: {
-    readonly params: ParamsOf<Route>;
+    readonly params: RouteParams<Route>;
     readonly query: z.input<Query>;
     readonly body: z.input<Body>;
     readonly result: Result;

@@ -58,13 +58,13 @@ export type Host = {
    * Runs a service's code in a context that lets leftover async work be traced to the service. The code may be
    * interrupted at any point.
    */
-  readonly within: <Result>(
+  readonly runInServiceScope: <Result>(
     service: Pick<AnyService, "name" | "options">,
     run: () => Result,
   ) => Result;
   /** Called when the command that `description` describes has thrown an exception. Nothing was written. */
   readonly onFailure: (service: string, description: string, error: unknown) => void;
-  readonly onTaken: (service: string, description: string, ms: number) => void;
+  readonly onDuration: (service: string, description: string, ms: number) => void;
 };
 
 /** The services' command handlers, for the state machine. @param aliases other routes to the services' commands */
@@ -152,7 +152,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
     const { draft, write, end } = createDraft(transaction, service.name);
     const context = createCommandContext(service, { draft, place: transaction.position }, host);
     try {
-      const response = host.within(service, () =>
+      const response = host.runInServiceScope(service, () =>
         executeCommand(service, findCommand, { transaction, draft, context }, command),
       );
       write();
@@ -168,7 +168,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       throw error;
     } finally {
       end();
-      host.onTaken(service.name, description, host.nowMs() - startMs);
+      host.onDuration(service.name, description, host.nowMs() - startMs);
     }
   };
 }

@@ -6,7 +6,7 @@ export type QueryRoute = `GET /${string}`;
 export type BodyQueryRoute = `POST /${string}`;
 
 /** `{ id: string }` for `"POST /lots/:id/bids"`. */
-export type ParamsOf<Route extends string> = {
+export type RouteParams<Route extends string> = {
   readonly [Name in ParamNames<Route>]: string;
 };
 

@@ -62,18 +62,16 @@ const builtIn: Readonly<Record<string, BuiltIn>> = {
   jobs: { dependencies: ["workers"], load: async () => (await import("./jobs/index.ts")).jobs },
   content: {
     async load({ ipfsApiUrl }) {
-      const { content, contentIn: createContentService } = await import("./content/index.ts");
-      return ipfsApiUrl === null ? content : contentIn(ipfsApiUrl);
+      const { content, createContentService } = await import("./content/index.ts");
+      return ipfsApiUrl === null ? content : createContentService(ipfsApiUrl);
     },
   },
   deployments: {
     async load({ dockerSocket, frontPorts, capacity, capacityMemoryMb: memoryMb }) {
-      const { deployments, deploymentsOn: createDeploymentsService } = await import(
-        "./deployments/index.ts"
-      );
+      const { deployments, createDeploymentsService } = await import("./deployments/index.ts");
       if (dockerSocket === null && frontPorts === null) return deployments;
       const machine = { socket: dockerSocket, isSealed: capacity === "sealed", memoryMb };
-      return deploymentsOn(machine, frontPorts);
+      return createDeploymentsService(machine, frontPorts);
     },
   },
   governance: {

@@ -36,7 +36,7 @@ export function increment(transaction: Transaction, command: string): Outcome {
   const value = count + by;
   if (value > Number.MAX_SAFE_INTEGER) {
     const limitText = `at most ${Number.MAX_SAFE_INTEGER}`;
-    const reason = `the counter is at ${count} and holds ${limitText}: ${by} is too much`;
+    const reason = `the counter stands at ${count} and holds ${limitText}: ${by} is too much`;
     return { kind: "refused", reason };
   }
   transaction.put("data", counterKey, toBytes(String(value)));

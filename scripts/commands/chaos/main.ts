@@ -91,7 +91,7 @@ async function runSchedule(
     for (const [capability, reason] of testCluster.unsupported)
       printLine(`skipping faults that need ${capability}: ${reason}`);
     const runResult = await run({
-      subject: testCluster,
+      testCluster,
       schedule,
       seed,
       clientCount: clients,

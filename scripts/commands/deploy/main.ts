@@ -212,10 +212,10 @@ async function findFounderSigner(
 
 async function saveDeployment(
   dir: string,
-  { deployment, appCompose, previousDeployment: before }: ResolvedOptions,
+  { deployment, appCompose, previousDeployment }: ResolvedOptions,
 ): Promise<void> {
   await writeDeployment(dir, deployment);
-  await writeFiles(dir, deployment, appCompose, before);
+  await writeFiles(dir, deployment, appCompose, previousDeployment);
   for (const secret of findSecrets(deployment.values)) printError(`warning: ${secret}`);
 }
 

@@ -40,11 +40,11 @@ export async function resolveOptions(
 ): Promise<ResolvedOptions> {
   const { dir, record, composeHash, member } = options;
   const chainId = await createViemActions(rpc).getChainId();
-  const before = await readDeployment(dir);
-  const chosenDeployment = chooseDeployment(before, options, chainId);
+  const previousDeployment = await readDeployment(dir);
+  const chosenDeployment = chooseDeployment(previousDeployment, options, chainId);
   const { isDeployed, ...location } = await locateContract(rpc, chosenDeployment, options, payer);
   const knownMembers =
-    before === null && isDeployed
+    previousDeployment === null && isDeployed
       ? await fetchRegisteredMembers(rpc, location.contract, chosenDeployment.members)
       : chosenDeployment.members;
   const recorded = { ...chosenDeployment, ...location, members: knownMembers };
@@ -59,7 +59,7 @@ export async function resolveOptions(
     instances: Object.fromEntries(unreachable),
     composeHashes: union(chosenDeployment.composeHashes, [appCompose.hash, ...composeHash]),
   };
-  return { deployment, appCompose, isDeployed, previousDeployment: before, unknown };
+  return { deployment, appCompose, isDeployed, previousDeployment, unknown };
 }
 
 type ContractLocation = Pick<ResolvedOptions, "isDeployed"> &

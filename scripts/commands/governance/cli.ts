@@ -186,7 +186,9 @@ function collectParameter(
 ): Readonly<Record<string, bigint>> {
   const [, name, value] = /^([A-Z][A-Z0-9_]*)=(\d{1,19})$/.exec(text) ?? [];
   if (name !== undefined && value !== undefined) return { ...previous, [name]: BigInt(value) };
-  throw new InvalidArgumentError("Expected a name and a whole number, as SUSPECT_AFTER_MS=3000.");
+  throw new InvalidArgumentError(
+    "Expected a name and a whole number, such as SUSPECT_AFTER_MS=3000.",
+  );
 }
 
 /** Accepts a trailing ellipsis, because lists and documents print a shortened id with one. */

@@ -55,15 +55,15 @@ const idDigits = 12;
 /** @throws UsageError, ChangeError; Error if the requested item does not exist */
 export async function showGovernance(
   clusterOptions: JobsOptions,
-  { look, governance }: { readonly look: GovernanceQuery; readonly governance?: string },
+  { look: query, governance }: { readonly look: GovernanceQuery; readonly governance?: string },
 ): Promise<Result> {
   const { rpc, address } = await resolveGovernance(clusterOptions, governance);
   if (clusterOptions.rpc === undefined) await mine(rpc);
   const context = { rpc, addresses: await readGovernanceAddresses(rpc, address) };
-  if (look.kind === "list") return await showOverview(context);
-  const { idOrAddress: what } = look;
-  if (what.startsWith("0x")) return await showAccount(what as Address, context);
-  return await showProposal(await findProposalByPrefix(what, context), context);
+  if (query.kind === "list") return await showOverview(context);
+  const { idOrAddress } = query;
+  if (idOrAddress.startsWith("0x")) return await showAccount(idOrAddress as Address, context);
+  return await showProposal(await findProposalByPrefix(idOrAddress, context), context);
 }
 
 async function showOverview(context: GovernanceContext): Promise<Result> {

@@ -194,9 +194,9 @@ function addPostCommand(job: Command, onTask: (task: Task) => void): void {
       (text) => wholeNumber(text, 1, 100),
     )
     .action(({ every, timeZone, times, ...options }: AsOptions<JobRequest> & Partial<Series>) => {
-      const wanted = toJobSpec(job, options);
+      const request = toJobSpec(job, options);
       if (every === undefined && times === undefined && timeZone === undefined) {
-        onTask({ kind: "post", request: wanted });
+        onTask({ kind: "post", request });
       } else if (every === undefined || times === undefined) {
         throw job.error(
           "error: expected --every and --times together; for unpaid jobs that repeat indefinitely, use `job schedule`",
@@ -204,7 +204,7 @@ function addPostCommand(job: Command, onTask: (task: Task) => void): void {
       } else {
         onTask({
           kind: "series",
-          request: wanted,
+          request,
           every,
           times,
           timeZone: timeZone ?? localTimeZone(),

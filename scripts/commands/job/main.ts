@@ -52,16 +52,16 @@ async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOut
       await readJobFiles(task.work);
       return schedule(await openToSign(options), task);
     case "post": {
-      const { request: wanted } = task;
-      await readJobFiles(wanted);
-      if (wanted.notBefore !== undefined) requireFilesKept(wanted, wanted.notBefore);
-      const posted = await postJob(await openJobs(options), wanted, printLine);
+      const { request } = task;
+      await readJobFiles(request);
+      if (request.notBefore !== undefined) requireFilesKept(request, request.notBefore);
+      const posted = await postJob(await openJobs(options), request, printLine);
       const waitsFor =
-        wanted.after || wanted.notBefore
+        request.after || request.notBefore
           ? "its start conditions, and then for a worker"
           : "a worker";
       const text =
-        `${posted.id} waits for ${waitsFor}. Once the result is submitted, you have ${wanted.review} h to review it: ` +
+        `${posted.id} waits for ${waitsFor}. Once the result is submitted, you have ${request.review} h to review it: ` +
         "after that the worker is paid, unless you have disputed the result.";
       return { document: posted, text };
     }

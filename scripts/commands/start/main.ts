@@ -32,12 +32,12 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 async function runInForeground(options: StartOptions): Promise<Result> {
-  const { promise: served, resolve: serving } = Promise.withResolvers<ServingOutput>();
+  const { promise: served, resolve: onServing } = Promise.withResolvers<ServingOutput>();
   const ended = run(options, {
     ...listenForStop(["the parent process exited", hasParentExited]),
     log: printLine,
     stopHint: "Ctrl-C stops everything.",
-    onServing: serving,
+    onServing,
   }).then(() => endContainers(options));
   const outcome = await Promise.race([served, ended.then(() => stoppedBeforeServing)]);
   return { exitCode: exitCodes.success, ...outcome, ongoingWork: ended };
@@ -85,25 +85,19 @@ type StopRequests = {
 type RunContext = StopRequests & {
   readonly log: (line: string) => void;
   readonly stopHint: string;
-  readonly onServing: (serving: ServingOutput) => Promise<void> | void;
+  readonly onServing: (onServing: ServingOutput) => Promise<void> | void;
 };
 
 /** @returns whether the cluster had served before it was asked to stop */
 async function run(options: StartOptions, context: RunContext): Promise<boolean> {
-  const {
-    stopRequested,
-    stopSignal: requested,
-    stopListening: ignore,
-    stopHint: ending,
-    onServing: serving,
-  } = context;
+  const { stopRequested, stopSignal, stopListening, stopHint, onServing } = context;
   const report = (line: string) => context.log(`${elapsed()} ${line}`);
   const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket } = process.env;
   let faultInjection: FaultInjectionHandle | null = null;
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
     const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
-    const cluster = await startCluster(clusterOptions, requested);
+    const cluster = await startCluster(clusterOptions, stopSignal);
     report(`serving    all ${cluster.positions().length} nodes are ready`);
     if (options.governance) await setUpGovernance(cluster, report);
     const owner = await readOwner(cluster);
@@ -112,13 +106,13 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     const identities = await fetchIdentities([firstNodeUrl(cluster)]);
     const details = {
       owner,
-      ending,
+      ending: stopHint,
       contracts,
       identities,
       requiresToken: await requiresToken(cluster),
     };
     const document = { ...toDocument(cluster, contracts), owner };
-    await serving({ document, text: formatOverview(cluster, details) });
+    await onServing({ document, text: formatOverview(cluster, details) });
     const clockTimer = advanceClockForJobs(cluster, rpc);
     report(`${await stopRequested}: stopping`);
     clearInterval(clockTimer);
@@ -126,11 +120,11 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     report("stopped");
     return true;
   } catch (error) {
-    if (requested.aborted) return false;
+    if (stopSignal.aborted) return false;
     throw error;
   } finally {
     await faultInjection?.close();
-    ignore();
+    stopListening();
   }
 }
 

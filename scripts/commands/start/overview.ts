@@ -21,7 +21,7 @@ export type OverviewDetails = {
 
 export function formatOverview(
   cluster: Cluster,
-  { owner, stopHint: ending, contracts, requiresToken, identities }: OverviewDetails,
+  { owner, stopHint, contracts, requiresToken, identities }: OverviewDetails,
 ): string {
   const { rpcUrl, deployment, layout } = cluster;
   const { SERVICES: services = "" } = process.env;
@@ -64,7 +64,7 @@ export function formatOverview(
     ).map((line) => `  ${line}`),
     ...pinningHint(cluster).map((line) => `  ${line}`),
     "",
-    ending,
+    stopHint,
   ].join("\n");
 }
 

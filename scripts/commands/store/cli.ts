@@ -113,8 +113,8 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
     .option("--leased", "also restore keys that had leases, without their leases", false)
     .option(...lossOption)
     .action((file: string, { keep, overwrite, ...options }: RestoreOptions) => {
-      const others = keep ? "keep" : overwrite ? "overwrite" : "refuse";
-      onTask({ kind: "restore", file, onConflict: others, ...options });
+      const onConflict = keep ? "keep" : overwrite ? "overwrite" : "refuse";
+      onTask({ kind: "restore", file, onConflict, ...options });
     });
   return store;
 }

@@ -40,14 +40,14 @@ export type DstackClusterOptions = {
 export async function startDstackCluster(
   dataDir: string,
   {
-    withProxy: inPath,
+    withProxy,
     tls,
     adaptNode = (_, command) => command,
     report = printError,
   }: DstackClusterOptions,
 ): Promise<GrowableBenchSystem> {
   const basePort = await findBasePort(nodeCount);
-  const network = inPath ? await openNetwork(dataDir, basePort) : null;
+  const network = withProxy ? await openNetwork(dataDir, basePort) : null;
   const options = {
     dataDir,
     basePort,

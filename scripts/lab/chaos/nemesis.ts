@@ -39,7 +39,7 @@ export type FaultRecord = {
 };
 
 export type NemesisOptions = {
-  readonly subject: ClusterUnderTest;
+  readonly testCluster: ClusterUnderTest;
   readonly schedule: readonly PlannedFault[];
   readonly watch: Watch;
   readonly health: HealthCheck;
@@ -91,7 +91,7 @@ async function injectAndHeal(
   options: NemesisOptions,
   planned: PlannedFault,
 ): Promise<Omit<FaultRecord, "wellNs">> {
-  const { subject: testCluster, recorder } = options;
+  const { testCluster, recorder } = options;
   const { fault, number, atMs, holdMs, target } = planned;
   const context = createFaultContext(options, planned);
   const baseRecord = {
@@ -128,11 +128,11 @@ function createFaultContext(
   options: NemesisOptions,
   { offset, seed, holdMs }: PlannedFault,
 ): FaultContext {
-  const { subject: testCluster, watch, write, longReads } = options;
+  const { testCluster, watch, write, longReads } = options;
   const currentLeader = () => (watch.leader() ?? watch.lastLeader()) + 1;
   const leader = currentLeader();
   return {
-    subject: testCluster,
+    testCluster,
     random: createRandom(seed),
     leader,
     target: ((leader - 1 + offset) % testCluster.nodes.length) + 1,

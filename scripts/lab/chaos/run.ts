@@ -24,7 +24,7 @@ import { type Sample, type Watch, watchNodes } from "./observe/watch.ts";
 import type { PlannedFault } from "./schedule/schedule.ts";
 
 export type RunOptions = {
-  readonly subject: ClusterUnderTest;
+  readonly testCluster: ClusterUnderTest;
   readonly schedule: readonly PlannedFault[];
   readonly seed: number;
   readonly clientCount: number;
@@ -59,7 +59,7 @@ const settleMs = 60_000;
 const readLogsTimeoutMs = 20_000;
 
 export async function run(options: RunOptions): Promise<Run> {
-  const { subject: testCluster, durationMs, signal, seed, pauseMs } = options;
+  const { testCluster, durationMs, signal, seed, pauseMs } = options;
   const { nodes } = testCluster;
   const recorder = createRecorder();
   const watch = watchNodes(nodes, recorder.nowNs);
@@ -135,7 +135,7 @@ export async function run(options: RunOptions): Promise<Run> {
 }
 
 function startClients(
-  { subject: testCluster, seed, clientCount, pauseMs }: RunOptions,
+  { testCluster, seed, clientCount, pauseMs }: RunOptions,
   recorder: Recorder,
   signal: AbortSignal,
 ): readonly Promise<void>[] {
@@ -147,7 +147,7 @@ function startClients(
 }
 
 function startDeployment(
-  { subject: { nodes, workloads } }: RunOptions,
+  { testCluster: { nodes, workloads } }: RunOptions,
   { nowNs }: Recorder,
   signal: AbortSignal,
 ): DeploymentClient | null {
@@ -165,7 +165,7 @@ type Observers = {
 
 /** Executes the schedule once the cluster is healthy, and reports progress. */
 async function runSchedule(options: RunOptions, observers: Observers): Promise<NemesisOutcome> {
-  const { subject: testCluster, schedule, onProgress, signal } = options;
+  const { testCluster, schedule, onProgress, signal } = options;
   const { recorder, watch } = observers;
   const health = combineHealthChecks(
     createHealthCheck(testCluster.nodes, recorder),
@@ -188,7 +188,7 @@ async function runSchedule(options: RunOptions, observers: Observers): Promise<N
     }
     return await runNemesis({
       ...observers,
-      subject: testCluster,
+      testCluster,
       schedule,
       health,
       onFault,
@@ -220,7 +220,7 @@ async function keepReadingLogs(logs: Logs, signal: AbortSignal): Promise<void> {
 }
 
 /** Makes the writes that faults request. Each write is recorded as if it came from a separate client. */
-function createWriter({ subject: testCluster, clientCount }: RunOptions, recorder: Recorder) {
+function createWriter({ testCluster, clientCount }: RunOptions, recorder: Recorder) {
   const pending: Promise<void>[] = [];
   return {
     begin(node: number): void {

@@ -48,14 +48,14 @@ export async function openCompose(
     contract ??= readContractAddress(containers.nodes);
     return contract;
   };
-  const { listFaultLabels: marksOn, ...networkFaults } = createContainerNetworkFaults({
+  const { listFaultLabels, ...networkFaults } = createContainerNetworkFaults({
     inspect,
     meshes,
     extras,
     log,
   });
   return {
-    observe: async () => observe(await inspect(), rpc, marksOn),
+    observe: async () => observe(await inspect(), rpc, listFaultLabels),
     contracts: async () => findContracts(rpc, await getContract()),
     nodes: containerNodes(node, log),
     clones: containerClones({

@@ -16,7 +16,7 @@ import {
  *
  * @param onProgress called for each step
  * @returns the number of the node that has joined or left; `null` after a fault
- * @throws ChangeError if it is refused, fails, or no cluster is running in the data directory
+ * @throws ChangeError if it is refused, fails, or no cluster is running on the data directory
  * @throws StartError if the data directory's record is damaged
  */
 export async function requestChange(

@@ -69,7 +69,7 @@ test.runIf(canFindSocketOwners)("--recovery runs only the recovery test", async 
     expect(recoveries[0].unavailableMs).toBeGreaterThan(0);
     expect(recoveries[0].wholeMs).toBeGreaterThan(0);
   }
-  expect(output).toContain("a proxy in every path");
+  expect(output).toContain("members connect through a proxy");
 });
 
 test.each([

@@ -39,14 +39,14 @@ test("a cluster survives each fault in turn, and the command shows its effect", 
   await fault("rollback", String(second));
   await fault("wipe", String(third));
   expect(await increment(getUrl(second))).toBe(5);
-  expect((await fault("kill", "all")).output).toContain("no service is expected: it takes 2 of");
+  expect((await fault("kill", "all")).output).toContain("no service is expected: a quorum is 2 of");
   const leads = findLeader(await fault("heal"));
   const successor = leads === 1 ? 2 : 1;
   expect(findLeader(await fault("handover", String(successor)))).toBe(successor);
   expect(await refused("handover", "leader")).toContain(
     "is already the leader; expected a follower",
   );
-  expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks taken back");
+  expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks reverted");
   expect(await increment(getUrl(successor))).toBe(6);
   expect(readRecord(createLayout(place.dataDir).record)?.processes).toHaveLength(5);
 });

@@ -42,7 +42,7 @@ test("a cluster runs until Ctrl-C, and keeps its counter at the next start", asy
   const second = launchScript("start", ["--data-dir", place.dataDir]);
   await waitForOutput(second, "Ctrl-C stops everything.");
   expect(second.output()).toContain("found, with its members");
-  expect(second.output()).not.toContain("governance is not followed");
+  expect(second.output()).not.toContain("do not follow the governance");
   expect(await increment(urls[1] ?? "")).toBe(4);
   second.process.kill("SIGTERM");
   expect(await second.exited).toBe(0);

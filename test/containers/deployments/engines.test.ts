@@ -97,7 +97,7 @@ test.each([
   [
     "mad",
     (caller: Socket) => caller.end("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n<html>"),
-    "with no JSON",
+    "with invalid JSON",
   ],
 ])(
   "a member reports an engine that is %s, and finds its containers again afterwards",

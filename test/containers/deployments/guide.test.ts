@@ -22,6 +22,6 @@ test("the guide's steps produce three responding replicas, and evidence of them"
   const urls = (await run(deploy)).match(/http:\S+/g) ?? [];
   expect(urls).toHaveLength(3);
   for (const url of urls) expect(await (await fetch(url)).text()).toBe("hello");
-  expect(await run(evidence)).toContain("As many containers of hello run as are wanted");
+  expect(await run(evidence)).toContain("hello matches its specification");
   await run("npx dstack-cluster deployment remove hello");
 });

@@ -103,7 +103,7 @@ test("a replica is killed if it exceeds its memory limit in any way", async () =
     `dd if=/dev/zero of=/tmp/file bs=1M count=40; exec ${fill("/dev/shm")}`,
   ];
   const outcomes = await Promise.all(attempts.map((attempt) => runScript(attempt)));
-  for (const { reason } of outcomes) expect(reason).toContain("more memory than it asked for");
+  for (const { reason } of outcomes) expect(reason).toContain("exceeded its memory limit");
 });
 
 /** A container's address on its network, and the network's gateway to this machine. */

@@ -33,9 +33,9 @@ const machine = createStateMachine({
     leader: () => null,
     cluster: () => ({ chainId: 1, contract: "0x", members: [], departing: [], slots: {} }),
     nowMs: () => 0,
-    within: (_of, run) => run(),
+    runInServiceScope: (_of, run) => run(),
     onFailure: () => undefined,
-    onTaken: () => undefined,
+    onDuration: () => undefined,
   }),
 });
 let index = 0;

@@ -68,9 +68,9 @@ test("a repeated command does not run again, and returns its response only if th
       leader: () => null,
       cluster: () => ({ chainId: 1, contract: "", members: [], departing: [], slots: {} }),
       nowMs: () => 0,
-      within: (_service, run) => run(),
+      runInServiceScope: (_service, run) => run(),
       onFailure: () => undefined,
-      onTaken: () => undefined,
+      onDuration: () => undefined,
     }),
   });
   const command = toCallCommand("POST /orders", { params: {}, query: null, body: undefined });

@@ -35,7 +35,9 @@ test("login does not sign a message relayed from another node", async () => {
 test("login does not sign a message from a cluster other than --contract", async () => {
   const login = await relay((own) => own);
   const other = `0x${"34".repeat(20)}`;
-  await expect(login("--contract", other)).rejects.toThrow(`another cluster than that of ${other}`);
+  await expect(login("--contract", other)).rejects.toThrow(
+    `does not belong to the cluster with the contract ${other}`,
+  );
   // With the right contract it would sign, but fails at the chain.
   await expect(login("--contract", contract)).rejects.toThrow("rpc 1 (127.0.0.1:1)");
 });

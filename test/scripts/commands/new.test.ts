@@ -23,7 +23,7 @@ test("an existing file or non-empty folder is left unchanged", async () => {
   writeFileSync(join(used, "notes"), "mine");
   expect(await runCommand(["new", used])).toMatchObject({
     code: 2,
-    complaint: `error: ${used} has notes in it; expected a new or empty folder\n`,
+    complaint: `error: ${used} contains notes; expected a new or empty folder\n`,
   });
   expect(await runCommand(["new", join(used, "notes")])).toMatchObject({
     code: 2,

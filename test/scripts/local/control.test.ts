@@ -196,7 +196,7 @@ test("the error names the start command if no cluster runs", async () => {
 
   const stopped = await createDataDir(false);
   await expect(requestChange(stopped, joinRequest, () => undefined)).rejects.toThrow(
-    `no cluster is running in ${stopped.dataDir}; \`npx dstack-cluster start --data-dir`,
+    `nothing runs on ${stopped.dataDir}; \`npx dstack-cluster start --data-dir`,
   );
 
   const record = JSON.parse(await readFile(stopped.record, "utf8")) as ClusterRecord;

@@ -35,7 +35,7 @@ export type DutiesOptions = {
   readonly deriveSecret: (path: string) => Promise<string>;
   readonly shareWallet: OpenSharedWallet;
   /** Runs a service's code. `outside` runs the node's own code when the service calls into the node. */
-  readonly within: Host["within"];
+  readonly within: Host["runInServiceScope"];
   readonly outside: <Result>(run: () => Result) => Result;
   readonly log: Pick<Log, "warn">;
 };

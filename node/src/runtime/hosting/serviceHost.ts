@@ -25,7 +25,7 @@ const serviceMsMax = 500;
 /**
  * Runs a service's code with a time limit. @throws DeadlineError; and anything that `run` throws
  */
-export const runWithServiceDeadline: Host["within"] = ({ name, options }, run) =>
+export const runWithServiceDeadline: Host["runInServiceScope"] = ({ name, options }, run) =>
   // The deadline must be inside the storage's scope. Otherwise a terminated service would stay marked as running.
   currentServiceStorage.run(name, options.endsSurely ? run : () => withDeadline(serviceMsMax, run));
 
@@ -81,11 +81,11 @@ export function createServiceHost({
     leader: () => url,
     cluster,
     nowMs: readProcessorMs,
-    within: runWithServiceDeadline,
+    runInServiceScope: runWithServiceDeadline,
     onFailure(service, what, error) {
       if (!isStoreFull(error)) reportServiceFailure({ log, count }, { service, what, error });
     },
-    onTaken(service, what, ms) {
+    onDuration(service, what, ms) {
       const command = `${service} ${what}`;
       if (!warmedUp.has(command)) warmedUp.add(command);
       else if (ms > commandMsMax) {

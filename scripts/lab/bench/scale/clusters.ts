@@ -40,14 +40,14 @@ export async function withClusters(
   const clusters: Cluster[] = [];
   try {
     if (withOurs) {
-      const settings = { inPath: false, tls: false, adaptNode, report: reportExits };
+      const settings = { withProxy: false, tls: false, adaptNode, report: reportExits };
       clusters.push({
         ...(await startDstackCluster(join(dataDir, "ours"), settings)),
         side: "ours",
       });
     }
     if (etcd !== null) {
-      const settings = { inPath: false, flags: etcdFlags };
+      const settings = { withProxy: false, flags: etcdFlags };
       clusters.push({ ...(await startEtcd(etcd, join(dataDir, "etcd"), settings)), side: "etcd" });
     }
     await Promise.race([work(clusters), rejectOnAbort(signal)]);

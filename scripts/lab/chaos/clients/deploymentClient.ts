@@ -76,7 +76,7 @@ export function startDeploymentClient(options: Options): DeploymentClient {
         desiredReplicas,
         requests: await requests,
         running,
-        left: leftoverContainers,
+        leftoverContainers,
         unacceptedRequests: [...unacceptedRequests],
       };
     },

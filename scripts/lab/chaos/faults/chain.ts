@@ -19,7 +19,7 @@ const chainStop: Fault = {
   targets: ["all"],
   holdMs: [1_500, 3_500],
   writesContinue: always,
-  async inject({ subject: testCluster }) {
+  async inject({ testCluster }) {
     const { chain } = testCluster.cluster;
     await chain.stop();
     return { affected: [], heal: chain.start };
@@ -35,7 +35,7 @@ function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
     targets: ["leader"],
     holdMs,
     writesContinue: never,
-    async inject({ subject: testCluster, target }) {
+    async inject({ testCluster, target }) {
       const { chain, nodes } = testCluster.cluster;
       await chain.setBlockTime(seconds);
       await nodes.kill(target);
@@ -62,7 +62,7 @@ function revertBlocksFault(how: "reorg" | "rollback", description: string): Faul
     holdMs: [3_000, 6_000],
     writesContinue: never,
     async inject(context) {
-      const { subject: testCluster, random } = context;
+      const { testCluster, random } = context;
       const { chain } = testCluster.cluster;
       await changeLeader(context);
       const reverted = await chain.revert(how, random.integer(1, blocksMax));
@@ -80,7 +80,7 @@ const leaderChangeTimeoutMs = 8_000;
  * @throws Error if no leader accepted the request to hand over
  */
 async function changeLeader({
-  subject: testCluster,
+  testCluster,
   random,
   currentLeader,
   waitForLeader,
@@ -120,7 +120,7 @@ function rpcFault(
     holdMs: [1_500, 3_500],
     writesContinue: lies ? never : always,
     async inject(context) {
-      const { subject: testCluster, target } = context;
+      const { testCluster, target } = context;
       const { chain, clearFaults } = testCluster.cluster;
       await testCluster.cluster.applyFault({
         kind: "rpc",
@@ -148,7 +148,7 @@ const agentUnreachable: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_000, 3_000],
   writesContinue: ifTargetIsFollower,
-  async inject({ subject: testCluster, target }) {
+  async inject({ testCluster, target }) {
     const { agents, nodes } = testCluster.cluster;
     await agents.hide(target);
     await nodes.kill(target);
@@ -165,7 +165,7 @@ const agentsKilled: Fault = {
   targets: ["all"],
   holdMs: [1_000, 3_000],
   writesContinue: always,
-  async inject({ subject: testCluster }) {
+  async inject({ testCluster }) {
     const { agents } = testCluster.cluster;
     await agents.stop();
     return { affected: [], heal: async () => void (await agents.restore()) };

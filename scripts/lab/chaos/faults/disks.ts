@@ -12,7 +12,7 @@ const oldDisk: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_000, 3_000],
   writesContinue: ifTargetIsFollower,
-  async inject({ subject: { cluster }, target, holdMs }) {
+  async inject({ testCluster: { cluster }, target, holdMs }) {
     const { nodes, disks } = cluster;
     await whilePaused(cluster, target, () => disks.save(target));
     await delay(holdMs / 2);
@@ -35,7 +35,7 @@ const emptyDisk: Fault = {
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
   writesContinue: ifTargetIsFollower,
-  async inject({ subject: testCluster, target }) {
+  async inject({ testCluster, target }) {
     const { nodes, disks } = testCluster.cluster;
     await nodes.kill(target);
     return {
@@ -57,7 +57,7 @@ const flippedBit: Fault = {
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
   writesContinue: ifTargetIsFollower,
-  async inject({ subject: testCluster, target, random }) {
+  async inject({ testCluster, target, random }) {
     const { nodes } = testCluster.cluster;
     await nodes.kill(target);
     const heal = () => nodes.start(target);
@@ -79,7 +79,7 @@ const slowDisk: Fault = {
   targets: ["leader", "follower"],
   holdMs: [3_000, 8_000],
   writesContinue: always,
-  async inject({ subject: testCluster, target, random }) {
+  async inject({ testCluster, target, random }) {
     const delayMs = random.integer(200, 2_000);
     const heal = await testCluster.impairDisk(target, { delayMs, isFull: false });
     return { affected: [target], detail: `${delayMs} ms per write`, heal };
@@ -95,7 +95,7 @@ const fullDisk: Fault = {
   // A leader whose disk is full hands over leadership after five seconds.
   holdMs: [3_000, 9_000],
   writesContinue: always,
-  async inject({ subject: testCluster, target }) {
+  async inject({ testCluster, target }) {
     const heal = await testCluster.impairDisk(target, { delayMs: 0, isFull: true });
     return { affected: [target], heal };
   },
@@ -109,7 +109,7 @@ const fullFileSystem: Fault = {
   targets: ["leader", "follower"],
   holdMs: [2_000, 4_000],
   writesContinue: ifTargetIsFollower,
-  async inject({ subject: testCluster, target }) {
+  async inject({ testCluster, target }) {
     return { affected: [target], heal: await testCluster.fillDisk(target) };
   },
 };
@@ -128,7 +128,7 @@ const allOldDisks: Fault = {
   holdMs: [1_000, 3_000],
   isBeyondFaultModel: true,
   writesContinue: never,
-  async inject({ subject: testCluster, holdMs }) {
+  async inject({ testCluster, holdMs }) {
     const { cluster } = testCluster;
     const { nodes, disks } = cluster;
     const allNodes = nodeNumbers(testCluster);

@@ -13,7 +13,7 @@ export type TargetKind = "leader" | "follower" | "all";
 
 /** Nodes are named by their numbers: node1 is 1. */
 export type FaultContext = {
-  readonly subject: ClusterUnderTest;
+  readonly testCluster: ClusterUnderTest;
   /** This fault's own random number generator. The same seed gives the same numbers. */
   readonly random: Random;
   /** The node into which the fault is injected. For the target kind "all", this is the leader. */

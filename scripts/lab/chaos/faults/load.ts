@@ -14,7 +14,7 @@ const largeCalls: Fault = {
   holdMs: [3_000, 6_000],
   writesContinue: always,
   async inject(context) {
-    const { url = "" } = context.subject.nodes[context.target - 1] ?? {};
+    const { url = "" } = context.testCluster.nodes[context.target - 1] ?? {};
     // Use only calls that change nothing, because the rest would delete keys that the clients check.
     const calls = (await largestCalls(url)).flat().filter(({ changesNothing }) => changesNothing);
     const stopController = new AbortController();

@@ -22,7 +22,7 @@ const kill: Fault = {
   targets: ["leader", "follower"],
   holdMs: [300, 2_500],
   writesContinue: ifTargetIsFollower,
-  async inject({ subject: testCluster, target }) {
+  async inject({ testCluster, target }) {
     const { nodes } = testCluster.cluster;
     await nodes.kill(target);
     return { affected: [target], heal: () => nodes.start(target) };
@@ -37,7 +37,7 @@ const pause: Fault = {
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
   writesContinue: ifTargetIsFollower,
-  async inject({ subject: testCluster, target }) {
+  async inject({ testCluster, target }) {
     const { nodes } = testCluster.cluster;
     await nodes.pause(target);
     return { affected: [target], heal: () => nodes.resume(target) };
@@ -53,7 +53,7 @@ const pauseAtQuorum: Fault = {
   holdMs: [1_500, 3_000],
   writesContinue: never,
   async inject(context) {
-    const { subject: testCluster, target } = context;
+    const { testCluster, target } = context;
     const detail = await pauseLeaderAtAcks(context);
     return { affected: [target], detail, heal: () => testCluster.cluster.nodes.resume(target) };
   },
@@ -65,11 +65,7 @@ const ackTimeoutMs = 2_000;
  * Pauses the leader just as a quorum's acks of a write reach it. This is best effort: the traffic is encrypted, so the
  * next bytes that the followers send to the leader are assumed to be those acks.
  */
-async function pauseLeaderAtAcks({
-  subject: testCluster,
-  target,
-  write,
-}: FaultContext): Promise<string> {
+async function pauseLeaderAtAcks({ testCluster, target, write }: FaultContext): Promise<string> {
   const acksWanted = Math.floor(testCluster.nodes.length / 2);
   const acked = new Set<number>();
   const { promise: stopped, resolve, reject } = Promise.withResolvers<string>();
@@ -99,7 +95,7 @@ const killAll: Fault = {
   targets: ["all"],
   holdMs: [200, 2_000],
   writesContinue: never,
-  async inject({ subject: testCluster }) {
+  async inject({ testCluster }) {
     const { nodes } = testCluster.cluster;
     const allNodes = nodeNumbers(testCluster);
     await Promise.all(allNodes.map(nodes.kill));
@@ -118,7 +114,7 @@ const clone: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_500, 3_500],
   writesContinue: never,
-  async inject({ subject: { cluster }, target, holdMs }) {
+  async inject({ testCluster: { cluster }, target, holdMs }) {
     const { clones, nodes } = cluster;
     await whilePaused(cluster, target, () => clones.prepare(target));
     await clones.start(target);
@@ -144,7 +140,7 @@ function clockJump(name: string, offsetMs: number, description: string): Fault {
     targets: ["leader", "follower"],
     holdMs: [1_500, 3_500],
     writesContinue: always,
-    inject: ({ subject: testCluster, target }) =>
+    inject: ({ testCluster, target }) =>
       injectFault(testCluster, { kind: "clock", numbers: [target], offMs: offsetMs }, []),
   };
 }
@@ -173,7 +169,7 @@ const handOver: Fault = {
 };
 
 async function keepHandingOver(
-  { subject: testCluster, random, currentLeader }: FaultContext,
+  { testCluster, random, currentLeader }: FaultContext,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {

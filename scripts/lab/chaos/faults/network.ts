@@ -18,7 +18,7 @@ const isolate: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_200, 4_000],
   writesContinue: ifTargetIsFollower,
-  inject: ({ subject: testCluster, target }) =>
+  inject: ({ testCluster, target }) =>
     injectFault(testCluster, { kind: "partition", numbers: [target], oneWay: false }, [target]),
 };
 
@@ -30,7 +30,7 @@ const split: Fault = {
   targets: ["leader"],
   holdMs: [1_500, 3_500],
   writesContinue: never,
-  async inject({ subject: testCluster, target, random }) {
+  async inject({ testCluster, target, random }) {
     const size = Math.floor((testCluster.nodes.length - 1) / 2);
     const minority = [
       target,
@@ -63,7 +63,7 @@ function oneWay(
     writesContinue: ifTargetIsFollower,
     inject: (context) =>
       injectFault(
-        context.subject,
+        context.testCluster,
         { kind: "partition", numbers: chooseMuted(context), oneWay: true },
         [context.target],
       ),
@@ -73,7 +73,7 @@ function oneWay(
 const inboundBlocked = oneWay(
   "one-way-in",
   "one node can send but not receive",
-  ({ subject: testCluster, target }) => otherNodes(testCluster, target),
+  ({ testCluster, target }) => otherNodes(testCluster, target),
 );
 
 const outboundBlocked = oneWay("one-way-out", "one node can receive but not send", ({ target }) => [
@@ -88,7 +88,7 @@ const bridge: Fault = {
   targets: ["follower"],
   holdMs: [1_500, 3_500],
   writesContinue: always,
-  async inject({ subject: testCluster, target, leader, random }) {
+  async inject({ testCluster, target, leader, random }) {
     const rest = shuffle(
       otherNodes(testCluster, target).filter((number) => number !== leader),
       random,
@@ -113,7 +113,7 @@ const slow: Fault = {
   targets: ["all"],
   holdMs: [1_500, 3_500],
   writesContinue: always,
-  inject({ subject: testCluster }) {
+  inject({ testCluster }) {
     const slowness = { delayMs: 40, jitterMs: 40, bytesPerSecond: 250_000 };
     return injectFault(
       testCluster,
@@ -131,7 +131,7 @@ const lossy: Fault = {
   targets: ["all"],
   holdMs: [1_500, 3_500],
   writesContinue: never,
-  inject: ({ subject: testCluster }) =>
+  inject: ({ testCluster }) =>
     injectFault(
       testCluster,
       { kind: "lossy", numbers: nodeNumbers(testCluster), lossPercent: 5 },
@@ -149,7 +149,7 @@ const resets: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_500, 3_500],
   writesContinue: ifTargetIsFollower,
-  async inject({ subject: testCluster, target }) {
+  async inject({ testCluster, target }) {
     const reset = () => testCluster.cluster.applyFault({ kind: "reset", numbers: [target] });
     await reset();
     const timer = setInterval(reset, resetEveryMs);

@@ -9,26 +9,28 @@ export type DeploymentHistory = {
   /** The number of containers that were running after all faults were healed. */
   readonly running: number;
   /** The containers that the engine still listed after the deployment was removed. */
-  readonly left: readonly string[];
+  readonly leftoverContainers: readonly string[];
   /** Requests that no member accepted, and that were therefore never executed. */
   readonly unacceptedRequests: readonly ("deployment" | "removal")[];
 };
 
 export function checkDeployment({
-  desiredReplicas: wanted,
+  desiredReplicas,
   running,
-  left,
-  unacceptedRequests: unasked,
+  leftoverContainers,
+  unacceptedRequests,
 }: DeploymentHistory): Findings {
   const countViolations =
-    running === wanted ? [] : [`${running} replicas were running at the end, expected ${wanted}`];
-  const leftoverViolations = left.map((what) => `${what} was left behind`);
+    running === desiredReplicas
+      ? []
+      : [`${running} replicas were running at the end, expected ${desiredReplicas}`];
+  const leftoverViolations = leftoverContainers.map((what) => `${what} was left behind`);
   return {
     violations: [
-      ...(unasked.includes("deployment") ? [] : countViolations),
-      ...(unasked.includes("removal") ? [] : leftoverViolations),
+      ...(unacceptedRequests.includes("deployment") ? [] : countViolations),
+      ...(unacceptedRequests.includes("removal") ? [] : leftoverViolations),
     ],
-    unknown: unasked.map((what) => `no member accepted the ${what}`),
+    unknown: unacceptedRequests.map((what) => `no member accepted the ${what}`),
   };
 }
 

@@ -43,9 +43,11 @@ function createLeaderAndFollower(deadlineMs: () => number, quotaBytes = Number.P
     log: { warn: () => undefined, error: (fields) => void noted.push(fields) },
     count: (...counted) => void noted.push(counted),
   });
-  const within: typeof host.within = (of, run) =>
-    host.within({ ...of, options: { endsSurely: true } }, () => withDeadline(deadlineMs(), run));
-  const handlers = createHandlers([rows], { ...host, within });
+  const within: typeof host.runInServiceScope = (of, run) =>
+    host.runInServiceScope({ ...of, options: { endsSurely: true } }, () =>
+      withDeadline(deadlineMs(), run),
+    );
+  const handlers = createHandlers([rows], { ...host, runInServiceScope: within });
   const leader = createStateMachine({ ...storeOptions, handlers, quotaBytes });
   const follower = createStateMachine(storeOptions);
   let index = 1;
@@ -117,16 +119,16 @@ function warningHost() {
 
 test("a slow command is reported, except on its first run", () => {
   const { host, warnings } = warningHost();
-  for (const ms of [200, 50, 51]) host.onTaken("rows", "POST /row", ms);
-  host.onTaken("rows", "POST /looks", 200);
+  for (const ms of [200, 50, 51]) host.onDuration("rows", "POST /row", ms);
+  host.onDuration("rows", "POST /looks", 200);
   expect(warnings).toEqual([{ service: "rows", what: "POST /row", ms: 51 }]);
 });
 
 test("time spent off the CPU does not count towards a slow command", () => {
   const { host, warnings } = warningHost();
-  host.onTaken("rows", "POST /row", 0);
+  host.onDuration("rows", "POST /row", 0);
   const startMs = host.nowMs();
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
-  host.onTaken("rows", "POST /row", host.nowMs() - startMs);
+  host.onDuration("rows", "POST /row", host.nowMs() - startMs);
   expect(warnings).toEqual([]);
 });

@@ -208,7 +208,7 @@ test("an upload that too few members store returns 503, and can be retried", asy
   expect(await response.json()).toMatchObject({
     code: "content.tooFew",
     outcome: "indefinite",
-    detail: "1 of 2 members have it",
+    detail: "1 of 2 members have stored the file",
   });
   here.ask = at(a).ask as never;
   expect(await (await upload()).json()).toMatchObject({ copies: 2 });

@@ -61,7 +61,7 @@ test("requests to a Kubo node use the login in its URL", async () => {
   const cid = await computeCid(Buffer.from("one"));
   expect(await createKuboFileStore(`http://ann:p%40ss@127.0.0.1:${port}`).has(cid)).toBe(true);
   await expect(createKuboFileStore(`http://127.0.0.1:${port}`).has(cid)).rejects.toThrow(
-    "it answers 403",
+    "it responded with status 403",
   );
 });
 
@@ -84,7 +84,7 @@ test("members store files in Kubo, and verify everything that it returns", async
     expect(response.status).toBe(503);
     expect(await response.json()).toMatchObject({
       code: "content.away",
-      detail: expect.stringContaining(`what is kept as ${cid} is`),
+      detail: expect.stringContaining(`the file stored as ${cid} has a different CID`),
     });
   }
 });

@@ -49,8 +49,8 @@ test("all blocks are read if the endpoint has no old state", async () => {
 test("an endpoint that lacks a confirmed block causes an error, not a reorganisation", async () => {
   const rpc: Rpc = async (_, [block]) =>
     Number(block) === 7 ? null : { number: block, hash: block, timestamp: block };
-  const marks = [{ block: 7, hash: "0x7", timestamp: 7 }];
-  const found = readSource(rpc, { head, confirmations: 1 }, { ...followed, marks });
+  const confirmedBlocks = [{ block: 7, hash: "0x7", timestamp: 7 }];
+  const found = readSource(rpc, { head, confirmations: 1 }, { ...followed, confirmedBlocks });
   await expect(found).rejects.toThrow("the RPC endpoint has newer blocks, but not block 7");
 });
 

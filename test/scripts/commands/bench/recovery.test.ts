@@ -173,7 +173,7 @@ test("the report has each fault's minimum, median and maximum, and the ratio of 
     measurement("theirs", 2_000, 1_900, 2_600),
   ];
   const report = formatRecovery({ times: 3, measured });
-  expect(report).toContain("3 times each way; a proxy in every path");
+  expect(report).toContain("3 times per fault; members connect through a proxy");
   expect(report).toMatch(/^pause +ours +900 +1000 +1200 +50 +50 +50$/m);
   expect(report).toMatch(/^pause +theirs +1900 +2000 +2600 +50 +50 +50$/m);
   expect(report).toMatch(/^pause +0\.50× +1\.00×$/m);

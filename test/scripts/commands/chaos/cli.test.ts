@@ -14,7 +14,11 @@ test("--help lists every option, every fault, and examples", async () => {
 test.for([
   ["--nodes", "2", "Expected a whole number from 3 to 9."],
   ["--seed", "-1", "Expected a whole number from 0 to 4294967295."],
-  ["--faults", "kill,earthquake", 'There is no fault "earthquake"; expected some of kill, pause,'],
+  [
+    "--faults",
+    "kill,earthquake",
+    'There is no fault "earthquake"; expected one or more of kill, pause,',
+  ],
   ["--sceonds", "3", "unknown option '--sceonds'"],
 ] as const)("%s %s is refused with exit code 2", async ([option, value, reason]) => {
   const { code, complaint } = await chaos(option, value);
@@ -42,6 +46,6 @@ test("--docker with only unsupported faults exits with code 2", async () => {
   const { code, complaint } = await chaos("--docker", "--faults", "slow-links,resets");
   expect(code).toBe(2);
   expect(complaint).toMatch(
-    /^error: none of slow-links, resets is possible: Docker networks can only disconnect/,
+    /^error: none of these faults is supported \(slow-links, resets\): Docker networks can only disconnect/,
   );
 });

@@ -33,5 +33,9 @@ test("a removal whose response was lost counts as done once nothing is left", as
   });
   expect(await client.becomesHealthy(60_000)).toBe(true);
   shutdown.abort();
-  expect(await client.settled()).toMatchObject({ running: 2, left: [], unasked: [] });
+  expect(await client.settled()).toMatchObject({
+    running: 2,
+    leftoverContainers: [],
+    unacceptedRequests: [],
+  });
 });

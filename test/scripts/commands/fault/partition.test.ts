@@ -26,7 +26,7 @@ test("a partition leaves nodes on both sides", async () => {
 
 test("the majority is expected to serve if the leader can receive nothing", async () => {
   const { expected } = await cut([2, 3], [1], true);
-  expect(expected).toMatchObject({ sides: [[2, 3]], doubtful: [] });
+  expect(expected).toMatchObject({ sides: [[2, 3]], unchecked: [] });
 });
 
 test.each([

@@ -10,8 +10,8 @@ test("--env takes the given value, or the one in the environment", () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   const { task } = post("--env", "API_KEY", "--env", "TEXT=a=b\nc", "--env", "EMPTY=");
   const env = { API_KEY: "of this shell", TEXT: "a=b\nc", EMPTY: "" };
-  expect(task).toMatchObject({ wanted: { env, verifiedOnly: false } });
-  expect(post("--verified-only").task).toMatchObject({ wanted: { env: {}, verifiedOnly: true } });
+  expect(task).toMatchObject({ request: { env, verifiedOnly: false } });
+  expect(post("--verified-only").task).toMatchObject({ request: { env: {}, verifiedOnly: true } });
 });
 
 test("a dispute needs a reason, and only funded jobs can be settled", () => {

@@ -123,7 +123,10 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [receiptFile, "--rpc", "ftp://x"], /Expected an http or https URL/],
   [() => [receiptFile, "--contract", "0x12"], /Expected 0x and 40 hex digits/],
   [() => [receiptFile, "--rpc", "http://127.0.0.1:1"], /--rpc needs --contract/],
-  [() => [receiptFile, "--roster", rosterFile, "--save-roster", "x"], /without --roster/],
+  [
+    () => [receiptFile, "--roster", rosterFile, "--save-roster", "x"],
+    /cannot be used with --roster/,
+  ],
   [() => [receiptFile, "--roster", receiptFile], /receipt\.json is not a saved roster: .*/],
   [() => [receiptFile, "--roster", firstRosterFile], /first\.json was saved by build d805584/],
   [() => [join(directory, "none"), "--roster", rosterFile], /none: there is no such file/],
@@ -141,7 +144,7 @@ test("a stopped local cluster is reported, with how to start it", async () => {
   await writeFile(createLayout(dataDir).record, JSON.stringify(stopped));
   const { code, complaint } = await run([receiptFile, "--data-dir", dataDir]);
   expect(complaint).toMatch(
-    /^error: no cluster is running in .*stopped; `npx dstack-cluster start .* starts its cluster/,
+    /^error: nothing runs on .*stopped; `npx dstack-cluster start .* starts its cluster/,
   );
   expect(code).toBe(1);
 });

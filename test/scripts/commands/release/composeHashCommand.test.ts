@@ -84,7 +84,7 @@ test("the owner can add and remove a hash, and the result is read back from the 
   const added = await run([file, "--add", ...onChain()]);
   expect(added).toMatchObject({ code: 0, complaint: "" });
   expect(added.output).toBe(
-    `${hash}\nThe contract ${contract.toLowerCase()} of chain 31337 allows it: read back.\n`,
+    `${hash}\nThe contract ${contract.toLowerCase()} of chain 31337 allows it: updated and confirmed.\n`,
   );
   expect(await isAllowed()).toBe(true);
 
@@ -94,7 +94,7 @@ test("the owner can add and remove a hash, and the result is read back from the 
   expect(await anvil.rpc("eth_blockNumber")).toBe(block);
 
   const removed = await run([file, "--remove", ...onChain()]);
-  expect(removed.output).toMatch(/ does not allow it: read back\.\n$/);
+  expect(removed.output).toMatch(/ does not allow it: updated and confirmed\.\n$/);
   expect(await isAllowed()).toBe(false);
 });
 
@@ -103,11 +103,14 @@ test("a file with an unpinned image is added only with --force", async () => {
   const refused = await run([unpinnedFile, "--add", ...onChain()]);
   expect(refused).toMatchObject({
     code: 1,
-    complaint: expect.stringMatching(/; --force does so\n$/),
+    complaint: expect.stringMatching(/; use --force to add it anyway\n$/),
   });
   expect(await anvil.rpc("eth_blockNumber")).toBe(block);
   const forced = await run([unpinnedFile, "--add", "--force", ...onChain()]);
-  expect(forced).toMatchObject({ code: 0, output: expect.stringMatching(/ allows it: read back/) });
+  expect(forced).toMatchObject({
+    code: 0,
+    output: expect.stringMatching(/ allows it: updated and confirmed/),
+  });
 });
 
 test("the call is printed if the chain does not sign for the owner", async () => {
@@ -115,7 +118,9 @@ test("the call is printed if the chain does not sign for the owner", async () =>
 
   const { code, output } = await run([file, "--add", ...onChain()]);
   expect(code).toBe(1);
-  expect(output).toContain(`Nothing was sent: chain 31337 does not sign for ${nobody}, the contr`);
+  expect(output).toContain(
+    `Nothing was sent: the contract's owner, ${nobody}, is not an unlocked account on chain 31337`,
+  );
   expect(output).toContain(`calldata  0x${selectors.add}${hash}\n`);
   expect(await isAllowed()).toBe(false);
 
@@ -153,12 +158,12 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [], /missing required argument 'file'/],
   [() => [join(directory, "none")], /none: there is no such file/],
   [() => [import.meta.filename], /composeHashCommand\.test\.ts: it is not an app-compose\.json: /],
-  [() => [file, "--add", "--remove"], /--add and --remove exclude each other/],
+  [() => [file, "--add", "--remove"], /--add and --remove cannot be used together/],
   [() => [file, "--add"], /need --contract/],
-  [() => [file, "--force"], /--force is for --add alone/],
+  [() => [file, "--force"], /--force requires --add/],
   [() => [file, "--add", "--contract", nobody], /need --rpc, or --calldata/],
   [() => [file, "--rpc", "http://127.0.0.1:1"], /need --add or --remove/],
-  [() => [file, "--add", "--calldata", ...onChain()], /--calldata asks no chain/],
+  [() => [file, "--add", "--calldata", ...onChain()], /--calldata does not contact a chain/],
   [() => [file, "--contract", "0x12"], /Expected 0x and 40 hex digits/],
   [() => [file, "--rpc", "ftp://x"], /Expected an http or https URL/],
 ])("invalid arguments exit with 2", async (args, complaint) => {

@@ -35,8 +35,8 @@ test.each<readonly [args: readonly string[], complaint: RegExp]>([
   [[...version, "--build", "x/y:1"], /Expected an image's name .* without tag and digest/],
   [[...version, "--build", "x/Y"], /Expected an image's name in lower case/],
   [["--version", "1.0"], /Expected a version like 1\.2\.3/],
-  [["--check", "1.0.0", ...image], /--check takes all of the record/],
-  [["--check", "1.0.0", "--commit", "HEAD"], /--check takes all of the record/],
+  [["--check", "1.0.0", ...image], /--check reads its settings from the record/],
+  [["--check", "1.0.0", "--commit", "HEAD"], /--check reads its settings from the record/],
 ])("invalid arguments exit with 2", async (args, complaint) => {
   const result = await run(args);
   expect(result.complaint).toMatch(complaint);
@@ -76,6 +76,6 @@ test("a recorded release is printed field by field", () => {
   expect(text).toContain(`\nimageDigest      ${digest}\nimageId          not known\n`);
   expect(text).toMatch(/\n\nRelease 1\.0\.0 is recorded\.$/);
   expect(formatRelease(sampleRelease("1.0.0"), false, "b.json")).toMatch(
-    /Release 1\.0\.0 was recorded before\.$/,
+    /Release 1\.0\.0 was already recorded\.$/,
   );
 });

@@ -26,7 +26,7 @@ test("deliberate exits and crashes are both reported", () => {
 
 test("a log that does not begin with a start line is rejected", () => {
   expect(() => parseNodeReports("node3", printed(election(2)))).toThrow(
-    "node3's log does not begin with its start",
+    "node3's log does not begin with a start line",
   );
 });
 

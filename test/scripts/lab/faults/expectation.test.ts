@@ -66,7 +66,9 @@ test("a resumed member counts towards the quorum, unlike a restarted one", () =>
 
 test("a minority is expected to refuse requests, with a note that says why", () => {
   const all = withNode(oneSurvivor, 3, down);
-  const note = expect.stringContaining("it takes 2 of 3 members, running together: 1;");
+  const note = expect.stringContaining(
+    "a quorum is 2 of 3 members, and the largest connected group has 1;",
+  );
   expect(expectAfterReturn("restart", [1], all)).toMatchObject({ sides: [[1]], note });
   expect(expectWithout([1, 2], healthyObservation)).toMatchObject({ sides: [[3]], note });
   expect(expectWithout([1], healthyObservation).note).toBeNull();
@@ -85,12 +87,12 @@ test("a node that is cut off in one direction is not expected to do anything", (
 test("nodes at the ends of cut links may or may not serve, and the others must", () => {
   expect(expectAfterCuts([1], healthyObservation)).toMatchObject({
     sides: [[2, 3]],
-    doubtful: [1],
+    unchecked: [1],
   });
   const cut = withNode(healthyObservation, 2, {
     marks: [{ text: "not heard by node3", hampers: true }],
   });
-  expect(expectAfterCuts([1], cut)).toMatchObject({ sides: [[3]], doubtful: [1, 2] });
+  expect(expectAfterCuts([1], cut)).toMatchObject({ sides: [[3]], unchecked: [1, 2] });
 });
 
 test("nothing is expected of the targets, nor of nodes that were cut off or recovering before", () => {
@@ -98,8 +100,8 @@ test("nothing is expected of the targets, nor of nodes that were cut off or reco
   const recovering = { ...followerStatus(1, 1), role: "recovering" } as const;
   for (const change of [{ marks: [cutOffLabel] }, { status: recovering }]) {
     const unhealthy = withNode(healthyObservation, 3, { trouble, ...change });
-    expect(expectWithout([1], unhealthy)).toMatchObject({ sides: [[2]], doubtful: [] });
-    expect(expectOthersRegardless([1], unhealthy)).toMatchObject({ sides: [[2]], doubtful: [1] });
+    expect(expectWithout([1], unhealthy)).toMatchObject({ sides: [[2]], unchecked: [] });
+    expect(expectOthersRegardless([1], unhealthy)).toMatchObject({ sides: [[2]], unchecked: [1] });
   }
 });
 

@@ -13,7 +13,7 @@ import {
 
 const withAnyLeader = (...sides: readonly (readonly number[])[]) => ({
   sides,
-  doubtful: [],
+  unchecked: [],
   leader: null,
 });
 
@@ -96,12 +96,12 @@ test("a hand-over is complete once the successor leads", () => {
   ).toBeNull();
 });
 
-test("the other nodes may follow a doubtful node or elect another leader", () => {
-  const doubtful = { ...withAnyLeader([2, 3]), doubtful: [1] };
-  expect(findUnmetExpectation(healthyObservation, doubtful)).toBeNull();
+test("the other nodes may follow an unchecked node or elect another leader", () => {
+  const expected = { ...withAnyLeader([2, 3]), unchecked: [1] };
+  expect(findUnmetExpectation(healthyObservation, expected)).toBeNull();
   const unhealthy = withNode(healthyObservation, 1, { trouble: "no active leader is known" });
-  expect(findUnmetExpectation(unhealthy, doubtful)).toBeNull();
-  expect(findUnmetExpectation(withNode(healthyObservation, 1, down), doubtful)).toContain(
+  expect(findUnmetExpectation(unhealthy, expected)).toBeNull();
+  expect(findUnmetExpectation(withNode(healthyObservation, 1, down), expected)).toContain(
     "node2 has no leader",
   );
 });

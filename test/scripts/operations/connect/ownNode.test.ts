@@ -91,9 +91,9 @@ test("a secret depends only on the app and the secret's name", async () => {
 });
 
 test.each([
-  ["--own 8080 --rpc https://eth.example", "expected it without --rpc"],
-  ["--own 8080 https://node.example", "expected it without https://node.example"],
-  ["--secret postgres", "expected --own as well"],
+  ["--own 8080 --rpc https://eth.example", "cannot be used with --rpc"],
+  ["--own 8080 https://node.example", "cannot be used with https://node.example"],
+  ["--secret postgres", "requires --own"],
   ["--own 8080 --secret ../postgres", "Expected a name such as postgres"],
 ])("%s is refused", (line, problem) => {
   expect(() => parseConnectOptions(line.split(" "))).toThrow(problem);

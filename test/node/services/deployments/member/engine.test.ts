@@ -48,11 +48,11 @@ test.each([
     /^the engine at \/.*: socket hang up$/,
     patienceMs,
   ],
-  ["says nothing", () => undefined, /^the engine at \/.*: it was silent for 50 ms$/, 50],
+  ["says nothing", () => undefined, /^the engine at \/.*: no response for 50 ms$/, 50],
   [
-    "answers with no JSON",
+    "responds with invalid JSON",
     (_, response) => response.end("<html>"),
-    /GET \/info with no JSON$/,
+    /GET \/info with invalid JSON$/,
     patienceMs,
   ],
 ] satisfies [string, RequestListener, RegExp, number][])(

@@ -46,14 +46,14 @@ test.each([200, 204, 302])("a response with status %i is healthy", async (status
 });
 
 test("an HTTP check sends the configured Host header", async () => {
-  await expect(runCheck(http("/up"), createTarget())).rejects.toThrow("/up answered 400");
+  await expect(runCheck(http("/up"), createTarget())).rejects.toThrow("/up returned 400");
   await runCheck({ ...http("/up"), host: "shop.example" }, createTarget());
 });
 
 test.each([
-  [http("/404"), "port 8000: /404 answered 404"],
-  [http("/500"), "port 8000: /500 answered 500"],
-  [{ ...http("/"), timeoutMs: 200 }, "no answer in 200 ms"],
+  [http("/404"), "port 8000: /404 returned 404"],
+  [http("/500"), "port 8000: /500 returned 500"],
+  [{ ...http("/"), timeoutMs: 200 }, "no response in 200 ms"],
   [
     { kind: "tcp" as const, ...timing, port: 1 },
     "port 1: no response; expected the container to listen at 0.0.0.0:1",
@@ -72,14 +72,16 @@ test("a TCP check fails if the engine's proxy hangs up, and passes if the server
     );
   };
   await greeted((caller) => caller.end("220 ready"));
-  await expect(greeted((caller) => caller.end())).rejects.toThrow("port 8000: no answer; expected");
+  await expect(greeted((caller) => caller.end())).rejects.toThrow(
+    "port 8000: no response; expected",
+  );
 });
 
 test("a port that accepts connections is healthy, and so is a command that exits with 0", async () => {
   await runCheck({ kind: "tcp", port, ...timing }, createTarget());
   const health = { kind: "exec" as const, command: ["pg_isready"], ...timing };
   await runCheck(health, createTarget());
-  await expect(runCheck(health, createTarget(2))).rejects.toThrow("pg_isready ended with 2: oops");
+  await expect(runCheck(health, createTarget(2))).rejects.toThrow("pg_isready exited with 2: oops");
   const unreachableEngine = {
     json: () => Promise.reject(new EngineError(0, "it is away")),
     bytes: createTarget().engine.bytes,
@@ -105,7 +107,7 @@ test("a command that hangs is not started again before it has ended", async () =
   };
   const health = { kind: "exec" as const, command: ["pg_isready"], ...timing, timeoutMs: 200 };
   const check = createHealthCheck(health, { ...createTarget(), engine });
-  await expect(check(signal)).rejects.toThrow("no answer in 200 ms");
+  await expect(check(signal)).rejects.toThrow("no response in 200 ms");
   await expect(check(signal)).rejects.toThrow("pg_isready is still running from an earlier check");
   expect(started).toBe(1);
   isRunning = false;

@@ -7,11 +7,17 @@ import { judge } from "../../../../../scripts/lab/chaos/judge/judge.ts";
 import { validEvidence } from "./history.ts";
 
 const requests = [true, true, false, true].map((answered, atNs) => ({ atNs, answered }));
-const deployment = { wanted: 2, running: 2, left: [], unasked: [], requests };
+const deployment = {
+  desiredReplicas: 2,
+  running: 2,
+  leftoverContainers: [],
+  unacceptedRequests: [],
+  requests,
+};
 
 test("an extra replica, a missing replica and leftover containers are violations", () => {
   expect(checkDeployment(deployment)).toEqual({ violations: [], unknown: [] });
-  const broken = { ...deployment, running: 3, left: ["shop/1-0 abc"] };
+  const broken = { ...deployment, running: 3, leftoverContainers: ["shop/1-0 abc"] };
   expect(judge({ ...validEvidence, deployment: broken }).findings.map(({ text }) => text)).toEqual([
     "3 replicas were running at the end, expected 2",
     "shop/1-0 abc was left behind",
@@ -22,7 +28,12 @@ test("an extra replica, a missing replica and leftover containers are violations
 test("a deployment or removal that no member accepted is reported as unknown", () => {
   const unasked = ["deployment", "removal"] as const;
   expect(
-    checkDeployment({ ...deployment, running: 0, left: ["shop/1-0"], unacceptedRequests: unasked }),
+    checkDeployment({
+      ...deployment,
+      running: 0,
+      leftoverContainers: ["shop/1-0"],
+      unacceptedRequests: unasked,
+    }),
   ).toEqual({
     violations: [],
     unknown: ["no member accepted the deployment", "no member accepted the removal"],
