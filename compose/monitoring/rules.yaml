@@ -30,7 +30,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Disks that have lost data and keep the cluster from starting: {{ $value }}"
-          description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health names.
+          description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health reports.
       - alert: WritesStuck
         # A leader that is in touch with a quorum can still lack a quorum of disks.
         expr: >-

@@ -26,7 +26,7 @@ tests:
           - exp_labels: { severity: critical, job: dstack-cluster }
             exp_annotations:
               summary: "Disks that have lost data and keep the cluster from starting: 2"
-              description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health names.
+              description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health reports.
       - eval_time: 2m
         alertname: NodeDown
         exp_alerts:

@@ -65,7 +65,7 @@ test("measurements are read in upper or lower case, and RTMR0 is optional", () =
 
 test.each([
   ["nothing", "", "OS_MEASUREMENTS"],
-  ["no image", "[]", "expected one image at least"],
+  ["no image", "[]", "expected at least one image"],
   ["a short register", JSON.stringify([{ name: "a", ...registers, rtmr1: "01" }]), "0.rtmr1"],
   ["a missing register", JSON.stringify([{ name: "a", mrTd: registers.mrTd }]), "0.rtmr1"],
   ["an unknown register", JSON.stringify([{ name: "a", ...registers, rtmr3: "" }]), "rtmr3"],

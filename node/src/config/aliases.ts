@@ -24,18 +24,18 @@ const advice: Readonly<Record<string, string>> = {
   START_BLOCK: `${perSourcePrefix} \`startBlock\`, see docs/services.md`,
   CONTRACT_ABI_PATH: `${perSourcePrefix} \`abi\`, see docs/services.md`,
   JOB_MANAGER_CONTRACT_ADDRESS:
-    "`dstack-cluster job post` has the cluster follow its JobBook, see docs/jobs.md",
-  ENABLE_EVENT_INDEXING: "events are followed unless SERVICES_OFF has `events`",
+    "`dstack-cluster job post` makes the cluster follow its JobBook, see docs/jobs.md",
+  ENABLE_EVENT_INDEXING: "events are indexed unless SERVICES_OFF includes `events`",
   INDEXER_POLL_INTERVAL:
-    "events are read as blocks come, and the membership contract by CHAIN_POLL_MS",
+    "events are read as blocks arrive, and CHAIN_POLL_MS sets how often the membership contract is polled",
   NODE_REPUTATION_CONTRACT_ADDRESS: "set REPUTATION_BOOK to a ReputationBook",
-  OPBNB_RPC_URL: "set REPUTATION_RPC_URLS, beside REPUTATION_BOOK",
+  OPBNB_RPC_URL: "set REPUTATION_RPC_URLS together with REPUTATION_BOOK",
   STARKNET_RPC_URL: "set RPC_URLS to endpoints of an EVM chain",
   NETWORK: "RPC_URLS chooses the chain",
   ENVIRONMENT: "a node has no modes; LOG_LEVEL=debug logs more",
   ADMIN_WALLET_PRIVATE_KEY: "wallets are derived in the enclave (WALLET_SECRET); remove this key",
   NATS_URL: "workers get their jobs from the nodes, see docs/jobs.md",
-  BETANET_URL: "members relay by themselves, see docs/oblivious-requests.md",
+  BETANET_URL: "members relay requests themselves, see docs/oblivious-requests.md",
 };
 
 export const foreignNames: readonly string[] = [...Object.keys(aliases), ...Object.keys(advice)];

@@ -42,7 +42,7 @@ function findPortConflicts(schema: Schema, environment: Environment): string[] {
   );
   if (conflictingPort === undefined) return [];
   return [
-    `FRONT_PORTS: expected none of HTTP_PORT, PEER_PORT and SHARED_PORTS among them, got ${conflictingPort}`,
+    `FRONT_PORTS: expected a range that excludes HTTP_PORT, PEER_PORT and SHARED_PORTS, but it includes ${conflictingPort}`,
   ];
 }
 
@@ -67,7 +67,7 @@ function findRpcConflicts(schema: Schema, environment: Environment): string[] {
   }
   if (book === undefined && bookUrls.length > 0) {
     problems.push(
-      "REPUTATION_RPC_URLS: expected REPUTATION_BOOK beside it, the contract's address",
+      "REPUTATION_RPC_URLS: expected REPUTATION_BOOK to be set as well, to the contract's address",
     );
   }
   for (const [name, list] of Object.entries({ RPC_URLS: urls, REPUTATION_RPC_URLS: bookUrls })) {
@@ -91,15 +91,17 @@ function findTlsConflicts(schema: Schema, environment: Environment): string[] {
     return [`TLS_${missing}: not set; expected a file's path, as TLS_${present} is set`];
   }
   if (TLS !== undefined && TLS_CERT !== undefined) {
-    return [`TLS: expected to be unset beside TLS_CERT and TLS_KEY, got ${TLS}`];
+    return [`TLS: expected to be unset when TLS_CERT and TLS_KEY are set, got ${TLS}`];
   }
   if (CLIENT_CA !== undefined && TLS !== "attested" && TLS_CERT === undefined) {
-    return ["CLIENT_CA: expected TLS=attested or TLS_CERT beside it: certificates come by TLS"];
+    return [
+      "CLIENT_CA: expected TLS=attested or TLS_CERT to be set as well, because client certificates need TLS",
+    ];
   }
   // With TLS off, a proxy in front of this node may handle TLS.
   if (TLS !== "attested" && TLS_CERT === undefined) return [];
   const endpoint = schema.pick({ ENDPOINT: true }).safeParse(environment).data?.ENDPOINT;
   if (endpoint === undefined || endpoint.startsWith("https:")) return [];
   const cause = TLS === undefined ? "TLS_CERT" : "TLS=attested";
-  return [`ENDPOINT: expected an https URL, as ${cause} has this node speak TLS`];
+  return [`ENDPOINT: expected an https URL, as ${cause} enables TLS on this node`];
 }

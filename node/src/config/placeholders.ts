@@ -64,7 +64,9 @@ export function findPlaceholderProblems(environment: Environment): readonly stri
     return [...names].flatMap((word) => {
       if (!knownPlaceholders.includes(word)) {
         const expected = knownPlaceholders.map((placeholder) => `{${placeholder}}`).join(" or ");
-        return [`${name}: has {${word.slice(0, 32)}}, which nothing fills; expected ${expected}`];
+        return [
+          `${name}: has {${word.slice(0, 32)}}, which is not a known placeholder; expected ${expected}`,
+        ];
       }
       const isMissing = word === "gatewayDomain" && domain === undefined;
       return isMissing

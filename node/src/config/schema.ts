@@ -55,13 +55,13 @@ export const schema = z.object({
   ),
   PEER_ENDPOINT: text("host:port, such as 10.0.0.1:9090", withPlaceholders(readHostAndPort)),
   GATEWAY_DOMAIN: text(
-    "a domain name in lower case, of at most 128 letters",
+    "a domain name in lower case, of at most 128 characters",
     readDomain,
   ).optional(),
   TLS: oneOf(["off", "attested"]).optional(),
   TLS_CERT: text("a file's path", (value) => value).optional(),
   TLS_KEY: text("a file's path", (value) => value).optional(),
-  CLIENT_CA: text("an authority's certificate: PEM, or its base64 alone", readAuthority).optional(),
+  CLIENT_CA: text("a CA certificate: PEM, or only its base64 content", readAuthority).optional(),
   HTTP_HOST: text("a host name or an address to listen on", readHost).default("0.0.0.0"),
   HTTP_PORT: wholeNumber(1, 65_535).default(8_080),
   PEER_HOST: text("a host name or an address to listen on", readHost).default("0.0.0.0"),
@@ -82,7 +82,10 @@ export const schema = z.object({
   DATA_DIR: text("a directory's path", (value) => value).default("data"),
   ATTESTATION_ROOT: text("a file's path", (value) => value).optional(),
   PCCS_URL: url("an http URL", readUrl).default("https://pccs.phala.network"),
-  PCCS_CERTIFICATE: text("a certificate: PEM, or its base64 alone", readCertificate).optional(),
+  PCCS_CERTIFICATE: text(
+    "a certificate: PEM, or only its base64 content",
+    readCertificate,
+  ).optional(),
   TCB_POLICY: text(`some of ${tcbStatuses.join(", ")}, separated by commas`, readTcbPolicy).default(
     ["UpToDate", "SWHardeningNeeded"],
   ),
@@ -123,7 +126,7 @@ export const schema = z.object({
   REPUTATION_BOOK: text("an address, 0x and 40 hex digits", readAddress).optional(),
   REPUTATION_RPC_URLS: rpcUrls.optional(),
   ROOT_PASSWORD: secret(
-    "what `dstack-cluster password` prints, or none",
+    "the output of `dstack-cluster password`, or none",
     readRootPassword,
   ).optional(),
   SNAPSHOT_EVERY: wholeNumber(100, 10_000_000).default(20_000),
@@ -131,7 +134,7 @@ export const schema = z.object({
   STORE_DISK_QUOTA: size(mebibyte).optional(),
   COLD_START: oneOf(["all", "majority"]).default("all"),
   ACCEPT_DATA_LOSS: text(
-    "the ids that /health names, 16 hex digits each, separated by commas",
+    "the ids that /health reports, 16 hex digits each, separated by commas",
     readDamageIds,
   ).default([]),
   MAX_CHAIN_LAG_MS: wholeNumber(1_000, 86_400_000).optional(),

@@ -12,7 +12,7 @@ export function text<Value>(expected: string, read: (value: string) => Value | u
 }
 
 export function url<Value>(expected: string, read: (value: string) => Value | undefined) {
-  return variable(expected, read, () => "; what it is set to is not shown");
+  return variable(expected, read, () => "; its value is not shown");
 }
 
 /** Like URLs, secrets never appear in error messages. */

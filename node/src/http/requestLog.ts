@@ -34,7 +34,7 @@ export function logRequests(server: Server, { routes }: Router, log: Log): void 
       };
       log.debug(
         fields,
-        response.writableFinished ? "a request was answered" : "a request was cut off",
+        response.writableFinished ? "a request was completed" : "a request was aborted",
       );
     });
   });

@@ -130,7 +130,7 @@ export function createFreshness(options: FreshnessOptions): Freshness {
 function blockUnknown({ blockNumber, blockHash }: BootProof): QuoteError {
   return new QuoteError(
     { code: "quote.blockUnknown", blockNumber, blockHash },
-    `the quote names block ${blockNumber} ${blockHash}, which is not on the chain as seen here`,
+    `the quote names block ${blockNumber} ${blockHash}, which is not on the chain that this node sees`,
   );
 }
 

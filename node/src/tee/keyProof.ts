@@ -141,6 +141,6 @@ export function proveKey(
 function malformed(reason: string): EnclaveError {
   return new EnclaveError(
     { code: "enclave.malformed", reason },
-    `the guest agent's answer to GetKey is unusable: ${reason}`,
+    `the guest agent's response to GetKey is unusable: ${reason}`,
   );
 }

@@ -34,7 +34,7 @@ const schema = z
     }),
     "expected a list of images",
   )
-  .min(1, "expected one image at least");
+  .min(1, "expected at least one image");
 
 /** @throws Error with the file's name and the problem */
 export function readOsMeasurements(file: string): readonly OsMeasurements[] {

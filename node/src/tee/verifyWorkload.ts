@@ -55,7 +55,7 @@ export function createWorkloadVerification(
 }
 
 function notAllowed(actual: string) {
-  const remedy = `\`dstack-cluster workload ${actual} --role ROLE\` makes it one`;
+  const remedy = `\`dstack-cluster workload ${actual} --role ROLE\` creates that user`;
   return { expected: `a user of the store; ${remedy}`, actual };
 }
 
@@ -63,5 +63,8 @@ function notAllowed(actual: string) {
 function recoverSigner({ signature }: WorkloadProof, reportData: Uint8Array) {
   const key = recoverPublicKey(personalHash(reportData), hexToBytes(signature.slice(2)));
   if (key !== null) return publicKeyToAddress(key);
-  throw rejected("signature", { expected: "one by a key of dstack's", actual: "none" });
+  throw rejected("signature", {
+    expected: "one made with a key that dstack derived",
+    actual: "none",
+  });
 }

@@ -33,7 +33,7 @@ export function createLogFileWriter(folder: string, bytesMax = fileBytesMax) {
     } catch (error) {
       if (isFailing) return null;
       isFailing = true;
-      return `LOG_DIR: expected a directory that this user can write; until then the log goes to standard output alone: ${getErrorMessage(error)}`;
+      return `LOG_DIR: expected a directory that this user can write; until then, logs go only to standard output: ${getErrorMessage(error)}`;
     }
   };
 }

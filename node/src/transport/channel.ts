@@ -41,7 +41,7 @@ export function openChannel(
   });
   const reader = createFrameReader(limits.helloBytesMax, (body) => {
     if (listener !== null) return listener(body);
-    if (hasHello) return rejection("garbage", "a second frame before the first was answered");
+    if (hasHello) return rejection("garbage", "a second frame before the response to the first");
     hasHello = true;
     clearTimeout(helloTimer);
     resolveFirst(body);

@@ -60,7 +60,7 @@ export function createHandshake(options: {
     wasRefused = false;
     const frame = encodeFrame({ kind: "hello", ...cluster, proof: await proving });
     if (frame.length - 4 > helloBytesMax) {
-      throw new Error(`own hello of ${frame.length} bytes, peers take at most ${helloBytesMax}`);
+      throw new Error(`own hello of ${frame.length} bytes, peers accept at most ${helloBytesMax}`);
     }
     return frame;
   }
@@ -94,13 +94,13 @@ function rejectHello(
   }
   if (!isListed(proof.wallet)) return notListed(proof.wallet);
   if (dialled !== null && proof.wallet !== dialled) {
-    return rejection("wrong-member", `${proof.wallet} answered where ${dialled} was expected`);
+    return rejection("wrong-member", `${proof.wallet} responded where ${dialled} was expected`);
   }
   return null;
 }
 
 const notListed = (wallet: MemberId): Rejection =>
-  rejection("not-a-member", `${wallet} is not another member of the present roster`);
+  rejection("not-a-member", `${wallet} is not another member of the current roster`);
 
 /** Resolves with `null`, or why the proof was refused. `verify` caches its results itself. */
 async function awaitVerification(

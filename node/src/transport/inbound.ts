@@ -75,8 +75,8 @@ export function createInbound(context: TransportContext): Inbound {
     for (const { boot, link } of channels.values()) {
       // The dialling side sends a ping every sweep.
       if (link.countSilence() <= sweepsPerSilence) continue;
-      const reason = `nothing heard for ${limits.silenceMs} ms`;
-      rejections.logFailure("keeping a channel", boot.member, reason);
+      const reason = `nothing received for ${limits.silenceMs} ms`;
+      rejections.logFailure("the channel's keep-alive", boot.member, reason);
       link.destroy();
     }
   }
@@ -112,7 +112,7 @@ function createFrameHandler(
       respond(id, await events.request(boot, request));
     } catch (error) {
       respond(id, toFailedResponse(error));
-      rejections.logFailure("answering a peer", boot.member, String(error));
+      rejections.logFailure("handling a peer's request", boot.member, String(error));
     } finally {
       inFlight -= 1;
     }

@@ -139,7 +139,7 @@ test.skipIf(!hasEtcdctl)(
     watching.stdout.on("data", (piece: Buffer) => {
       seen += piece.toString();
     });
-    const refusal = `too many requests: expected at most ${rateLimit} requests a second`;
+    const refusal = `too many requests: expected at most ${rateLimit} requests per second`;
     // The first requests of each second may be accepted.
     await expect.poll(() => put("early"), patience).toContain(refusal);
     isOver = true;

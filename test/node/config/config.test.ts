@@ -172,7 +172,7 @@ test.each([
   [
     "ACCEPT_DATA_LOSS",
     "true",
-    "the ids that /health names, 16 hex digits each, separated by commas",
+    "the ids that /health reports, 16 hex digits each, separated by commas",
   ],
   ["TLS", "on", "off or attested"],
   ["DURABILITY", "FSYNC", "fsync or none"],
@@ -215,7 +215,7 @@ test.each([
 ])("the error message for an invalid %s does not repeat its value", (name, value) => {
   const problems = configProblems({ [name]: value });
   expect(problems).toHaveLength(1);
-  expect(problems[0]).toMatch(new RegExp(`^${name}: expected .*is set to is not shown$`));
+  expect(problems[0]).toMatch(new RegExp(`^${name}: expected .*its value is not shown$`));
   expect(problems.join()).not.toContain("hunter2");
 });
 
@@ -248,14 +248,17 @@ test.each<readonly [Readonly<Record<string, string>>, string]>([
   ],
   [
     { ...secure, ...files, TLS: "attested" },
-    "TLS: expected to be unset beside TLS_CERT and TLS_KEY, got attested",
+    "TLS: expected to be unset when TLS_CERT and TLS_KEY are set, got attested",
   ],
-  [{ TLS: "attested" }, "ENDPOINT: expected an https URL, as TLS=attested has this node speak TLS"],
+  [
+    { TLS: "attested" },
+    "ENDPOINT: expected an https URL, as TLS=attested enables TLS on this node",
+  ],
   [
     { CLIENT_CA: intelRoot },
-    "CLIENT_CA: expected TLS=attested or TLS_CERT beside it: certificates come by TLS",
+    "CLIENT_CA: expected TLS=attested or TLS_CERT to be set as well, because client certificates need TLS",
   ],
-  [files, "ENDPOINT: expected an https URL, as TLS_CERT has this node speak TLS"],
+  [files, "ENDPOINT: expected an https URL, as TLS_CERT enables TLS on this node"],
 ])("conflicting TLS variables are refused: %j", (environment, problem) => {
   expect(configProblems(environment)).toEqual([problem]);
 });
@@ -359,7 +362,7 @@ test("REPUTATION_BOOK is an address on the cluster's chain or on another chain",
   expect(reputationBook).toEqual({ address, rpcUrls: ["https://b/second", "https://c"] });
   expect(configProblems({ REPUTATION_RPC_URLS: "http://b.example/{key}" })).toEqual([
     "RPC_KEYS: expected one for each {key} in RPC_URLS and REPUTATION_RPC_URLS, 1, got 0",
-    "REPUTATION_RPC_URLS: expected REPUTATION_BOOK beside it, the contract's address",
+    "REPUTATION_RPC_URLS: expected REPUTATION_BOOK to be set as well, to the contract's address",
     "REPUTATION_RPC_URLS: entry 1 is plain http to another machine; expected https, or RPC_PLAINTEXT=allowed",
   ]);
 });
@@ -390,7 +393,7 @@ test("CLIENT_CA accepts a certificate as PEM or as bare base64", () => {
   const expected = { ok: true, config: { clientAuthority: intelRoot } };
   expect(readClientCa(intelRoot)).toMatchObject(expected);
   expect(readClientCa(base64.replaceAll("\n", ""))).toMatchObject(expected);
-  const problems = [expect.stringMatching(/^CLIENT_CA: expected an authority's certificate/)];
+  const problems = [expect.stringMatching(/^CLIENT_CA: expected a CA certificate/)];
   for (const other of ["ca.pem", "MIIB", `${intelRoot}${intelRoot}`]) {
     expect(readClientCa(other)).toMatchObject({ ok: false, problems });
   }

@@ -29,10 +29,10 @@ test("placeholders in a node's addresses are filled with its ids and its gateway
 test("an unknown placeholder is reported together with the valid ones", () => {
   const known = "expected {instanceId} or {appId} or {gatewayDomain}";
   expect(configProblems({ ENDPOINT: "https://{instanceid}.{gatewayDomain}" })).toEqual([
-    `ENDPOINT: has {instanceid}, which nothing fills; ${known}`,
+    `ENDPOINT: has {instanceid}, which is not a known placeholder; ${known}`,
   ]);
   expect(configProblems({ PEER_ENDPOINT: "{}:443" })).toEqual([
-    `PEER_ENDPOINT: has {}, which nothing fills; ${known}`,
+    `PEER_ENDPOINT: has {}, which is not a known placeholder; ${known}`,
   ]);
   expect(configProblems({ GATEWAY_DOMAIN: "", PEER_ENDPOINT: "a:1" })).toEqual([
     "GATEWAY_DOMAIN: not set; expected a domain, as ENDPOINT has {gatewayDomain}",

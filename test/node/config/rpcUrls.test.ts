@@ -5,16 +5,16 @@ import { readConfig } from "../../../node/src/config/config.ts";
 import { configProblems, parseTestConfig, requiredVariables } from "./support.ts";
 
 const misplaced =
-  "braces out of place; expected {key} as a whole segment of the path or a whole value of the query";
+  "misplaced braces; expected {key} as a whole segment of the path or a whole value of the query";
 
 test.each([
   ['"https://a/hunter2,https://b"', 1, "has a quotation mark around it; expected none"],
   ["https://a,", 2, "is empty; expected a URL before and after each comma"],
-  ["https://a,wss://hunter2", 2, "is a WebSocket's URL; expected http:// or https://"],
+  ["https://a,wss://hunter2", 2, "is a WebSocket URL; expected http:// or https://"],
   ["a.example/hunter2", 1, "does not begin with http:// or https://"],
   ["ftp://hunter2", 1, "does not begin with http:// or https://"],
   ["https:///hunter2", 1, "does not begin with http:// or https://"],
-  ["https://a,https://hunter2:99999", 2, "has a host or a port that no URL can have"],
+  ["https://a,https://hunter2:99999", 2, "has an invalid host or port"],
   ["https://{key}/a", 1, `has ${misplaced}`],
   ["https://a:1@{key}", 1, `has ${misplaced}`],
   ["https://{key}:hunter2@a", 1, `has ${misplaced}`],
@@ -32,7 +32,7 @@ test.each([
 test("every invalid entry is reported", () => {
   expect(configProblems({ RPC_URLS: "a,https://b,ws://c" })).toEqual([
     "RPC_URLS: entry 1 does not begin with http:// or https://",
-    "RPC_URLS: entry 3 is a WebSocket's URL; expected http:// or https://",
+    "RPC_URLS: entry 3 is a WebSocket URL; expected http:// or https://",
   ]);
 });
 
@@ -48,7 +48,7 @@ test.each([
   ["http://127.0.0.1:80", "http://[::ffff:127.0.0.1]"],
 ])("RPC_URLS may not list the same host twice, however it is spelled: %s and %s", (one, other) => {
   expect(configProblems({ RPC_URLS: `https://z,${one},${other}` })).toEqual([
-    "RPC_URLS: entry 3 leads to the same host as entry 2; expected a host for each",
+    "RPC_URLS: entry 3 has the same host as entry 2; expected a different host for each entry",
   ]);
 });
 

@@ -144,7 +144,7 @@ test("over the rate limit, unary gRPC calls are refused and watches wait", async
   const responses = await Promise.all([1, 2, 3, 4].map(() => call("KV/Range", empty)));
   const refused = responses.find((response) => response["grpc-status"] === "8");
   expect(decodeURIComponent(refused?.["grpc-message"] ?? "")).toMatch(
-    /^etcdserver: too many requests: expected at most 1 .*\(RATE_LIMIT\); more are taken in \d+ ms$/,
+    /^etcdserver: too many requests: expected at most 1 .*\(RATE_LIMIT\); retry in \d+ ms$/,
   );
   // The watch has no status yet, because it is still running.
   expect((await call("Watch/Watch"))["grpc-status"]).toBeUndefined();

@@ -183,7 +183,7 @@ test("reading a stalled body fails, even if the client never reads the error res
   socket.write(increment("/read", ["content-length: 9"]));
   socket.write("x");
   expect(await readOutcome.promise).toMatchObject({
-    message: expect.stringContaining("expected it whole"),
+    message: expect.stringContaining("closed before it was complete"),
   });
 });
 

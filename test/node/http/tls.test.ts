@@ -38,13 +38,13 @@ function negotiate(port: number, options: ConnectionOptions): Promise<string> {
   });
 }
 
-test("a client that speaks plain HTTP is told that this port speaks TLS", async () => {
+test("a client that speaks plain HTTP is told that this port uses TLS", async () => {
   const { server, counted, asked } = await start();
   const socket = await connectRaw(server.port);
   socket.write(increment("/increment"));
   const response = await readUntilClosed(socket);
   expect(response).toMatch(/^HTTP\/1.1 400 .*application\/problem\+json.*connection: close/s);
-  expect(response).toContain("this port speaks TLS: expected an https URL");
+  expect(response).toContain("this port uses TLS: expected an https URL");
   expect(counted).toEqual(["http_requests_total other 400"]);
   expect(asked).toEqual([]);
 });

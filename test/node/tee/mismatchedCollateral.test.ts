@@ -141,7 +141,9 @@ test("only the configured root can name another URL for its revocation list", as
   });
   const root = readRoot(pki.root.der);
   const options = { url, timeoutMs: patienceMs };
-  await expect(fetchCollateral(model, { ...options, root })).rejects.toThrow("names no list");
+  await expect(fetchCollateral(model, { ...options, root })).rejects.toThrow(
+    "has no URL for its revocation list",
+  );
   expect(requestedPaths).toEqual([]);
   await fetchCollateral(model, { ...options, root: readRoot(named.der) });
   expect(requestedPaths).toEqual(["/admin/shutdown?now"]);

@@ -87,7 +87,7 @@ test("an unknown user is refused before the expensive checks", async () => {
   expect(fault).toMatchObject({
     check: "app and compose hash",
     actual: user,
-    expected: `a user of the store; \`dstack-cluster workload ${user} --role ROLE\` makes it one`,
+    expected: `a user of the store; \`dstack-cluster workload ${user} --role ROLE\` creates that user`,
   });
 });
 

@@ -236,7 +236,7 @@ test("a membership that names a member twice is rejected", () => {
     [alice, noHash],
   ];
   expect(header(chunk, attached({ ...noMembership, valid: twice }))).toMatchObject({
-    detail: "snapshot-chunk: malformed seats",
+    detail: "snapshot-chunk: malformed membership",
   });
 });
 
@@ -246,7 +246,7 @@ test("a membership with too many JSON values is rejected without parsing", () =>
   const withNamed = (count: number) =>
     header(chunk, attached({ ...noMembership, named: named(count) }));
   expect(withNamed(100_000).kind).toBe("message");
-  expect(withNamed(132_000)).toMatchObject({ detail: "snapshot-chunk: malformed seats" });
+  expect(withNamed(132_000)).toMatchObject({ detail: "snapshot-chunk: malformed membership" });
 });
 
 test("an unverified peer's proof with too many JSON values is rejected without parsing", async () => {

@@ -49,7 +49,7 @@ export function createAdmission(service: NodeApi, certifyClient: CertifyClient):
       const { nonce } = proof as { readonly nonce?: unknown };
       if (typeof nonce !== "string" || !nonces.consume(nonce)) {
         throw loginRefused(
-          `the nonce: expected one that was given within ${nonceMsMax} ms, used once`,
+          `the nonce: expected an unused one, issued within the last ${nonceMsMax} ms`,
         );
       }
       const { user, publicKey } = await service.admit(proof, isUser);

@@ -19,7 +19,7 @@ export async function identifyCaller(
     return await identify(service, credentials, consistency);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    const message = "Authorization: expected a token that is valid still";
+    const message = "Authorization: expected a token that is still valid";
     throw new RequestError({ code: "request.unauthorized" }, message);
   }
 }
@@ -71,7 +71,7 @@ export function createDenialHandler({ token, socket }: RequestCredentials) {
       socket instanceof TLSSocket && socket.getPeerX509Certificate() !== undefined;
     if (isCertified || (typeof token === "string" && token !== "")) throw denied;
     const message =
-      "no token: expected the header Authorization: Bearer …, as POST /login or /v3/auth/authenticate gives it";
+      "no token: expected the header Authorization: Bearer …, with a token from POST /login or /v3/auth/authenticate";
     throw new RequestError({ code: "request.unauthorized" }, message);
   };
 }

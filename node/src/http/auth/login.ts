@@ -93,13 +93,13 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
             issuedAt,
           });
       if (!isIssuedHere)
-        throw loginRefused("the message: expected the text that this node gave, unchanged");
+        throw loginRefused("the message: expected the text that this node issued, unchanged");
       if (!(await isSigned(address.toLowerCase(), message, signature.trim().toLowerCase()))) {
-        throw loginRefused(`the signature: expected one of ${address} over the message`);
+        throw loginRefused(`the signature: expected a signature of the message by ${address}`);
       }
       if (!nonces.consume(nonce)) {
         throw loginRefused(
-          `the nonce: expected one that was given within ${messageMsMax} ms, used once`,
+          `the nonce: expected an unused one, issued within the last ${messageMsMax} ms`,
         );
       }
       return issueToken(address);
@@ -130,7 +130,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
 function rateLimited(call: CallContract, nowMs: () => number): CallContract {
   let calls: readonly { readonly to: string; readonly atMs: number; isEmpty: boolean }[] = [];
   const reasonPrefix =
-    "the signature is not by the address's key, and a contract there cannot be asked";
+    "the signature was not made with the address's key, and a contract at that address cannot be called";
   return async (to, data) => {
     const { callsMax, windowMs } = contractCallLimit;
     calls = calls.filter(({ atMs }) => nowMs() - atMs < windowMs);

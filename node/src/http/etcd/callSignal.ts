@@ -1,7 +1,7 @@
 /** Signals the end of a call: its client has disconnected, or no longer waits. */
 
 /** The reason for every abort. Without one, Node.js would create an error with a stack each time. */
-export const callEndedError = new Error("the call is over");
+export const callEndedError = new Error("the call has ended");
 
 /**
  * Creates a real AbortSignal only if somebody listens to it. Such a signal takes 1 µs and 1 KB of garbage, and most

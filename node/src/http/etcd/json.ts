@@ -118,7 +118,7 @@ function parseField({ type }: Field, json: unknown, { name, depth }: FieldLocati
       return parseBytes(json, name);
     case "string":
       if (typeof json === "string") return json;
-      throw new MalformedError(`${name}: expected text`);
+      throw new MalformedError(`${name}: expected a string`);
     case "bool":
       if (typeof json === "boolean") return json;
       throw new MalformedError(`${name}: expected true or false`);

@@ -29,7 +29,7 @@ export function createJsonConsumer(response: ServerResponse): JsonConsumer {
   };
 }
 
-const slowReaderError = new Error("the client did not take its answer");
+const slowReaderError = new Error("the client did not read its response");
 /** Time for a client to read the next piece. */
 const drainTimeoutMs = 30_000;
 

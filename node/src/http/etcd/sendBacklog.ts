@@ -89,7 +89,7 @@ export function send(
     release(response);
     response.off("drain", untrack).off("close", untrack);
   };
-  const slowReaderError = new Error("the client did not take its answers");
+  const slowReaderError = new Error("the client did not read its responses");
   const isFirst = track(response, {
     address: toClientNetwork(response.socket?.remoteAddress),
     bytes: response.writableLength,

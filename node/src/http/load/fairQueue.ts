@@ -43,7 +43,7 @@ export function createFairQueue(waitingMax: number): FairQueue {
       };
       waiting.add(address, name, { run, refuse: reject });
       if (waiting.size() > waitingMax) {
-        const refusal = overloaded(`${waitingMax} such requests are waiting already`);
+        const refusal = overloaded(`${waitingMax} requests of this kind are already queued`);
         waiting.takeFromLargest()?.refuse(refusal);
       }
       if (!isBusy) void drain();

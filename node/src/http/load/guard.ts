@@ -61,7 +61,7 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
     call: () => Promise<T>,
     bytes = 0,
   ): Promise<T> {
-    if (!limit.hasCapacity()) throw overloaded(`${limit.allowed()} calls are under way already`);
+    if (!limit.hasCapacity()) throw overloaded(`${limit.allowed()} calls are already in progress`);
     if (bytes > 0) budget.take(bytes);
     const startedMs = nowMs();
     let outcome: CallOutcome = "completed";

@@ -69,8 +69,8 @@ export function createRateLimit(
   }
 
   function tooManyRequests(retryAfterMs: number): RequestError {
-    const limit = `expected at most ${requestsMax} requests a second of one caller (RATE_LIMIT)`;
-    const message = `${limit}; more are taken in ${Math.ceil(retryAfterMs)} ms`;
+    const limit = `expected at most ${requestsMax} requests per second from one caller (RATE_LIMIT)`;
+    const message = `${limit}; retry in ${Math.ceil(retryAfterMs)} ms`;
     return new RequestError({ code: "request.tooMany", retryAfterMs }, message);
   }
 

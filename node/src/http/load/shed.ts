@@ -21,7 +21,7 @@ export function createShed(
 ): Shed {
   const limitsByRoute = mapLimitsByRoute(services, writes, reads);
   const prepared = Array.from({ length: preparedCount }, () =>
-    problemResponse(overloaded("more calls are under way than are answered in good time")),
+    problemResponse(overloaded("more calls are in progress than the node can serve in time")),
   );
   const rotation = createSocketRotation(turnLimits);
   let preparedIndex = 0;

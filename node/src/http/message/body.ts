@@ -76,7 +76,7 @@ async function rejectIfTruncated<Read>(reading: Promise<Read>): Promise<Read> {
     return await reading;
   } catch (error) {
     if (error instanceof RequestError) throw error;
-    const message = "the body: expected it whole, the connection ended before";
+    const message = "the body: the connection closed before it was complete";
     throw new RequestError({ code: "request.malformed" }, message, { cause: error });
   }
 }

@@ -35,7 +35,7 @@ export async function readStringFields<Name extends string>(
   for (const name of names) {
     const value = fields[name];
     if (value === undefined || typeof value === "string") continue;
-    throw invalid(name, `${name}: expected a text, got ${quoted(value)}`);
+    throw invalid(name, `${name}: expected a string, got ${quoted(value)}`);
   }
   return fields as Partial<Record<Name, string>>;
 }

@@ -162,7 +162,7 @@ function readEscaped(cursor: Cursor, begin: number): string {
   try {
     return JSON.parse(cursor.json.slice(begin, cursor.position));
   } catch {
-    throw new JsonError(`a text that begins at position ${begin} has a character that it may not`);
+    throw new JsonError(`the string at position ${begin} contains an invalid character`);
   }
 }
 

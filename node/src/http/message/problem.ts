@@ -34,7 +34,7 @@ export type RequestFault =
   | { readonly code: "request.unknownPath" }
   | { readonly code: "request.methodNotAllowed"; readonly allowed: readonly string[] };
 
-/** Failures of this node: it has lost contact with the cluster, or it has a bug. */
+/** Failures of this node: it is unhealthy, for example because it is not connected to a quorum, or it has a bug. */
 export type NodeFault =
   | {
       readonly code: "node.unhealthy" /** Further fields for the problem document. */;
@@ -62,8 +62,8 @@ export const problems = {
     outcome: "definite",
     title: "The headers are too large",
   },
-  "request.origin": { status: 403, outcome: "definite", title: "This page may only read" },
-  "request.tooMany": { status: 429, outcome: "definite", title: "Too many requests a second" },
+  "request.origin": { status: 403, outcome: "definite", title: "Cross-origin write not allowed" },
+  "request.tooMany": { status: 429, outcome: "definite", title: "Rate limit exceeded" },
   "request.contentEncoding": {
     status: 415,
     outcome: "definite",
@@ -78,27 +78,35 @@ export const problems = {
   },
   "request.unknownPath": { status: 404, outcome: "definite", title: "No such path" },
   "request.methodNotAllowed": { status: 405, outcome: "definite", title: "Method not allowed" },
-  "node.unhealthy": { status: 503, outcome: "definite", title: "The node is out of touch" },
+  "node.unhealthy": { status: 503, outcome: "definite", title: "The node is unhealthy" },
   // It is unknown how far the work had progressed.
-  "node.failed": { status: 500, outcome: "indefinite", title: "The node failed" },
+  "node.failed": { status: 500, outcome: "indefinite", title: "Internal error" },
   "leader.unknown": { status: 503, outcome: "definite", title: "No active leader" },
-  "leader.elsewhere": { status: 421, outcome: "definite", title: "Another node leads" },
-  "leader.lost": { status: 504, outcome: "indefinite", title: "The leader changed meanwhile" },
-  overloaded: { status: 503, outcome: "definite", title: "Too many requests are waiting" },
+  "leader.elsewhere": { status: 421, outcome: "definite", title: "This node is not the leader" },
+  "leader.lost": {
+    status: 504,
+    outcome: "indefinite",
+    title: "The leader changed during the request",
+  },
+  overloaded: { status: 503, outcome: "definite", title: "The node is overloaded" },
   "command.refused": { status: 409, outcome: "definite", title: "The command was refused" },
-  "command.denied": { status: 403, outcome: "definite", title: "The caller may not do this" },
+  "command.denied": { status: 403, outcome: "definite", title: "Permission denied" },
   "command.failed": { status: 500, outcome: "definite", title: "The service failed" },
   "idempotency.mismatch": {
     status: 422,
     outcome: "definite",
-    title: "The key belongs to another command",
+    title: "The idempotency key was used for another command",
   },
   "commit.timeout": { status: 504, outcome: "indefinite", title: "Not committed in time" },
   "read.timeout": { status: 503, outcome: "definite", title: "The read was not confirmed in time" },
   "receipt.notYet": { status: 404, outcome: "definite", title: "No receipt yet" },
-  "receipt.compacted": { status: 410, outcome: "definite", title: "No receipt any more" },
+  "receipt.compacted": {
+    status: 410,
+    outcome: "definite",
+    title: "The receipt is no longer available",
+  },
   "proof.unsigned": { status: 503, outcome: "definite", title: "No quorum has signed the state" },
-  "node.unavailable": { status: 503, outcome: "definite", title: "The node does not serve yet" },
+  "node.unavailable": { status: 503, outcome: "definite", title: "The node is not ready" },
 } as const satisfies Record<Fault["code"], Problem>;
 
 const retryAfterMsDefault = 1_000;
@@ -138,9 +146,9 @@ function formatDetail(fault: Fault, message: string): string {
     case "command.failed":
       return fault.reason;
     case "idempotency.mismatch":
-      return `the key ${JSON.stringify(fault.key)} came with another command before: expected the same command again, or a new key`;
+      return `the key ${JSON.stringify(fault.key)} was already used for another command: expected the same command again, or a new key`;
     case "commit.timeout":
-      return `${message} (${Math.round(fault.waitedMs)} ms): it may still be; retry with the same Idempotency-Key`;
+      return `${message} (${Math.round(fault.waitedMs)} ms): it may still be committed; retry with the same Idempotency-Key`;
     case "leader.lost":
       return `${message}: the command may still take effect; retry with the same Idempotency-Key`;
     default:

@@ -32,12 +32,16 @@ export function describeAlias(
   return {
     parameters: describeRoute(first).parameters,
     body: toRequestBody({ oneOf: bodySchemas }, true),
-    responses: { 200: { description: "The response of the call that this route stands for." } },
+    responses: { 200: { description: "The response of the route that this alias maps to." } },
   };
 }
 
 const reshapedResponses = {
-  200: { description: "In the form that its clients expect.", content: { [jsonType]: {} } },
+  200: {
+    description:
+      "The target route's response, converted to the format that this alias's clients expect.",
+    content: { [jsonType]: {} },
+  },
 };
 
 function describeTarget(

@@ -39,7 +39,10 @@ export function aliasRoutes(
     return {
       method,
       path: path.replace(/:(\w+)/g, "{$1}"),
-      about: "to" in alias ? `as ${alias.to}` : `as the call that its ${alias.by} stands for`,
+      about:
+        "to" in alias
+          ? `alias of ${alias.to}`
+          : `alias of the route that its field ${alias.by} selects`,
       alias,
       handle: (dependencies, context) =>
         handleAlias(dependencies, alias, { calls, dispatch }, context).catch(refusalResponse),
@@ -150,14 +153,14 @@ function resolvePathParams(
   const lookUp = (name: string) => sources.find((source) => Object.hasOwn(source, name))?.[name];
   const missing = names.find((name) => lookUp(name) === undefined || lookUp(name) === "");
   if (missing !== undefined) {
-    const message = `${missing}: expected one, as in ?${missing}=…`;
+    const message = `${missing}: expected a value, as in ?${missing}=…`;
     throw new RequestError({ code: "request.invalid", name: missing }, message);
   }
   const texts = names.map((name) => [name, toParamText(lookUp(name))] as const);
   // URLs would resolve these as path segments.
   const dotSegment = texts.find(([, text]) => /^\.\.?$/.test(text));
   if (dotSegment !== undefined) {
-    const message = `${dotSegment[0]}: expected one, got "${dotSegment[1]}"`;
+    const message = `${dotSegment[0]}: expected a value other than "." or "..", got "${dotSegment[1]}"`;
     throw new RequestError({ code: "request.invalid", name: dotSegment[0] }, message);
   }
   return Object.fromEntries(texts);

@@ -91,7 +91,7 @@ async function readAsset(name: string): Promise<Asset> {
   if (name === "begin-swagger-ui.js") return toAsset(scriptType, initScript);
   const known = Object.hasOwn(files, name) ? files[name] : undefined;
   if (known === undefined) {
-    const message = `no such file: ${quoted(name)}; expected one that /docs names`;
+    const message = `no such file: ${quoted(name)}; expected one that /docs loads`;
     throw new RequestError({ code: "request.unknownPath" }, message);
   }
   return toAsset(known.type, await readFile(locate(known.file), "utf8"));

@@ -93,13 +93,13 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/receipts/{index}",
     about:
-      "proves an entry; 404 receipt.notYet until a checkpoint covers it, 410 receipt.compacted once only the snapshot holds it",
+      "proves that an entry is in the log; 404 receipt.notYet until a checkpoint covers it, 410 receipt.compacted once it has been compacted into a snapshot",
     handle: receipt,
   },
   {
     method: "GET",
     path: "/proof",
-    about: "proves what a key holds; ?key=",
+    about: "proves the value of a key; ?key=",
     query: { key: "a key of the store; write bytes that are not text as `%ff`" },
     handle: proof,
   },
@@ -107,9 +107,10 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/health",
     about:
-      "200 while in contact with the cluster; `away` lists the dependencies that are unreachable; ?verbose",
+      "200 while the node is healthy; `away` lists the dependencies that are unreachable; ?verbose",
     query: {
-      verbose: "adds the services, the clock, and each part with since when and what it affects",
+      verbose:
+        "adds the services, the clock, and each dependency with its state, since when it has been in that state, and what it affects",
     },
     handle: health,
   },
@@ -117,43 +118,53 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/attestation",
     about: "this node's quote, and all that is needed to verify it; ?nonce=hex",
-    query: { nonce: "up to 32 bytes of hex, which the quote then holds" },
+    query: { nonce: "up to 32 bytes of hex, to be included in the quote" },
     handle: attestation,
   },
   {
     method: "POST",
     path: "/login",
-    about: 'signs in with a wallet: {"address"} gives a message; it and its "signature", a token',
+    about:
+      'signs in with a wallet: {"address"} returns a message to sign; {"message", "signature"} returns a token',
     body: {
       address: "the wallet's address; the response has a `message` to sign",
       message: "the message from the first response, unchanged",
-      signature: "the wallet's, over the message (EIP-191, or EIP-1271 for a contract)",
+      signature: "the wallet's signature of the message (EIP-191, or EIP-1271 for a contract)",
     },
     handle: login,
   },
   {
     method: "POST",
     path: "/admission",
-    about: "signs in a workload by its quote: {} gives a nonce; a proof over it, a certificate",
+    about:
+      "signs in a workload by its quote: {} returns a nonce; a proof over that nonce returns a certificate",
     body: {
-      ...Object.fromEntries(proofFields.map((name) => [name, "as /attestation has it"])),
-      user: "members/app, for a program in a member's CVM; without it APP_ID/COMPOSE_HASH",
+      ...Object.fromEntries(
+        proofFields.map((name) => [name, "in the same format as in /attestation"]),
+      ),
+      user: "members/app, for a program in a member's CVM; by default APP_ID/COMPOSE_HASH",
     },
     handle: admission,
   },
-  { method: "GET", path: "/metrics", about: "for Prometheus", type: "text/plain", handle: metrics },
+  {
+    method: "GET",
+    path: "/metrics",
+    about: "metrics in Prometheus's text format",
+    type: "text/plain",
+    handle: metrics,
+  },
   { method: "GET", path: "/openapi.json", about: "all routes as OpenAPI 3.1", handle: openapi },
   {
     method: "GET",
     path: "/docs",
-    about: "all routes, to read and to try out",
+    about: "interactive documentation of all routes",
     type: "text/html",
     handle: swaggerUi,
   },
   {
     method: "GET",
     path: "/redoc",
-    about: "another name of /docs",
+    about: "alias of /docs",
     type: "text/html",
     handle: swaggerUi,
   },
@@ -266,7 +277,7 @@ async function proof(
   );
   if (!isPublic) await requireReadable(dependencies, context, key);
   const release = dependencies.proofShares.tryAcquire(getClientNetwork(context.env?.incoming));
-  if (release === null) throw overloaded("too many proofs are asked for already");
+  if (release === null) throw overloaded("too many proof requests are already in progress");
   const signed = await dependencies.service.proof(key).finally(release);
   // Check again, because the proof may be for a later state, in which this caller may no longer read the key.
   if (!isPublic) await requireReadable(dependencies, context, key);

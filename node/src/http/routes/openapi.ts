@@ -64,16 +64,20 @@ const securitySchemes = {
   },
   certificate: {
     type: "mutualTLS",
-    description: "Names a user of the store, where this node speaks TLS. Not for web pages.",
+    description:
+      "A client certificate that identifies a user of the store, if TLS is enabled. It is ignored in requests from web pages.",
   },
 } as const;
 
 const text = { type: "string" } as const;
 
 const problem = {
-  description: "It failed: a problem document (RFC 9457).",
+  description: "The request failed. The body is a problem document (RFC 9457).",
   headers: {
-    "Retry-After": { description: "Seconds; with 429 and 503.", schema: { type: "integer" } },
+    "Retry-After": {
+      description: "Seconds to wait before retrying. Sent with 429 and 503.",
+      schema: { type: "integer" },
+    },
   },
   content: {
     [problemType]: {
@@ -84,14 +88,17 @@ const problem = {
           type: { type: "string", format: "uri" },
           title: text,
           status: { type: "integer" },
-          code: { ...text, description: "For programs, such as `leader.unknown`." },
+          code: {
+            ...text,
+            description: "A machine-readable error code, such as `leader.unknown`.",
+          },
           detail: { ...text, description: "What was wrong, and what was expected." },
           outcome: {
             enum: ["definite", "indefinite"],
             description:
-              "`indefinite`: it may still happen. Retry a command with the same `Idempotency-Key`.",
+              "`indefinite`: the request may still take effect. Retry a command with the same `Idempotency-Key`.",
           },
-          instance: { ...text, description: "Has the request's `X-Request-Id`." },
+          instance: { ...text, description: "Contains the request's `X-Request-Id`." },
         },
       },
     },
@@ -113,7 +120,7 @@ function describeOperation(route: RouteDescription, routes: readonly RouteDescri
   const parameters = [...inPath, ...routeSchema.parameters];
   const { body, responses } = routeSchema;
   return {
-    tags: [alias === undefined ? (declared?.definition.name ?? "node") : "other names"],
+    tags: [alias === undefined ? (declared?.definition.name ?? "node") : "aliases"],
     summary: declared?.call.options.about ?? about,
     ...(declared === undefined ? {} : { description: describePermission(declared) }),
     ...(parameters.length === 0 ? {} : { parameters }),
@@ -143,7 +150,7 @@ function describeAddedFields(
   const content = {
     [jsonType]: { schema: toJsonSchema(combinedSchema, "output", [...pointer, "schema"]) },
   };
-  const description = "Its own fields, and those that clients of an earlier system read.";
+  const description = "The route's own fields, plus fields for clients of earlier systems.";
   return { ...operationSchema, responses: { 200: { description, content } } };
 }
 
@@ -255,7 +262,8 @@ const commandParameters = [
   {
     name: "forward",
     in: "query",
-    description: "`false`: a follower responds 421 with the leader's URL.",
+    description:
+      "`false`: a follower responds with 421 and the leader's URL instead of forwarding the command.",
     schema: { type: "boolean", default: true },
   },
 ] as const;
@@ -274,10 +282,10 @@ function describePermission({
   definition,
   call,
 }: NonNullable<RouteDescription["declared"]>): string {
-  if (call.options.open === true) return "Open to anyone, even with permissions on.";
+  if (call.options.open === true) return "Open to anyone, even when authentication is enabled.";
   const right = isWrite(call) ? "write" : "read";
   const key = serviceKey(definition.name);
-  return `With permissions on, for users who may ${right} \`${key}\` or \`${key}/${call.route}\`.`;
+  return `When authentication is enabled, requires permission to ${right} \`${key}\` or \`${key}/${call.route}\`.`;
 }
 
 /** @param pointer where the schema goes in the document, because its own references are relative to that */

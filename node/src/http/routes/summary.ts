@@ -30,7 +30,8 @@ export function summaryRoute(summaries: readonly Summary[], dispatch: FetchHandl
     const body: unknown = await response.json();
     if (response.ok) return { name, figures: sum === undefined ? body : sum(body as never) };
     const { code, detail } = body as { readonly code: string; readonly detail?: string };
-    const reason = code === "request.unknownPath" ? "it does not run here" : (detail ?? code);
+    const reason =
+      code === "request.unknownPath" ? "the service is not enabled on this node" : (detail ?? code);
     return { name, figures: null, reason };
   }
 
@@ -40,7 +41,7 @@ export function summaryRoute(summaries: readonly Summary[], dispatch: FetchHandl
     about:
       "the console's data and each service's figures, with the reason for each part that is null",
     async handle({ service }, context) {
-      const timeout = pause(timeoutMs, `no answer within ${timeoutMs} ms`, { ref: false });
+      const timeout = pause(timeoutMs, `no response within ${timeoutMs} ms`, { ref: false });
       const serviceFigures = await Promise.all(
         summaries.map((summary) =>
           Promise.race([

@@ -100,7 +100,8 @@ const tooManySocketsProblem = JSON.stringify({
   status: 503,
   code: "node.overloaded",
   outcome: "definite",
-  detail: "there are too many such WebSockets: expected another member, or server-sent events",
+  detail:
+    "too many WebSockets are open for watched tables: use another member, or server-sent events",
 });
 
 /** Resolves once the event has been written to the connection. */

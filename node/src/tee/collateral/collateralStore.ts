@@ -83,7 +83,7 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
     if (isNew || isExpired) await entry.attempt;
     const usable = selectUsable(entry, model, { nowMs, graceMs });
     if (usable.atMs < nowMs)
-      log.warn({ ...model, failure: entry.failure }, "old collateral is used");
+      log.warn({ ...model, failure: entry.failure }, "using expired collateral");
     return usable;
   }
 
@@ -153,9 +153,9 @@ function selectUsable(
   const { validToMs } = cached.checked;
   if (nowMs <= validToMs) return { ...cached, atMs: nowMs };
   if (nowMs <= validToMs + graceMs) return { ...cached, atMs: validToMs };
-  const endedAt = new Date(validToMs).toISOString();
-  const reason = failure ?? "the PCCS has none that is newer";
-  throw unverifiable(`the collateral for ${formatModel(model)} ended at ${endedAt}: ${reason}`);
+  const expiredAt = new Date(validToMs).toISOString();
+  const reason = failure ?? "the PCCS has no newer collateral";
+  throw unverifiable(`the collateral for ${formatModel(model)} expired at ${expiredAt}: ${reason}`);
 }
 
 type Disk = {
@@ -188,7 +188,7 @@ function createDisk({ directory, root, log }: CollateralStoreOptions): Disk {
         await writeFile(`${file}.new`, JSON.stringify(collateral));
         await rename(`${file}.new`, file);
       } catch (error) {
-        log.warn({ reason: describeError(error) }, "collateral could not be kept on disk");
+        log.warn({ reason: describeError(error) }, "collateral could not be saved to disk");
       }
     },
   };

@@ -94,7 +94,9 @@ async function fetchRootCrl(
   if (response.status === 200) return response.body;
   const url = findDistributionPoint(root);
   if (url === null)
-    throw new Error(`${path}: status ${response.status}, and the root names no list`);
+    throw new Error(
+      `${path}: status ${response.status}, and the root certificate has no URL for its revocation list`,
+    );
   return (await expectFound(url, request(url, signal))).body;
 }
 
@@ -130,7 +132,7 @@ function parseJsonBody({ body }: PccsResponse): unknown {
   try {
     return JSON.parse(body.toString());
   } catch {
-    throw new Error("a response is not JSON: expected PCCS_URL to name a PCCS");
+    throw new Error("a response is not JSON: expected PCCS_URL to point to a PCCS");
   }
 }
 
@@ -160,7 +162,7 @@ async function request(
     const { statusCode: status = 0, headers } = incoming;
     return { status, headers, body: await readResponseBody(incoming, responseBytesMax) };
   } catch (error) {
-    if (signal.aborted) throw new Error("no answer in time");
+    if (signal.aborted) throw new Error("the request timed out");
     // Node's own message is replaced, because it advises changing the trusted authorities of the whole machine.
     if (getErrorCode(error) !== "DEPTH_ZERO_SELF_SIGNED_CERT") throw error;
     throw new Error("self-signed certificate, expected that of PCCS_CERTIFICATE or a public one");

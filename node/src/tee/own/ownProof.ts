@@ -43,11 +43,11 @@ async function verifyOwnProof({ prove, verify }: OwnProofOptions): Promise<{
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
     if (!(error instanceof QuoteError))
-      return { problem: `not judged: ${message}`, fault: message };
+      return { problem: `not verified: ${message}`, fault: message };
     const { fault } = error;
     if (isPermanent(fault)) return { problem: `refused: ${message}`, fault };
     const reason = fault.code === "quote.unverifiable" ? fault.reason : message;
-    return { problem: `not judged: ${reason}`, fault };
+    return { problem: `not verified: ${reason}`, fault };
   }
 }
 

@@ -81,7 +81,7 @@ function readExtensions(field: Der | undefined): ReadonlyMap<string, Uint8Array>
   for (const extension of readChildren(expectTag(list, tags.sequence))) {
     const parts = readChildren(expectTag(extension, tags.sequence));
     const id = readObjectId(parts[0]);
-    if (extensions.has(id)) throw new DerError(`extension ${id} is there twice`);
+    if (extensions.has(id)) throw new DerError(`extension ${id} appears twice`);
     extensions.set(id, expectTag(parts.at(-1), tags.octetString).content);
   }
   return extensions;
@@ -142,7 +142,7 @@ export function expectValidAt(chain: readonly Certificate[], atMs: number): void
       new Date(ms).toISOString(),
     );
     throw new CertificateError(
-      `has ${formatCertificateName(certificate)}, valid from ${from} to ${to}, which is not so at ${checkedAt}`,
+      `has ${formatCertificateName(certificate)}, valid from ${from} to ${to}, but was checked at ${checkedAt}`,
     );
   }
 }
@@ -166,7 +166,7 @@ export function readRevocationList(der: Uint8Array, issuer: Certificate): Revoca
     const [list, algorithm, signature] = readChildren(expectTag(readDer(der), tags.sequence));
     const signed = expectTag(list, tags.sequence);
     const method = readObjectId(readChildren(expectTag(algorithm, tags.sequence))[0]);
-    if (method !== ecdsaWithSha256) throw new DerError(`its signature is of ${method}`);
+    if (method !== ecdsaWithSha256) throw new DerError(`its signature algorithm is ${method}`);
     // The first byte gives the number of unused bits in the last byte, which is 0.
     const bytes = expectTag(signature, tags.bitString).content.subarray(1);
     if (!verifySignature("sha256", signed.whole, issuer.x509.publicKey, bytes)) {
@@ -181,7 +181,7 @@ function readRevokedSerials(fields: readonly Der[], issuer: Certificate): Revoca
   const rest = fields[0]?.tag === tags.integer ? fields.slice(1) : fields;
   const [, name, thisUpdate, nextUpdate, ...optionalFields] = rest;
   if (!Buffer.from(readSubject(issuer)).equals(expectTag(name, tags.sequence).whole)) {
-    throw new DerError(`it names another issuer than ${formatCertificateName(issuer)}`);
+    throw new DerError(`its issuer is not ${formatCertificateName(issuer)}`);
   }
   const entries = optionalFields.find(({ tag }) => tag === tags.sequence);
   const serials = (entries === undefined ? [] : readChildren(entries)).map((entry) =>

@@ -39,7 +39,7 @@ export function readDer(bytes: Uint8Array): Der {
 
 /** The elements within a constructed one. */
 export function readChildren(parent: Der): readonly Der[] {
-  if ((parent.tag & 0x20) === 0) throw new DerError(`tag ${parent.tag} holds no elements`);
+  if ((parent.tag & 0x20) === 0) throw new DerError(`tag ${parent.tag} cannot contain elements`);
   return readAll(parent.content);
 }
 
@@ -114,6 +114,6 @@ function readOne(bytes: Uint8Array, offset: number): Der {
       ? lengthByte
       : bytes.subarray(offset + 2, contentOffset).reduce((sum, byte) => sum * 256 + byte, 0);
   const end = contentOffset + length;
-  if (end > bytes.length) throw new DerError("an element is longer than what it lies in");
+  if (end > bytes.length) throw new DerError("an element is longer than its container");
   return { tag, content: bytes.subarray(contentOffset, end), whole: bytes.subarray(offset, end) };
 }

@@ -182,7 +182,7 @@ function certificationAt(bytes: Uint8Array, offset: number, type: number): Uint8
   const length = view.getUint32(offset + 2, true);
   if (length !== bytes.length - contentOffset) {
     const available = bytes.length - contentOffset;
-    throw malformed(`its certification data should have ${length} bytes, ${available} are there`);
+    throw malformed(`its certification data should have ${length} bytes, got ${available}`);
   }
   return bytes.subarray(contentOffset);
 }

@@ -61,9 +61,7 @@ export function parseQuote(bytes: Uint8Array): Quote {
 
   const authLength = view.getUint32(signedLength, true);
   if (authLength > length - authOffset) {
-    throw malformed(
-      `its signature should have ${authLength} bytes, ${length - authOffset} are there`,
-    );
+    throw malformed(`its signature should have ${authLength} bytes, got ${length - authOffset}`);
   }
   if (bytes.subarray(authOffset + authLength).some((byte) => byte !== 0)) {
     throw malformed("bytes other than zero follow its signature");
@@ -101,7 +99,7 @@ export function malformed(reason: string): QuoteError {
 export function unverifiable(reason: string): QuoteError {
   return new QuoteError(
     { code: "quote.unverifiable", reason },
-    `the quote was not judged: ${reason}`,
+    `the quote could not be verified: ${reason}`,
   );
 }
 

@@ -43,7 +43,7 @@ export function createVerifierProcess(
 
   function restartSilenceTimer(child: Forked): void {
     clearTimeout(silenceTimer);
-    const reason = `its verification said nothing for ${silenceMsMax} ms`;
+    const reason = `the verifier process did not respond for ${silenceMsMax} ms`;
     silenceTimer = setTimeout(() => abandon(child, reason), silenceMsMax);
   }
 

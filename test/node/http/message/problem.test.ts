@@ -289,7 +289,7 @@ test("a problem document's detail includes the error's data", async () => {
   );
   expect(await detail({ code: "idempotency.mismatch", key: "k" })).toContain('the key "k"');
   expect(await detail({ code: "commit.timeout", waitedMs: 5_000.4 })).toBe(
-    "as the service said (5000 ms): it may still be; retry with the same Idempotency-Key",
+    "as the service said (5000 ms): it may still be committed; retry with the same Idempotency-Key",
   );
   expect(await detail({ code: "leader.unknown" })).toBe("as the service said");
 });

@@ -27,7 +27,7 @@ test.each([".", ".."])(
     const { status, body } = await sendRequest(`/api/tokenomics/balance?address=${address}`);
     expect({ status, body }).toMatchObject({
       status: 400,
-      body: { detail: `address: expected one, got "${address}"` },
+      body: { detail: `address: expected a value other than "." or "..", got "${address}"` },
     });
   },
 );

@@ -14,11 +14,11 @@ test("the dashboard has each service's statistics, or the reason why they are un
   });
   expect((body as { reasons: object }).reasons).toEqual({
     calls: expect.any(String),
-    benchmark: "it does not run here",
+    benchmark: "the service is not enabled on this node",
     privacy: "no service here serves anything itself",
   });
   expect(await (await app.request("/api/v1/benchmark")).text()).toContain(
-    "SERVICES_OFF has benchmark",
+    "SERVICES_OFF disables benchmark",
   );
 });
 

@@ -83,14 +83,14 @@ test("cached collateral is used until the end of its grace period while the PCCS
   clock.ms += 3 * dayMs;
   clock.dateMs = checked.validToMs + 3 * dayMs;
   expect((await usable()).atMs).toBe(checked.validToMs);
-  expect(lines).toContainEqual(expect.objectContaining({ sentence: "old collateral is used" }));
+  expect(lines).toContainEqual(expect.objectContaining({ sentence: "using expired collateral" }));
 
   clock.ms += hourMs;
   clock.dateMs += 1;
   const ended = new Date(checked.validToMs).toISOString();
   expect(await catchFault(usable())).toEqual({
     code: "quote.unverifiable",
-    reason: expect.stringMatching(new RegExp(`ended at ${ended}: .*status 503`)),
+    reason: expect.stringMatching(new RegExp(`expired at ${ended}: .*status 503`)),
   });
 
   pccs.state.faults = [];

@@ -39,5 +39,5 @@ test("a PCCS with a self-signed certificate is refused if none or another is con
 test("a response that is not JSON is not quoted in the error", async () => {
   await expect(
     fetchCollateral(model, await startSelfSignedPccs("secret is no key")),
-  ).rejects.toThrow(/^a response is not JSON: expected PCCS_URL to name a PCCS$/);
+  ).rejects.toThrow(/^a response is not JSON: expected PCCS_URL to point to a PCCS$/);
 });

@@ -84,7 +84,9 @@ test("a node waits for an unreachable guest agent, and reports that it does", as
   await late.stop();
 
   expect(enclave.instanceId).toBe(late.instanceIds[0]);
-  expect(waited[0]).toMatch(/the guest agent did not answer Info: .*dstack.sock does not exist/);
+  expect(waited[0]).toMatch(
+    /the guest agent did not respond to Info: .*dstack.sock does not exist/,
+  );
   expect(lines.filter(({ level }) => level === "warn")).toHaveLength(1);
 });
 
@@ -126,10 +128,10 @@ test.each([
     "status 400: no key: KMS is away",
   ],
   ["in plain text", 500, "out of \u001b[1mmemory\n", "status 500: out of \\u001b[1mmemory"],
-  ["without a word", 502, "", "status 502: it does not say why"],
+  ["without a word", 502, "", "status 502: no reason given"],
 ])("a guest agent's own reason is passed on, %s", async (_, status, body, expected) => {
   expect(await readWaitReason(status, body)).toBe(
-    `the guest agent did not answer Info: ${expected}`,
+    `the guest agent did not respond to Info: ${expected}`,
   );
 });
 

@@ -42,7 +42,7 @@ test("a node that the others would refuse logs the reason once, and keeps checki
 
 test("a proof that cannot be verified now is distinguished from a refusal", async () => {
   const { told } = await watch(unverifiable("the PCCS is away"), new Error("no chain"));
-  expect(told).toEqual(["not judged: the PCCS is away", "not judged: no chain"]);
+  expect(told).toEqual(["not verified: the PCCS is away", "not verified: no chain"]);
 });
 
 test("a node logs an error when the contract's lists later refuse it", async () => {

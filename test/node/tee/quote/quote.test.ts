@@ -52,7 +52,7 @@ test("a quote that is not TDX version 4 is refused, and the error names the fiel
   expect(() => parseQuote(withByte(4, 0))).toThrow("its TEE type is 0, 129 expected");
   expect(() => parseQuote(new Uint8Array(20_481))).toThrow("at most 20480 expected");
   expect(() => parseQuote(quoteBytes({ authLength: 585 }))).toThrow(
-    "its signature should have 585 bytes, 584 are there",
+    "its signature should have 585 bytes, got 584",
   );
 });
 

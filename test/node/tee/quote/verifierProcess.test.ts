@@ -39,8 +39,8 @@ test("a verifier process that exits early fails the request, and the next reques
 test("a silent verifier process is killed, and all its pending requests fail", async () => {
   const { verify } = startVerifier(`process.on("message", () => {});`, { silenceMsMax: 100 });
   const [first, second] = [verify(request), verify(request)];
-  await expect(first).rejects.toThrow("said nothing for 100 ms");
-  await expect(second).rejects.toThrow("said nothing for 100 ms");
+  await expect(first).rejects.toThrow("did not respond for 100 ms");
+  await expect(second).rejects.toThrow("did not respond for 100 ms");
 });
 
 test("a verifier process that makes progress is not killed, however long requests are queued", async () => {
