@@ -6,12 +6,12 @@ import { compileCacheDir } from "./lib/compileCache.ts";
 endWithLauncher();
 // Node.js 20 has no such cache.
 module.enableCompileCache?.(compileCacheDir);
-const [{ run }, { flushed: flushOutput }] = await Promise.all([
+const [{ run }, { flushOutput }] = await Promise.all([
   import("./program.ts"),
   import("./lib/terminal.ts"),
 ]);
 const exitCode = await run(process.argv.slice(2));
-await flushed();
+await flushOutput();
 // A cancelled command may still wait for an answer on which nothing depends.
 process.exit(exitCode);
 

@@ -107,8 +107,8 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   if (isControlledByHost(context, enclave)) return;
 
   const chain = await findContract(context, enclave);
-  const { chainId: id, contract, disagreeingEndpoints: disagreeing, funds } = chain;
-  nodeState.chain = { id, contract, disagreeing, funds };
+  const { chainId: id, contract, disagreeingEndpoints, funds } = chain;
+  nodeState.chain = { id, contract, disagreeingEndpoints, funds };
   context.callContract = chain.callContract;
 
   const member = await createMember(context, enclave, chain);

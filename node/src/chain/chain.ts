@@ -80,7 +80,10 @@ export type ClusterChain = Chain & {
   readonly findTokenNames: FindTokenNames;
   /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
   disagreeingEndpoints(): readonly string[];
-  readonly funds: Pick<Funds, "balance" | "leaderChanges" | "problem" | "recent">;
+  readonly funds: Pick<
+    Funds,
+    "balance" | "affordableLeaderChanges" | "problem" | "recentTransactions"
+  >;
   /**
    * Opens a wallet that all members share.
    * @param rpcUrls endpoints of another chain
@@ -110,7 +113,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     ),
   );
   const { onWaiting, signal } = options;
-  const identification = { endpoints, quorum: rpcQuorum, contract, readerOf: getReader, log };
+  const identification = { endpoints, quorum: rpcQuorum, contract, getReader, log };
   const identified = await identifyChain({ ...identification, onWaiting, signal });
   const { chainId, contractVersion } = identified;
   const { record: recordResults, disagreeing } = createDisagreementLog(log, count);

@@ -35,7 +35,7 @@ export type Connected = { readonly kind: "connected"; readonly boot: Boot };
 export type Disconnected = { readonly kind: "disconnected"; readonly boot: Boot };
 /** Whether a connected boot responds to this boot's messages. A peer may be able to send but not to receive. */
 export type ResponsivenessChanged = {
-  readonly kind: "answers";
+  readonly kind: "responsiveness-changed";
   readonly boot: Boot;
   readonly isResponsive: boolean;
 };

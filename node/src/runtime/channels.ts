@@ -90,7 +90,8 @@ export function createPeerEvents(
       pollViewFaster();
       runner.input({ kind: "disconnected", boot: to });
     },
-    answers: (boot, answers) => runner.input({ kind: "answers", boot, isResponsive: answers }),
+    answers: (boot, isResponsive) =>
+      runner.input({ kind: "responsiveness-changed", boot, isResponsive }),
     attesting: trackAttesting(runner.input),
     unlisted: pollViewFaster,
     message(from, message) {

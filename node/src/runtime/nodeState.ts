@@ -24,14 +24,14 @@ export type NodeState = {
     readonly id: number;
     readonly contract: string;
     /** Endpoints that differed from a quorum at the last read. */
-    readonly disagreeing: () => readonly string[];
+    readonly disagreeingEndpoints: () => readonly string[];
     readonly funds: {
       /** In the chain's coin; null if not known yet. */
       readonly balance: () => number | null;
-      readonly leaderChanges: () => number | null;
+      readonly affordableLeaderChanges: () => number | null;
       /** Why transactions fail, or soon will; null if there is no problem. */
       readonly problem: () => string | null;
-      readonly recent: () => readonly Transaction[];
+      readonly recentTransactions: () => readonly Transaction[];
     };
   } | null;
   /** Why the last read of the contract failed; null if it succeeded. */

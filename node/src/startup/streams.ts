@@ -44,7 +44,11 @@ export function startStreams(context: NodeContext, member: Member, access: Strea
 
 /** Nodes that wait to be admitted, and members that are being removed, have a channel but get no streams. */
 export function findBootForStreams(
-  { view, membership, refusedBoots: refused }: Pick<Replica, "view" | "membership" | "refused">,
+  {
+    view,
+    membership,
+    refusedBoots: refused,
+  }: Pick<Replica, "view" | "membership" | "refusedBoots">,
   id: MemberId,
 ): BootKey | null {
   if (view === null || findMember(view.roster, id) === undefined) return null;

@@ -209,7 +209,8 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
       capture(machine, (fullStore, moment) =>
         listStore({ ...fullStore, system: emptyStore().system }, moment),
       ),
-    freeCompacted: () => machine.activeCaptures.size > 0 || collectCompacted(machine.store, machine.committed),
+    freeCompacted: () =>
+      machine.activeCaptures.size > 0 || collectCompacted(machine.store, machine.committed),
     restore: (state, index, term) =>
       restore(machine, { state, index, term: term ?? null }, (decode) => decode),
     restoreWith: (snapshot, read) => restore(machine, snapshot, read),
@@ -221,7 +222,7 @@ function* propose(
   request: RequestOrBytes,
   position: EntryPosition,
 ): Steps<Proposed> {
-  const { store, made: pendingOutcomes, sha256, makeSalt, leaseTimes = timeless: noLeaseTimers } = machine;
+  const { store, made: pendingOutcomes, sha256, makeSalt, leaseTimes = noLeaseTimers } = machine;
   if (machine.uncommittedTerm !== position.term) discardUncommitted(machine);
   if (machine.consistentMoment !== null) yield* rollBackTo(store, machine.consistentMoment);
   machine.uncommittedTerm = position.term;
@@ -256,7 +257,11 @@ function* propose(
   if (caller !== null && writes.length > 0 && readClusterVersion(store) >= authorsVersion) {
     writes.push({ kind: "author", value: toBytes(toUtf8(caller)), salt: makeSalt() });
   }
-  pendingOutcomes.set(position.index, { term: position.term, outcome, moment: currentMoment(store) });
+  pendingOutcomes.set(position.index, {
+    term: position.term,
+    outcome,
+    moment: currentMoment(store),
+  });
   return { payload: encodeWrites(writes, sha256) };
 }
 
@@ -283,7 +288,11 @@ function* apply(machine: MachineState, position: CommandEntry): Steps<Outcome | 
     return wasExecutedHere ? pending.outcome : null;
   }
   if (hasRevisions(store)) return null;
-  return applyLegacyEntry(store, payload, { place: position, onChange: hasher.recordChange, sha256 });
+  return applyLegacyEntry(store, payload, {
+    place: position,
+    onChange: hasher.recordChange,
+    sha256,
+  });
 }
 
 function prove({ store, hasher, committed }: MachineState, key: Bytes): Proven | null {
@@ -341,7 +350,8 @@ function readWithEntries<Value>(
   uncommitted: readonly CommandEntry[],
   read: (store: Store, moment: Moment) => Value,
 ): Value {
-  if (uncommittedTerm !== null || consistentMoment !== null) return read(store, consistentMoment ?? currentMoment(store));
+  if (uncommittedTerm !== null || consistentMoment !== null)
+    return read(store, consistentMoment ?? currentMoment(store));
   // The writes of version 0.1 cannot be undone, so use a copy.
   const target = hasRevisions(store) ? store : cloneStore(store);
   const { values } = store.data;
@@ -350,7 +360,8 @@ function readWithEntries<Value>(
   try {
     for (const { payload, ...position } of uncommitted) {
       if (isWriteSet(payload)) finish(applyWrites(target, decodeWrites(payload, sha256)));
-      else if (target !== store) applyLegacyEntry(target, payload, { place: position, onChange: ignore, sha256 });
+      else if (target !== store)
+        applyLegacyEntry(target, payload, { place: position, onChange: ignore, sha256 });
     }
     return read(target, currentMoment(target));
   } finally {
@@ -379,7 +390,8 @@ function* restore(
   machine.consistentMoment = null;
   machine.terms = { last: term, before: null };
   machine.activeCaptures.clear();
-  for (const pendingIndex of pendingOutcomes.keys()) if (pendingIndex <= index) pendingOutcomes.delete(pendingIndex);
+  for (const pendingIndex of pendingOutcomes.keys())
+    if (pendingIndex <= index) pendingOutcomes.delete(pendingIndex);
   return true;
 }
 

@@ -51,7 +51,7 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
     return clock === undefined ? null : largestOffsetMs(clock) / 1_000;
   });
   gauge("wallet_balance_coins", () => nodeState.chain?.funds.balance() ?? null);
-  gauge("wallet_leader_changes", () => nodeState.chain?.funds.leaderChanges() ?? null);
+  gauge("wallet_leader_changes", () => nodeState.chain?.funds.affordableLeaderChanges() ?? null);
   registerStoreGauges(metrics, nodeState);
   registerCallGauges(metrics, nodeState, calls);
 }

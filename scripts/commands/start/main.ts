@@ -46,8 +46,8 @@ async function runInForeground(options: StartOptions): Promise<Result> {
 /** Not used for a cluster in the background, whose containers are stopped and reported by `stop`. */
 async function endContainers({ dataDir }: StartOptions): Promise<void> {
   // Loaded only now, because it would delay the start.
-  const { endWorkloads: removeWorkloads } = await import("../../local/workloads.ts");
-  const containers = await endWorkloads(createLayout(dataDir));
+  const { removeWorkloads } = await import("../../local/workloads.ts");
+  const containers = await removeWorkloads(createLayout(dataDir));
   if (containers.length > 0) printLine(`${elapsed()} stopped ${containers.join(", ")}`);
 }
 

@@ -285,7 +285,7 @@ test("a different contract at the configured address fails start-up with chain.w
   await world.anvil.rpc("anvil_setCode", [contract, revertsAlways]);
   expect(await catchFault(world.chain(0, { contract }))).toMatchObject({
     code: "chain.wrongContract",
-    reason: expect.stringMatching(/^on chain 31337, it refuses mandate\(\)/),
+    reason: expect.stringMatching(/^on chain 31337, it does not implement mandate\(\)/),
   });
 });
 

@@ -141,7 +141,7 @@ test("a read fails with chain.disputed when too few endpoints agree", async () =
 
   expect(await catchFault(chain.read())).toEqual({
     code: "chain.disputed",
-    reason: expect.stringMatching(/^rpc . .*disagree, and fewer than 2 say the same$/),
+    reason: expect.stringMatching(/^rpc . .*disagree, and fewer than 2 return the same result$/),
   });
 });
 
@@ -183,7 +183,7 @@ test("a read fails with chain.unreachable and each endpoint's reason when too fe
   const fault = (await catchFault(chain.read())) as { code: string; reason: string };
   expect(fault.code).toBe("chain.unreachable");
   expect(fault.reason).toMatch(/rpc 1 .*socket hang up/);
-  expect(fault.reason).toMatch(/rpc 2 .*no answer in 500 ms/);
+  expect(fault.reason).toMatch(/rpc 2 .*no response in 500 ms/);
 });
 
 test("a block's hash is accepted when a quorum of RPC endpoints returns it", async () => {

@@ -20,7 +20,7 @@ const view: ContractView = {
   confirmed: true,
   anchor: null,
 };
-const replica = { view, membership: noMembership, refused: new Set<typeof newer>() };
+const replica = { view, membership: noMembership, refusedBoots: new Set<typeof newer>() };
 const withValidBoot = (id: typeof alice) => ({ ...noMembership, valid: new Map([[id, newer]]) });
 
 test("streams go to the boot named in the log, or else to the one in the contract", () => {

@@ -168,7 +168,7 @@ test("an error thrown by a handler is reported, truncated if long, and does not 
       : expect.fail("it did not fail");
   };
   expect(reasonFor("trap")).toBe("trap: a value that cannot be converted to text");
-  expect(reasonFor("long")).toMatch(/^long: x{4096}… \(cut: it has 9000000 characters\)$/);
+  expect(reasonFor("long")).toMatch(/^long: x{4096}… \(truncated from 9000000 characters\)$/);
 });
 
 test("refusals change nothing, and are repeated under their key", () => {

@@ -15,10 +15,10 @@ const ignoredFields: readonly (keyof Replica)[] = [
   "suspicion",
   "following",
   "silentSince",
-  "hashed",
+  "lastStateHash",
   "certification",
   "membership",
-  "trees",
+  "frontiers",
 ];
 
 export function fingerprintCluster(cluster: Cluster, left: Bounds): number {
@@ -110,7 +110,7 @@ function hashFields(fields: Readonly<Record<string, unknown>>): number {
 const salts = new Map<string, number>([
   ...ignoredFields.map((name) => [name, 0] as const),
   // Logs share these. The last hash covers the part that a log holds.
-  ["shared", 0],
+  ["sharedEntries", 0],
 ]);
 
 /** Zero for fields that are left out. */

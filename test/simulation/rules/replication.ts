@@ -56,8 +56,8 @@ export const replicationRules: readonly Rule[] = [
     edits: [
       {
         file: "replication/replicate.ts",
-        find: " || entryAt(replica.log, replicatedIndex)?.term !== leadership.term",
-        replace: "",
+        find: "entryAt(replica.log, replicatedIndex)?.term !== leadership.term",
+        replace: "false",
       },
     ],
     threatens: "safety",

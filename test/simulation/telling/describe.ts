@@ -44,7 +44,7 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
       return () => `propose ${input.commands.length}`;
     case "read":
       return () => "read";
-    case "answers":
+    case "responsiveness-changed":
       return () =>
         `${nameOf(input.boot.bootKey)} answers${input.isResponsive ? " again" : " no more"}`;
     case "timeout-changed":

@@ -32,7 +32,7 @@ export function createChannels(process: Process, options: ChannelsOptions): Chan
     if (answers !== unheard.has(site)) return;
     if (answers) unheard.delete(site);
     else unheard.add(site);
-    process.input({ kind: "answers", boot, isResponsive: answers });
+    process.input({ kind: "responsiveness-changed", boot, isResponsive: answers });
   }
 
   function review(): void {

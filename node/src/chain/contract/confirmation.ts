@@ -29,7 +29,7 @@ type CachedCheck = { readonly snapshot: Snapshot; readonly confirmed: Promise<bo
 export function createConfirmationCheck(
   options: ConfirmationOptions,
 ): (key: string) => Promise<boolean> {
-  const { endpoints, quorum, getReader: readerOf, confirmations } = options;
+  const { endpoints, quorum, getReader, confirmations } = options;
   const reportOldStateError = createOldStateWarning(options);
   const lastChecks = new Map<Endpoint, CachedCheck>();
 
@@ -37,7 +37,7 @@ export function createConfirmationCheck(
     if (confirmations === 1) return true;
     const matchingSnapshots = new Map<Endpoint, Snapshot>();
     for (const endpoint of endpoints) {
-      const latest = readerOf(endpoint).latest();
+      const latest = getReader(endpoint).latest();
       if (latest !== null && mandateKey(latest.state.view) === key)
         matchingSnapshots.set(endpoint, latest);
     }
@@ -71,7 +71,7 @@ export function createConfirmationCheck(
     const number = state.block.number - BigInt(confirmations - 1);
     if (number < 0n) return false;
     try {
-      const key = await readerOf(endpoint).readMandateAt(number);
+      const key = await getReader(endpoint).readMandateAt(number);
       reportOldStateError(endpoint, null);
       return key === mandateKey(state.view);
     } catch (error) {

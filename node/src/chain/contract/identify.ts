@@ -53,7 +53,7 @@ export async function identifyChain(
 
 async function fetchIdentity(
   endpoint: Endpoint,
-  { contract, getReader: readerOf }: IdentifyOptions,
+  { contract, getReader }: IdentifyOptions,
 ): Promise<ChainIdentity> {
   const [id, code] = await Promise.all([
     endpoint.call("eth_chainId", []),
@@ -67,6 +67,6 @@ async function fetchIdentity(
   }
   const identified = await identifyContract(endpoint, contract);
   // The node starts only once the contract's state can be read too.
-  if ("version" in identified) await readerOf(endpoint).snapshot();
+  if ("version" in identified) await getReader(endpoint).snapshot();
   return { chainId, identified };
 }

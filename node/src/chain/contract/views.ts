@@ -17,13 +17,13 @@ export type Views = {
 export function createViews(
   options: ConfirmationOptions & { readonly onSettled: (settled: Settled<Snapshot>) => void },
 ): Views {
-  const { endpoints, quorum, getReader: readerOf, onSettled } = options;
+  const { endpoints, quorum, getReader, onSettled } = options;
   const isConfirmed = createConfirmationCheck(options);
   let newest: { readonly text: string; readonly chainView: ChainView } | null = null;
 
   async function read(): Promise<ChainView> {
     const { state, text } = await readWithQuorum(endpoints, quorum, {
-      query: (endpoint) => readerOf(endpoint).snapshot(),
+      query: (endpoint) => getReader(endpoint).snapshot(),
       toKey: ({ text }) => text,
       // A lagging endpoint must not take the node back to an older block while other endpoints may have a newer block.
       isPreferred: ({ state }) => state.block.number >= newestBlockNumber(),

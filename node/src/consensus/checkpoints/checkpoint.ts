@@ -60,7 +60,7 @@ export type Certification = {
 };
 
 export function noCertification(nowMs: number): Certification {
-  const none = { open: [], certificate: null, unsigned: null, own: null };
+  const none = { open: [], certificate: null, unsigned: null, ownSigned: null };
   return { ...none, lastSentMs: nowMs, anchoredMs: nowMs };
 }
 

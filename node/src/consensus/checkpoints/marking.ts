@@ -25,7 +25,7 @@ export function nextMarkOrCheckpoint(replica: Replica): {
   const { leadership, setup, nowMs, log } = replica;
   const noEntry = { replica, bodies: [] };
   if (leadership?.stage !== "active") return noEntry;
-  const { at: lastIndex, coveredIndex, unmarkedCount, sinceMs } = leadership.marks;
+  const { lastIndex, coveredIndex, unmarkedCount, sinceMs } = leadership.marks;
   const awaitsCheckpoint = coveredIndex < lastIndex;
   // If a mark was compacted away before a checkpoint covered it, a new mark is needed.
   if (awaitsCheckpoint && lastIndex > log.before.index)
@@ -41,12 +41,17 @@ export function nextMarkOrCheckpoint(replica: Replica): {
 /** The checkpoint for the last mark, once the state hash at that mark is known. */
 function nextCheckpoint(replica: Replica, { marks }: Leading) {
   const { lastStateHash, setup, membership } = replica;
-  if (lastStateHash === null || lastStateHash.index !== marks.at) return null;
-  const frontier = frontierAt(replica, marks.at);
+  if (lastStateHash === null || lastStateHash.index !== marks.lastIndex) return null;
+  const frontier = frontierAt(replica, marks.lastIndex);
   const logRoot = frontier === null ? null : rootOf(frontier, setup.treeHash);
   if (frontier === null || logRoot === null) return null;
   const { newestBeginning: beginning } = membership;
-  const checkpoint = { beginning, index: marks.at, logRoot, stateHash: lastStateHash.stateHash };
+  const checkpoint = {
+    beginning,
+    index: marks.lastIndex,
+    logRoot,
+    stateHash: lastStateHash.stateHash,
+  };
   const bodies: Body[] = [{ kind: "checkpoint", checkpoint }];
   return { replica: rememberFrontier(replica, frontier), bodies };
 }

@@ -4,7 +4,7 @@ import { type Log, sliceEntries } from "../state/log.ts";
 
 export type Marks = {
   /** Index of the last mark; 0 if the log holds none. */
-  readonly at: number;
+  readonly lastIndex: number;
   /** Index of the last mark that a checkpoint covers. */
   readonly coveredIndex: number;
   /** Number of entries after the last mark, not counting marks and checkpoints. */
@@ -15,12 +15,12 @@ export type Marks = {
 
 /** Reads the marks from the log of a leader that takes over. */
 export function readMarks(log: Log, nowMs: number): Marks {
-  const noMarks: Marks = { at: 0, coveredIndex: 0, unmarkedCount: 0, sinceMs: nowMs };
+  const noMarks: Marks = { lastIndex: 0, coveredIndex: 0, unmarkedCount: 0, sinceMs: nowMs };
   return updateMarks(noMarks, sliceEntries(log, log.before.index, log.last.index), nowMs);
 }
 
 export function updateMarks(marks: Marks, entries: readonly Entry[], nowMs: number): Marks {
-  let { at: lastIndex, coveredIndex, unmarkedCount, sinceMs } = marks;
+  let { lastIndex, coveredIndex, unmarkedCount, sinceMs } = marks;
   for (const { index, body } of entries) {
     if (body.kind === "mark") {
       lastIndex = index;
@@ -32,5 +32,5 @@ export function updateMarks(marks: Marks, entries: readonly Entry[], nowMs: numb
       unmarkedCount += 1;
     }
   }
-  return { at: lastIndex, coveredIndex, unmarkedCount, sinceMs };
+  return { lastIndex, coveredIndex, unmarkedCount, sinceMs };
 }

@@ -232,7 +232,7 @@ function emptySuperseded(candidates: readonly Candidate[]): readonly Candidate[]
 
 function toCandidate(
   { view }: Replica,
-  identity: Pick<Candidate, "boot" | "slot" | "inTouch">,
+  identity: Pick<Candidate, "boot" | "slot" | "isReachable">,
   report: Report,
 ): Candidate {
   const {
@@ -248,7 +248,7 @@ function toCandidate(
   const common = {
     ...identity,
     mandate: reportedMandate,
-    founded: hasKnownBeginning,
+    hasKnownBeginning,
     ...(damageId === undefined ? {} : { damageId }),
   };
   return hasKnownBeginning

@@ -128,7 +128,7 @@ function withConsent(replica: Replica, signer: MemberId, removal: Removal): Repl
   const otherConsents = unexpiredConsents(replica, leadership).filter(
     (other) => other.signer !== signer || other.message.member !== removal.member,
   );
-  const consents = [...otherConsents, { by: signer, message: removal, heardAwakeMs: awakeMs }];
+  const consents = [...otherConsents, { signer, message: removal, heardAwakeMs: awakeMs }];
   return { ...replica, leadership: { ...leadership, consents } };
 }
 

@@ -37,7 +37,7 @@ export function recordLeaderContact(
     wasActiveBefore: !active && previous !== null && (previous.active || previous.wasActiveBefore),
     heardMs: nowMs,
     heardAwakeMs: wasActive && !active ? previous.heardAwakeMs : awakeMs,
-    rejoinAskedMs: requestsRejoin ? nowMs : lastRejoinRequestMs,
+    rejoinRequestedMs: requestsRejoin ? nowMs : lastRejoinRequestMs,
     rollback: previous?.term === term ? previous.rollback : null,
   };
   const effects: Effect[] = requestsRejoin

@@ -206,7 +206,7 @@ function receiveChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step 
   const incomingSnapshot = isNextChunk
     ? { ...current, offset: current.offset + chunk.bytes.length }
     : current;
-  const updated = { ...replica, incoming: incomingSnapshot };
+  const updated = { ...replica, incomingSnapshot };
   if (incomingSnapshot.offset < incomingSnapshot.totalBytes)
     return acknowledgeChunk(updated, from, chunk);
   const { at, state, hasFiles } = incomingSnapshot;
@@ -215,7 +215,10 @@ function receiveChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step 
       acknowledgeSnapshot(installed, from, chunk),
     );
   }
-  const fetching = { ...updated, incoming: { ...incomingSnapshot, deferred: { from, chunk } } };
+  const fetching = {
+    ...updated,
+    incomingSnapshot: { ...incomingSnapshot, deferred: { from, chunk } },
+  };
   return andThen(emit(fetching, { kind: "fetch-files", from, at, state }), (next) =>
     acknowledgeChunk(next, from, chunk),
   );

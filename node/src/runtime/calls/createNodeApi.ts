@@ -110,7 +110,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     position: () => getNodePosition(nodeState),
     members: () => requireReport(nodeState, () => memberStatuses(nodeState, nowMs())),
     peers: () => requireReport(nodeState, () => peerStatuses(nodeState)),
-    transactions: () => nodeState.chain?.funds.recent() ?? [],
+    transactions: () => nodeState.chain?.funds.recentTransactions() ?? [],
     live: createLiveReporter({ ...options, wallMs: () => getClusterTime(nodeState) }),
     timeMs: () => getClusterTime(nodeState),
     clock: () => nodeState.member?.clock.status() ?? null,

@@ -127,7 +127,7 @@ function notCertifiedError(index: number, certifiedIndex: number): ReceiptError 
 }
 
 function buildMerklePath(
-  { log, frontiers: trees, setup }: Pick<Replica, "log" | "trees" | "setup">,
+  { log, frontiers: trees, setup }: Pick<Replica, "log" | "frontiers" | "setup">,
   { index, hash: entryHash }: Entry,
   { index: size, logRoot }: Checkpoint,
   cache: SubtreeMemory,

@@ -31,8 +31,7 @@ beforeAll(async () => {
 });
 afterAll(() => world?.stop());
 
-const tooOldMessage =
-  /it is of an earlier version than 1, .*: run the release that created it, or deploy/;
+const tooOldMessage = /it predates version 1 .*: run the release that created it, or deploy/;
 
 test("a node refuses a contract older than version 1 at startup, and says what to do", async () => {
   const reason = expect.stringMatching(tooOldMessage);
@@ -81,6 +80,8 @@ test("a contract of a later version needs a later release", async () => {
 
 test("a contract that reverts every call is not the membership contract, even without revert data", async () => {
   expect(await identifyContract(stubVersionEndpoint(null), released)).toEqual({
-    problem: expect.stringMatching(/^it refuses mandate\(\): expected the address at which/),
+    problem: expect.stringMatching(
+      /^it does not implement mandate\(\): expected the address at which/,
+    ),
   });
 });

@@ -142,7 +142,7 @@ test.each([
     const endpoint = await startRawEndpoint((socket) =>
       socket.on("data", () => socket.end(head + body)),
     );
-    const expected = `eth_chainId: status ${status.slice(0, 3)}, and no JSON-RPC: ${reported}`;
+    const expected = `eth_chainId: status ${status.slice(0, 3)}, and the body is not JSON-RPC: ${reported}`;
     await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(expected);
   },
 );
@@ -153,7 +153,9 @@ test("a response that repeats the URL or is very long is redacted and truncated 
     socket.on("data", () => socket.end(http(body))),
   );
   const error: unknown = await endpoint.call("eth_chainId", []).catch((reason: unknown) => reason);
-  expect(String(error)).toContain('status 200, and no JSON-RPC: "no /v3/… for …:… and so on');
+  expect(String(error)).toContain(
+    'status 200, and the body is not JSON-RPC: "no /v3/… for …:… and so on',
+  );
   expect(String(error)).not.toMatch(/secret|0123/);
   expect(String(error).length).toBeLessThan(300);
 });

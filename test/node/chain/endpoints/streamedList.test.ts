@@ -38,7 +38,7 @@ test("a response without a list is returned unchanged", async () => {
 });
 
 test("a response that is truncated or too expensive to parse is refused", async () => {
-  await expect(readItems('{"result":[{"data":"0x"},')).rejects.toThrow("cut short");
+  await expect(readItems('{"result":[{"data":"0x"},')).rejects.toThrow("truncated");
   await expect(readItems(`{"result":[{"data":${"[".repeat(40_000)}}]}`)).rejects.toThrow("values");
   await expect(readItems(" ".repeat(40_000), { length: 1_000 })).rejects.toThrow(
     "32768 characters",

@@ -84,7 +84,7 @@ test("a ninth transaction fails with chain.congested while eight are unmined", a
   await world.anvil.rpc("evm_setAutomine", [false]);
   const waiting = [1, 2, 3, 4, 5, 6, 7, 8].map(announce);
   expect(await toOutcomeCode(announce(9))).toBe("chain.congested");
-  expect(chain.funds.problem()).toMatch(/^8 transactions of this wallet wait for a block/);
+  expect(chain.funds.problem()).toMatch(/^8 transactions of this wallet are pending/);
   await world.anvil.rpc("evm_setAutomine", [true]);
   await world.anvil.rpc("evm_mine");
   await Promise.all(waiting);
@@ -98,7 +98,7 @@ test("no transaction may cost more than the fee cap, and higher prices are repor
   const { chain, announce } = await openMember(world, { transactionCostMax: 10n ** 12n, log });
   expect(await toOutcomeCode(announce(1))).toBe("chain.refused");
   const ceiling =
-    /announceBoot may cost \d+ gwei at present, but TRANSACTION_GWEI_MAX is 1000 gwei/;
+    /announceBoot may cost \d+ gwei at current prices, but TRANSACTION_GWEI_MAX is 1000 gwei/;
   expect(chain.funds.problem()).toMatch(ceiling);
   expect(lines.map(({ sentence }) => sentence).join()).toMatch(ceiling);
 });
@@ -114,13 +114,15 @@ test("a low balance is reported while the wallet can still pay for some leader c
   const { chain, announce } = await openMember(world, { log });
   await chain.read();
   await expect.poll(chain.funds.balance, patience).toBe(0.002);
-  expect(chain.funds.problem()).toMatch(/^the wallet 0x\w+ pays for [1-9] more changes of leader/);
+  expect(chain.funds.problem()).toMatch(
+    /^the wallet 0x\w+ can pay for [1-9] more changes of leader/,
+  );
   expect(lines.filter(({ sentence }) => sentence.includes("pays for"))).toHaveLength(1);
 
   await setBalance(0n);
   expect(await toOutcomeCode(announce(1))).toBe("chain.refused");
   expect(chain.funds.problem()).toMatch(
-    /takes the transaction announceBoot: .*insufficient funds/i,
+    /accepts the transaction announceBoot: .*insufficient funds/i,
   );
 
   await setBalance(10n ** 18n);

@@ -130,7 +130,7 @@ test("4.9 a new leader retries a fetch from a later index if the other member ha
   const again = step(failed.replica, receive(b, { kind: "fetch-failed", term: term(3) })).replica;
   expect(again.leadership).toMatchObject({
     stage: "gathering",
-    setAside: new Map([[b.bootKey, 0]]),
+    excludedLogs: new Map([[b.bootKey, 0]]),
   });
 });
 

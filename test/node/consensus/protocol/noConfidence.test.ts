@@ -118,7 +118,8 @@ test("8.5 the successor must have been heard from recently", () => {
 
 test("8.5 a member that sends messages but does not respond to any is the last choice as successor", () => {
   const better = receive(c, makeReport(1, { last: at(9, 9) }));
-  const told = (answers: boolean) => ({ kind: "answers", boot: c, answers }) as const;
+  const told = (isResponsive: boolean) =>
+    ({ kind: "responsiveness-changed", boot: c, isResponsive }) as const;
   const successorAfter = (...inputs: readonly Input[]) => {
     const heard = [tick(1_900), better, ...inputs, tick(2_001)];
     return findEffects(stepAll(registered(b, view, [c, d]), heard).effects, "sign-vote")[0]

@@ -242,7 +242,7 @@ test.each([
     const bytes = new Uint8Array(entryMiB * 2 ** 20);
     const log = {
       ...leader.log,
-      shared: leader.log.sharedEntries.map((entry) => ({ ...entry, bytes })),
+      sharedEntries: leader.log.sharedEntries.map((entry) => ({ ...entry, bytes })),
     };
     expect(step({ ...leader, log }, captured(4)).replica.log.before.index).toBe(keptAfter);
   },

@@ -37,7 +37,7 @@ function followerOfA(): Replica {
     wasActiveBefore: false,
     heardMs: 0,
     heardAwakeMs: 0,
-    rejoinAskedMs: 0,
+    rejoinRequestedMs: 0,
     rollback: null,
   };
   return { ...registered(b, makeView(makeRoster([a, b, c]), 1, a), [a, c]), following };

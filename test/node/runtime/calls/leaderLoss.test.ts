@@ -18,7 +18,7 @@ function follower() {
     wasActiveBefore: false,
     heardMs: 0,
     heardAwakeMs: 0,
-    rejoinAskedMs: 0,
+    rejoinRequestedMs: 0,
     rollback: null,
   };
   let replica: Replica = { ...started, awakeMs: 0, following };

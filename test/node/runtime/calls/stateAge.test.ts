@@ -27,7 +27,7 @@ function follower() {
       wasActiveBefore: false,
       heardMs: clockMs,
       heardAwakeMs: clockMs,
-      rejoinAskedMs: 0,
+      rejoinRequestedMs: 0,
       rollback: null,
     };
     return { ...started, nowMs: clockMs, awakeMs: clockMs, following };

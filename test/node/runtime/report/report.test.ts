@@ -81,12 +81,12 @@ function createNodeState(
     chain: {
       id: 31_337,
       contract: "0x",
-      disagreeing: () => ["rpc 2 (127.0.0.1:8545)"],
+      disagreeingEndpoints: () => ["rpc 2 (127.0.0.1:8545)"],
       funds: {
         balance: () => 0,
-        leaderChanges: () => 0,
+        affordableLeaderChanges: () => 0,
         problem: () => "the wallet has no money",
-        recent: () => [],
+        recentTransactions: () => [],
       },
     },
     member: member as Member,
@@ -129,7 +129,7 @@ function withLeader(replica: Replica, commitIndex: number): Replica {
     ...said,
     heardMs: nowMs,
     heardAwakeMs: nowMs,
-    rejoinAskedMs: 0,
+    rejoinRequestedMs: 0,
     rollback: null,
   };
   return { ...replica, status: "normal", peers, following };
@@ -425,7 +425,7 @@ test("a member is unhealthy while it fetches or reads the leader's snapshot", ()
   const healthWith = (change: object) =>
     getHealth(createNodeState({ ...follower, ...change }, [viewWith(all)]), nowMs);
   const [ahead, applied] = [1, 0].map((by) => ({ at: { index: follower.commitIndex + by } }));
-  expect(healthWith({ incoming: ahead, snapshot: applied })).toEqual({
+  expect(healthWith({ incomingSnapshot: ahead, snapshot: applied })).toEqual({
     ok: false,
     reason: "behind: it is fetching the leader's snapshot",
   });
@@ -433,7 +433,7 @@ test("a member is unhealthy while it fetches or reads the leader's snapshot", ()
     ok: false,
     reason: "behind: it is reading the leader's snapshot",
   });
-  expect(healthWith({ incoming: applied, snapshot: applied })).toEqual({ ok: true });
+  expect(healthWith({ incomingSnapshot: applied, snapshot: applied })).toEqual({ ok: true });
 });
 
 test("a member whose disk completes no write is unhealthy, though no write has failed", () => {

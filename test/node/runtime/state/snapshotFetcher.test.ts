@@ -30,5 +30,5 @@ test("a new leader's offer does not wait for an unresponsive former leader", asy
     await nextTurn();
   }
   expect(started).toEqual([former.state, newer.state]);
-  expect(reports).toEqual([{ kind: "files-fetched", state: newer.state, isWhole: true }]);
+  expect(reports).toEqual([{ kind: "files-fetched", state: newer.state, isComplete: true }]);
 });

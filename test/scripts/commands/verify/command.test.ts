@@ -84,7 +84,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, RegExp]>([
       },
       eth_call: { error: { code: 3, message: "execution reverted", data: "0x" } },
     },
-    /is not the membership contract: on chain 1, it refuses mandate\(\)/,
+    /is not the membership contract: on chain 1, it does not implement mandate\(\)/,
   ],
   ["an unreachable chain", {}, /error: the chain cannot be reached: rpc 1 /],
 ])("%s exits with 1 and gives no verdict", async (_what, rpcResponses, complaint) => {
