@@ -114,7 +114,7 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   const member = await createMember(context, enclave, chain);
   const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
   const memberServices = connectServices(context, enclave, chain, member, clients);
-  nodeState.here = memberServices;
+  nodeState.memberServices = memberServices;
 
   const attestation = startAttestation(context, enclave, chain, member);
   context.attestation = attestation;
@@ -143,7 +143,7 @@ async function stop(
 ): Promise<void> {
   nodeState.stopping = true;
   const { member } = nodeState;
-  log.info({}, "stopping: no further requests are taken");
+  log.info({}, "stopping: no further requests are accepted");
   await Promise.all([http.close(), member?.stepDown(handOverMsMax)]);
   stopController.abort(new Error("the node is stopping"));
   await joining;

@@ -56,7 +56,7 @@ export function decodeText(bytes: Uint8Array): string {
     if (!(error instanceof TypeError)) throw error;
     const text = new TextDecoder(encoding).decode(bytes);
     const location = formatPosition(text, text.indexOf("\ufffd"));
-    throw new TextError(`it has another encoding at ${location}; ${expectedEncoding}`);
+    throw new TextError(`it has an unsupported encoding at ${location}; ${expectedEncoding}`);
   }
 }
 
@@ -89,7 +89,7 @@ async function* decodeChunks(
     try {
       return decoder.decode(pendingBytes, { stream });
     } catch {
-      throw new TextError(`it has another encoding; ${expectedEncoding}`);
+      throw new TextError(`it has an unsupported encoding; ${expectedEncoding}`);
     } finally {
       pendingBytes = Buffer.alloc(0);
     }
@@ -184,7 +184,9 @@ export function extractPem(bytes: Uint8Array): string {
 
 function normalizePemBlock(block: string, index: number): string {
   if (/^ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(block)) {
-    throw new TextError("its key has a password; expected none: `openssl pkey` takes it off");
+    throw new TextError(
+      "its key is encrypted; expected no password: remove it with `openssl pkey`",
+    );
   }
   const [, label, body] = /^([A-Z0-9 ]+)-+([A-Za-z0-9+/=\s]+)-+END \1-/.exec(block) ?? [];
   if (body === undefined) {

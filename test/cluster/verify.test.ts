@@ -124,7 +124,9 @@ test("verify without a data directory needs a chain and a root file, and reports
   expect(JSON.parse(pinned.output)).toMatchObject({ contract: { pinned: true } });
   const wrong = await run(url(1), ...elsewhere, "--contract", `0x${"12".repeat(20)}`);
   expect(wrong).toMatchObject({ code: 1, output: "" });
-  expect(wrong.complaint).toMatch(/is not the membership contract: no code lies there/);
+  expect(wrong.complaint).toMatch(
+    /is not the membership contract: there is no code at that address/,
+  );
 });
 
 test("a node given by a URL that the contract does not list is also checked at that URL", async () => {
@@ -198,7 +200,7 @@ test("a member that is down fails verification, and --quorum tolerates one such 
   );
   expect(code).toBe(0);
   expect(output).toMatch(
-    /\nVerified by a quorum of 2: 2 of 3 members pass; node3 does not answer\.$/,
+    /\nVerified by a quorum of 2: 2 of 3 members pass; node3 does not respond\.$/,
   );
 });
 

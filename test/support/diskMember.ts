@@ -33,7 +33,7 @@ export async function openDiskMember(
 ) {
   const { journal, lines, counted } = await openTestJournal(directory, { segmentBytesMax: 65_536 });
   const { snapshot, entries } = journal.recovered;
-  const files = journal.openStoreFiles({ sealKey, resident: [], fetchValues: async () => {} });
+  const files = journal.openStoreFiles({ sealKey, inMemoryKeys: [], fetchValues: async () => {} });
   const machine = createStateMachine({ ...options, values: files.values });
   const capturer = createCapturer(machine, files);
   let last = snapshot?.at ?? origin;

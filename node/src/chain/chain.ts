@@ -132,7 +132,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     return await views.read();
   }
 
-  async function standing(): Promise<RegistrationStatus> {
+  async function readOwnStatus(): Promise<RegistrationStatus> {
     return await readWithQuorum(endpoints, rpcQuorum, {
       query: async (endpoint) => {
         const reader = getReader(endpoint);
@@ -164,7 +164,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     contract,
     contractVersion,
     read,
-    standing,
+    readRegistrationStatus: readOwnStatus,
     ...createContractCalls(send, keyProof),
     disagreeingEndpoints: disagreeing,
     funds,

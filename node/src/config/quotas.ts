@@ -55,7 +55,7 @@ export const memoryLimitBytesMin = 1_024 * mebibyte;
 const logQuotaRule = {
   minBytes: 8 * mebibyte,
   maxBytes: 64 * mebibyte,
-  from: 768 * mebibyte,
+  thresholdBytes: 768 * mebibyte,
   share: 1 / 16,
 };
 /** Files may take twice the size of the live data, and a lagging member fetches a second set of files. */
@@ -122,7 +122,7 @@ function safeMemoryQuota(memoryLimitBytes: number, heapLimitBytes: number): numb
 }
 
 function chooseLogBytes(memoryLimitBytes: number): number {
-  const { minBytes, maxBytes, from: thresholdBytes, share } = logQuotaRule;
+  const { minBytes, maxBytes, thresholdBytes, share } = logQuotaRule;
   return Math.min(
     maxBytes,
     Math.max(minBytes, Math.floor((memoryLimitBytes - thresholdBytes) * share)),

@@ -174,7 +174,7 @@ export type Verdicts = {
    * Returns the earlier result if this boot was verified before. Otherwise verifies it now and remembers the result.
    */
   readonly verify: VerifyBoot;
-  of(bootKey: BootKey): Verdict | null;
+  get(bootKey: BootKey): Verdict | null;
   /** Boots that attestation has refused, except those that were refused only because their proof was too old. */
   refused(): readonly BootKey[];
   /**

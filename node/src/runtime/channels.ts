@@ -90,13 +90,16 @@ export function createPeerEvents(
       pollViewFaster();
       runner.input({ kind: "disconnected", boot: to });
     },
-    answers: (boot, isResponsive) =>
+    responsivenessChanged: (boot, isResponsive) =>
       runner.input({ kind: "responsiveness-changed", boot, isResponsive }),
     attesting: trackAttesting(runner.input),
     unlisted: pollViewFaster,
     message(from, message) {
       if (message.kind !== "no-confidence" && message.kind !== "removal") deliver(from, message);
-      else checkVote(from, message).catch((error) => log.warn({ error: describe(error) }, "vote"));
+      else
+        checkVote(from, message).catch((error) =>
+          log.warn({ error: describe(error) }, "a vote could not be verified"),
+        );
     },
     async request(from, request) {
       if (request.kind === "read-index") {
@@ -148,7 +151,7 @@ async function handleForwardedCall(
       return { kind: "read-index", ...readIndex };
     }
     const { payload } = request;
-    budget.take(payload.length);
+    budget.reserve(payload.length);
     try {
       const decoded = payload.length > decodedBytesMax ? null : decodeRequest(payload);
       const { index, term, result } = await (decoded === null

@@ -38,7 +38,7 @@ export const heldSendsMax = 4_096;
 type Group = { writes: Write[]; sends: Send[]; persisted: Persisted };
 
 export function createGroupWriter(
-  { journal, send, onDefect }: GroupWriterOptions,
+  { journal, send, onDefect: onInternalError }: GroupWriterOptions,
   report: (persisted: Persisted) => void,
 ): GroupWriter {
   let nextGroup: Group | null = null;
@@ -47,7 +47,8 @@ export function createGroupWriter(
 
   /** A stopping node abandons the writes that its disk refuses. They were never acknowledged as durable. */
   function onFailure(error: unknown): void {
-    if (!(error instanceof ClusterError && error.fault.code === "storage.closed")) onDefect(error);
+    if (!(error instanceof ClusterError && error.fault.code === "storage.closed"))
+      onInternalError(error);
   }
 
   function flush(): void {

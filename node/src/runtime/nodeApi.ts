@@ -194,7 +194,9 @@ export type Attestation = BootProof & {
 /** Reads the store as of `at`. `lookup` reads its users, roles and permissions. */
 export type StoreReader<Value> = (store: Store, at: Moment, lookup: Lookup) => Value;
 /** Like `StoreReader`, but also receives the `ReadPoint` of the read. */
-export type Query<Value> = (...seen: [...Parameters<StoreReader<Value>>, seen: ReadPoint]) => Value;
+export type Query<Value> = (
+  ...args: [...Parameters<StoreReader<Value>>, readPoint: ReadPoint]
+) => Value;
 
 /** Access to the store for services with an interface of their own. Calls reject like those of `NodeApi`. */
 export type StoreAccess = {
@@ -250,16 +252,17 @@ export type CommandResult = {
 /** Whether the caller may read a client's key, or know that a system key exists. */
 export type MayRead = (key: Bytes, space?: SpaceName) => boolean;
 
-/**
- * Calls reject with a ClusterError that holds a CallFault; `receipt` also with a ReceiptFault, and `proof` with a
- * ProofFault. `command`, `proof` and a linearizable `query` respond only once the protocol allows it.
- */
+/** The identifiers and the term that go into the header of etcd's responses. */
 export type NodePosition = {
   readonly contract: string | null;
   readonly wallet: MemberId | null;
   readonly term: number | null;
 };
 
+/**
+ * Calls reject with a ClusterError that holds a CallFault; `receipt` also with a ReceiptFault, and `proof` with a
+ * ProofFault. `command`, `proof` and a linearizable `query` respond only once the protocol allows it.
+ */
 export type NodeApi = {
   readonly store: StoreAccess;
   /**
@@ -302,7 +305,7 @@ export type NodeApi = {
   /** How the wall clock compares with the chain and the other members; null until the member has started. */
   clock(): ClockStatus | null;
   /** The external dependencies that the node has used, such as the chain. */
-  parts(): Promise<readonly DependencyStatus[]>;
+  dependencyStatuses(): Promise<readonly DependencyStatus[]>;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */
   at(definition: AnyService): AtMember;
   /**

@@ -39,11 +39,11 @@ export type NodeState = {
   readonly dependencies: Dependencies;
   member: Member | null;
   /** The interface for the services on this member. Available as soon as the member has started. */
-  here: MemberServices | null;
+  memberServices: MemberServices | null;
   /** null until there are peers, and on a node that shares no port. */
   streams: MemberStreams | null;
   /** The results of attesting other boots. */
-  verdicts: Pick<Verdicts, "of"> | null;
+  verdicts: Pick<Verdicts, "get"> | null;
   /** How the latest mandates began. */
   mandates: Pick<Mandates, "latest"> | null;
   readonly names: MemberNames;
@@ -59,8 +59,8 @@ export type NodeState = {
 };
 
 /** @throws CallError node.unavailable */
-export function requireMemberServices({ here, waitingFor }: NodeState): MemberServices {
-  if (here !== null) return here;
+export function requireMemberServices({ memberServices, waitingFor }: NodeState): MemberServices {
+  if (memberServices !== null) return memberServices;
   const reason = `this node waits for ${waitingFor ?? "its start"}`;
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }
@@ -82,7 +82,7 @@ export function newNodeState(
     chainProblem: null,
     dependencies: createDependencies(count),
     member: null,
-    here: null,
+    memberServices: null,
     streams: null,
     verdicts: null,
     mandates: null,

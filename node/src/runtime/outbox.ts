@@ -25,7 +25,7 @@ export type Outbox = {
  * How long a commit announcement is delayed, and so the longest added delay for a watch or a read at a follower. Node's
  * timers can fire up to 1 ms early.
  */
-export const holdMs = 2;
+export const delayMs = 2;
 /**
  * A duplicate ack is dropped only within this time. It is below the shortest heartbeat interval, because each heartbeat
  * needs its own ack.
@@ -35,7 +35,7 @@ export const sameAckMs = 5;
  * Maximum number of announcements that are sent immediately between two delayed announcements. Even if delaying never
  * helps, it is retried this often, to find out whether that has changed.
  */
-export const unheldMax = 256;
+export const immediateSendsMax = 256;
 
 export function createOutbox(send: Send, now: () => number): Outbox {
   const outboxes = new Map<MemberId, PeerOutbox>();
@@ -81,8 +81,8 @@ function createPeerOutbox(to: Boot, send: Send, now: () => number): PeerOutbox {
     if (pendingAppend !== null) sendNow(pendingAppend);
   }
 
-  function onHoldExpired(): void {
-    backoffCount = Math.min(unheldMax, 2 * backoffCount + 1);
+  function onDelayExpired(): void {
+    backoffCount = Math.min(immediateSendsMax, 2 * backoffCount + 1);
     backoffRemaining = backoffCount;
     flush();
   }
@@ -91,7 +91,7 @@ function createPeerOutbox(to: Boot, send: Send, now: () => number): PeerOutbox {
     const isAnnouncement = delayedAppend === null && isCommitOnly(append, lastSent);
     if (isAnnouncement && backoffRemaining === 0) {
       delayedAppend = append;
-      timer = setTimeout(onHoldExpired, holdMs);
+      timer = setTimeout(onDelayExpired, delayMs);
       return;
     }
     if (isAnnouncement) backoffRemaining -= 1;

@@ -128,9 +128,9 @@ function createHalter({ log, onHalt }: PerformerOptions): Halter {
     },
     onDivergence({ index, stateHash: expected }, ownHash) {
       const reasonText =
-        `the state as of index ${index} has the hash ${ownHash} here, ` +
-        `and ${expected} by the checkpoint in the log: equal entries led to different states ` +
-        "at this replica and at the leader of that time, so this replica stops instead of serving its state";
+        `the state at index ${index} has the hash ${ownHash} here, ` +
+        `but ${expected} in the log's checkpoint: the same entries produced different states ` +
+        "on this replica and on the leader that wrote the checkpoint, so this replica stops instead of serving its state";
       halt(exitInvariant, { reason: "divergence", index, own: ownHash, expected }, reasonText);
     },
   };
@@ -145,7 +145,10 @@ function createSigner(
     const { index, stateHash } = checkpoint;
     if (halter.isHalted()) return;
     if (ownHash === undefined) {
-      log.debug({ index }, "a checkpoint is left unsigned: the state as of it was not seen here");
+      log.debug(
+        { index },
+        "a checkpoint was not signed: this member has no state hash for its index",
+      );
       return;
     }
     if (ownHash !== stateHash) {

@@ -170,7 +170,7 @@ export type Chain = {
   readonly chainId: number;
   readonly contract: string;
   read(): Promise<ChainView>;
-  standing(): Promise<RegistrationStatus>;
+  readRegistrationStatus(): Promise<RegistrationStatus>;
   register(tokenId: bigint, registration: Registration): Promise<void>;
   /** Replaces the registered boot with this boot, while the node still waits to become a member. */
   reregister(bootKey: BootKey, quoteHash: string): Promise<void>;
@@ -233,7 +233,10 @@ export type VoteStatement =
     };
 export type SignVote = (statement: VoteStatement) => Promise<string>;
 /** The wallet that signed; null when the signature is not valid. */
-export type RecoverVoter = (s: VoteStatement, signature: string) => Promise<MemberId | null>;
+export type RecoverVoter = (
+  statement: VoteStatement,
+  signature: string,
+) => Promise<MemberId | null>;
 
 // ── peers ────────────────────────────────────────────────────────────────────────────────────────
 
@@ -264,7 +267,7 @@ export type PeerEvents = {
   readonly connected: (boot: Boot) => void;
   readonly disconnected: (boot: Boot) => void;
   /** A connected boot no longer responds to pings, or responds again. */
-  readonly answers: (boot: Boot, answers: boolean) => void;
+  readonly responsivenessChanged: (boot: Boot, answers: boolean) => void;
   /** This boot has begun to exchange quotes with that member. @returns a function to call at the end */
   readonly attesting: (member: MemberId) => () => void;
   /** A node was refused because it is not in the roster. The contract may list it by now. */

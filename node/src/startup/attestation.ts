@@ -11,7 +11,7 @@ import { QuoteError } from "../tee/quote/quote.ts";
 import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
 
 const pccsOutageImpact =
-  "revocations are not seen, and no quote is accepted once the kept collateral and COLLATERAL_GRACE_MS have run out";
+  "revocations are not seen, and no quote is accepted once the cached collateral and COLLATERAL_GRACE_MS have expired";
 
 /** Proves this boot to members and clients, and verifies the proofs that they present. */
 export function startAttestation(

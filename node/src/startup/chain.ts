@@ -19,7 +19,7 @@ import type { NodeContext } from "./nodeContext.ts";
 
 const weiPerGwei = 1_000_000_000n;
 const chainOutageImpact =
-  "writes go on, but changes of leader and members wait, and so do events and payments";
+  "writes continue, but changes of leader and members wait, and so do events and payments";
 const chainOutageImpactWithLagLimit =
   "writes stop after MAX_CHAIN_LAG_MS; changes of leader and members, events and payments wait";
 

@@ -58,6 +58,6 @@ export function isControlledByHost(
   if (unsafeVariables.length === 0) return false;
   const problem = `its app-compose.json lets the host set ${unsafeVariables.join(", ")} (allowed_envs)`;
   onWaiting(`nothing: ${problem}; deploy one that \`npx dstack-cluster app-compose\` writes`);
-  log.error({ variables: unsafeVariables }, `this node does not take part: ${problem}`);
+  log.error({ variables: unsafeVariables }, `this node will not join the cluster: ${problem}`);
   return true;
 }

@@ -74,8 +74,8 @@ export async function createMember(
     elections: context.elections,
     count: metrics.count,
     onHalt,
-    onRestoring: (share) =>
-      onWaiting(`its snapshot, of which ${Math.floor(share * 100)} % is read`),
+    onRestoring: (fraction) =>
+      onWaiting(`its snapshot, of which ${Math.floor(fraction * 100)} % is read`),
   });
   onWaiting(null);
   return member;

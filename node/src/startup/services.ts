@@ -44,7 +44,7 @@ async function loadServiceFile(file: string): Promise<readonly AnyService[]> {
   });
   const exportedServices = new Set(Object.values(exported).filter(isService));
   if (exportedServices.size > 0) return [...exportedServices];
-  throw servicesError(`${file} exports no service: expected one that service() made`);
+  throw servicesError(`${file} exports no service: expected an export created with service()`);
 }
 
 function isService(exported: unknown): exported is AnyService {

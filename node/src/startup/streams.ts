@@ -44,14 +44,10 @@ export function startStreams(context: NodeContext, member: Member, access: Strea
 
 /** Nodes that wait to be admitted, and members that are being removed, have a channel but get no streams. */
 export function findBootForStreams(
-  {
-    view,
-    membership,
-    refusedBoots: refused,
-  }: Pick<Replica, "view" | "membership" | "refusedBoots">,
+  { view, membership, refusedBoots }: Pick<Replica, "view" | "membership" | "refusedBoots">,
   id: MemberId,
 ): BootKey | null {
   if (view === null || findMember(view.roster, id) === undefined) return null;
   const key = validBoot(membership, view.roster, id);
-  return key === undefined || refused.has(key) || view.revoked.includes(id) ? null : key;
+  return key === undefined || refusedBoots.has(key) || view.revoked.includes(id) ? null : key;
 }

@@ -73,7 +73,7 @@ export function createPayments(account: Account, log: Log) {
 const pageSize = 200;
 
 /** Reports jobs that an adapter funded but did not describe before it was killed. Never rejects. */
-export async function reportHalfPostedJobs(market: Pick<Market, "ask" | "address">, log: Log) {
+export async function reportHalfPostedJobs(market: Pick<Market, "call" | "address">, log: Log) {
   try {
     for (let skip = 0; ; skip += pageSize) {
       const page = { skip: `${skip}`, limit: `${pageSize}` };

@@ -44,7 +44,7 @@ const unfollowTimeoutMs = 30_000;
 /**
  * A local cluster follows its chain's book from the start. While that book is unused, another owner's may replace it.
  */
-async function unfollowUnusedBook(market: Pick<Market, "ask">, book: string): Promise<void> {
+async function unfollowUnusedBook(market: Pick<Market, "call">, book: string): Promise<void> {
   const params = { name: "deploymentbook" };
   const fetchFollowedAddress = () =>
     market.call<{ readonly address: string }>("GET /api/v1/events/sources/:name", { params }).then(

@@ -23,7 +23,7 @@ const textLengthMax = 65_536;
 
 /** @returns the job's status, and the tail of its output */
 export async function showLog(
-  market: Pick<Market, "ask">,
+  market: Pick<Market, "call">,
   { id, follow }: { readonly id: string; readonly follow: boolean },
   { print, printStatus }: LogOutput,
   pauseMs = 1_000,

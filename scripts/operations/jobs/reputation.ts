@@ -38,7 +38,7 @@ export async function createReputationBook(
 }
 
 export type ReputationContext = {
-  readonly market: Pick<Market, "ask">;
+  readonly market: Pick<Market, "call">;
   readonly account: Account;
   readonly rpc: Endpoint;
 };

@@ -94,7 +94,7 @@ export async function schedule(
   return { document: stored, text: `${name} runs next at ${formatTime(stored.nextMs ?? 0)}.` };
 }
 
-export async function listSchedules(market: Pick<Market, "ask">) {
+export async function listSchedules(market: Pick<Market, "call">) {
   const schedules = await market.call<readonly ListedSchedule[]>("GET /api/v1/schedules");
   const rows = schedules.map(({ name, when, timeZone, nextMs, lastJob, runs, skipped }) => [
     name,
@@ -109,7 +109,7 @@ export async function listSchedules(market: Pick<Market, "ask">) {
   return { document: { schedules }, text };
 }
 
-export async function unschedule(market: Pick<Market, "ask">, name: string) {
+export async function unschedule(market: Pick<Market, "call">, name: string) {
   await market.call("DELETE /api/v1/schedules/:name", { params: { name } });
   return { document: { name }, text: `${name} posts no more jobs.` };
 }

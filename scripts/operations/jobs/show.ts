@@ -53,11 +53,11 @@ export type JobDetails = JobView & {
   readonly unwritten?: readonly UnwrittenPath[];
 };
 
-export const fetchJob = (market: Pick<Market, "ask">, id: string): Promise<JobView> =>
+export const fetchJob = (market: Pick<Market, "call">, id: string): Promise<JobView> =>
   market.call<JobView>("GET /api/v1/jobs/:id", { params: { id } });
 
 /** null if no result was submitted with its output. */
-export function fetchOutput(market: Pick<Market, "ask">, id: string): Promise<string | null> {
+export function fetchOutput(market: Pick<Market, "call">, id: string): Promise<string | null> {
   return market
     .call<{ readonly output: string }>("GET /api/v1/jobs/:id/output", { params: { id } })
     .then((response) => response.output)
@@ -68,7 +68,7 @@ export function fetchOutput(market: Pick<Market, "ask">, id: string): Promise<st
 }
 
 type InspectContext = {
-  readonly market: Pick<Market, "ask">;
+  readonly market: Pick<Market, "call">;
   readonly content: Content;
   readonly rpc: Endpoint;
 };

@@ -147,7 +147,9 @@ function readCurrentFormat(directory: string): NodeLog {
         return readIndex(manifest, { directory, files, isBlocking: true });
       });
       if (!finish(steps)) {
-        throw new Error(`${snapshotPath(directory)} cannot be read: is it a later version's?`);
+        throw new Error(
+          `${snapshotPath(directory)} cannot be read: it may have been written by a later version`,
+        );
       }
     }
     for (const entry of entries.flatMap(toCommandEntries)) machine.apply(entry);

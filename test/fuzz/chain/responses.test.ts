@@ -75,7 +75,7 @@ function toRequestKey({ method, params }: RpcCall): string {
 
 const chainCalls = {
   read: (from: ClusterChain) => from.read(),
-  standing: (from: ClusterChain) => from.standing(),
+  standing: (from: ClusterChain) => from.readRegistrationStatus(),
   head: (from: ClusterChain) => from.head(),
   blockAt: (from: ClusterChain) => from.blockAt(1n),
   readAdmission: (from: ClusterChain) =>

@@ -62,8 +62,11 @@ test("before anyone registered, there is no mandate, no leader and no member", a
 });
 
 test("a node finds the token minted to its wallet, or learns that it has none", async () => {
-  expect(await nodeChain(0).standing()).toEqual({ kind: "token", tokenId: 1n });
-  expect(await nodeChain(4).standing()).toEqual({ kind: "no-token", wallet: walletAddress(4) });
+  expect(await nodeChain(0).readRegistrationStatus()).toEqual({ kind: "token", tokenId: 1n });
+  expect(await nodeChain(4).readRegistrationStatus()).toEqual({
+    kind: "no-token",
+    wallet: walletAddress(4),
+  });
 });
 
 test("a registration with the guest agent's key proof is accepted and appears in the contract's state", async () => {
@@ -87,7 +90,7 @@ test("a registration with the guest agent's key proof is accepted and appears in
   const { endpoint, peerEndpoint } = testRegistration(0, "");
   const addresses = { endpoint, peerEndpoint };
   const registered = { kind: "registered", tokenId: 1n, bootKey: testBootKey(0), ...addresses };
-  expect(await nodeChain(0).standing()).toEqual({ ...registered, waiting: true });
+  expect(await nodeChain(0).readRegistrationStatus()).toEqual({ ...registered, waiting: true });
 });
 
 test("registering with another instance's id is refused, with the contract's error and its arguments", async () => {
@@ -114,7 +117,10 @@ test("the registration that completes the genesis starts mandate 1 and names a l
   expect(members.map(({ id }) => id)).toContain(view.leader);
   expect(view.roster).toEqual(createRoster(members, sha256Chain));
   expect(view.beginnings).toEqual([hashGenesis(view.roster)]);
-  expect(await nodeChain(0).standing()).toMatchObject({ kind: "registered", waiting: false });
+  expect(await nodeChain(0).readRegistrationStatus()).toMatchObject({
+    kind: "registered",
+    waiting: false,
+  });
 });
 
 test("a node that registers after genesis is pending, and not in the roster", async () => {
@@ -125,7 +131,10 @@ test("a node that registers after genesis is pending, and not in the roster", as
   expect(pending.map(({ id }) => id)).toEqual([walletAddress(3)]);
   const waiting = [{ slot: 3, id: walletAddress(3), bootKey: testBootKey(3) }];
   expect(view).toEqual({ ...before.view, pending: waiting });
-  expect(await nodeChain(3).standing()).toMatchObject({ kind: "registered", waiting: true });
+  expect(await nodeChain(3).readRegistrationStatus()).toMatchObject({
+    kind: "registered",
+    waiting: true,
+  });
 });
 
 test("a node that moved updates its endpoints in the contract, and keeps its slot", async () => {
@@ -137,7 +146,7 @@ test("a node that moved updates its endpoints in the contract, and keeps its slo
 
   expect(view).toEqual(before.view);
   expect(members.find(({ id }) => id === walletAddress(0))).toMatchObject(moved);
-  expect(await nodeChain(0).standing()).toMatchObject(moved);
+  expect(await nodeChain(0).readRegistrationStatus()).toMatchObject(moved);
 });
 
 test("announcing a boot does not change the contract state that nodes read", async () => {
@@ -298,8 +307,11 @@ test("a revoked member is listed as revoked in the contract's state, and a revok
   const { view } = await nodeChain(0).read();
 
   expect(view.revoked).toEqual([walletAddress(1)]);
-  expect(await nodeChain(1).standing()).toMatchObject({ kind: "registered", tokenId: 2n });
-  expect(await nodeChain(3).standing()).toEqual({ kind: "revoked", tokenId: 4n });
+  expect(await nodeChain(1).readRegistrationStatus()).toMatchObject({
+    kind: "registered",
+    tokenId: 2n,
+  });
+  expect(await nodeChain(3).readRegistrationStatus()).toEqual({ kind: "revoked", tokenId: 4n });
 });
 
 test("a transaction from a wallet without funds fails with the endpoint's message", async () => {

@@ -58,7 +58,10 @@ test("a node that restarts during the genesis registers its new boot key in plac
   const restarted = bootKey("cc".repeat(32));
   await nodeChain(0).reregister(restarted, quoteHash);
 
-  expect(await nodeChain(0).standing()).toMatchObject({ bootKey: restarted, waiting: true });
+  expect(await nodeChain(0).readRegistrationStatus()).toMatchObject({
+    bootKey: restarted,
+    waiting: true,
+  });
   expect((await nodeChain(0).read()).view.roster.members).toEqual([
     { slot: 0, id: walletAddress(0), bootKey: restarted },
   ]);
@@ -93,7 +96,10 @@ test("a pending node's registration is reported as waiting, and the node may reg
   expect(view.pending).toEqual([{ slot: 3, id: walletAddress(3), bootKey: restarted }]);
   expect(pending).toHaveLength(1);
   expect(view.roster.members).toHaveLength(members.length);
-  expect(await nodeChain(3).standing()).toMatchObject({ bootKey: restarted, waiting: true });
+  expect(await nodeChain(3).readRegistrationStatus()).toMatchObject({
+    bootKey: restarted,
+    waiting: true,
+  });
 });
 
 test("admitting a member starts a new mandate with the same leader and one more member", async () => {
@@ -108,7 +114,10 @@ test("admitting a member starts a new mandate with the same leader and one more 
   const { view } = await nodeChain(0).read();
   expect(view).toMatchObject({ mandate: 2, leader: walletAddress(0), pending: [] });
   expect(view.roster.members.map(({ slot }) => slot)).toEqual([0, 1, 2, 3]);
-  expect(await nodeChain(3).standing()).toMatchObject({ kind: "registered", waiting: false });
+  expect(await nodeChain(3).readRegistrationStatus()).toMatchObject({
+    kind: "registered",
+    waiting: false,
+  });
 });
 
 test("a checkpoint signed by a quorum can be anchored, and the anchor appears in the contract's state", async () => {
@@ -146,10 +155,13 @@ test("a member that asks to leave is listed as departing until the leader remove
 });
 
 test("a removed member may register again, and is then pending", async () => {
-  expect(await nodeChain(2).standing()).toEqual({ kind: "token", tokenId: 3n });
+  expect(await nodeChain(2).readRegistrationStatus()).toEqual({ kind: "token", tokenId: 3n });
   await world.register(2);
   const { view } = await nodeChain(0).read();
-  expect(await nodeChain(2).standing()).toMatchObject({ kind: "registered", waiting: true });
+  expect(await nodeChain(2).readRegistrationStatus()).toMatchObject({
+    kind: "registered",
+    waiting: true,
+  });
   expect(view.pending.map(({ id }) => id)).toEqual([walletAddress(2)]);
 });
 
@@ -160,7 +172,7 @@ test("a pending node that leaves is removed at once", async () => {
     pending: [],
     departing: [],
   });
-  expect(await nodeChain(2).standing()).toEqual({ kind: "token", tokenId: 3n });
+  expect(await nodeChain(2).readRegistrationStatus()).toEqual({ kind: "token", tokenId: 3n });
 });
 
 test("a member that did not ask to leave is removed by a quorum's signatures", async () => {

@@ -230,7 +230,9 @@ test("responses that are not JSON-RPC make an endpoint unreachable, and do not c
   for (const text of garbage) {
     for (const position of [0, 1, 2]) tamper(position, async () => text);
     expect(await catchFault(chain.read())).toMatchObject({ code: "chain.unreachable" });
-    expect(await catchFault(chain.standing())).toMatchObject({ code: "chain.unreachable" });
+    expect(await catchFault(chain.readRegistrationStatus())).toMatchObject({
+      code: "chain.unreachable",
+    });
     const announced = chain.announceBoot(testBootKey(0), `0x${"1".repeat(64)}`);
     expect(await catchFault(announced)).toMatchObject({ code: "chain.unreachable" });
   }

@@ -196,7 +196,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     health: () => ({ ok: true }),
     timeMs: () => Date.now(),
     clock: () => null,
-    parts: async () => [],
+    dependencyStatuses: async () => [],
     async handOver(to) {
       asked.push(["handOver", to]);
     },

@@ -2,7 +2,12 @@ import fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Append, Message } from "../../../node/src/consensus/message.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
-import { createOutbox, holdMs, sameAckMs, unheldMax } from "../../../node/src/runtime/outbox.ts";
+import {
+  createOutbox,
+  delayMs,
+  immediateSendsMax,
+  sameAckMs,
+} from "../../../node/src/runtime/outbox.ts";
 import {
   command,
   lastPosition,
@@ -45,7 +50,7 @@ test("a commit index is sent with the next append, and only the last commit inde
   const { sent, send } = setUp();
   send(entry(1), commit(1), entry(2), commit(2));
   expect(sent).toEqual([entry(1), entry(2)]);
-  vi.advanceTimersByTime(holdMs);
+  vi.advanceTimersByTime(delayMs);
   expect(sent).toEqual([entry(1), entry(2), commit(2)]);
 });
 
@@ -54,11 +59,13 @@ test("commit notifications of infrequent writes are almost never delayed", () =>
   const waited = entries.filter(({ index }) => {
     send(entry(index), commit(index));
     const isHeld = sent.length < 2 * index;
-    vi.advanceTimersByTime(holdMs);
+    vi.advanceTimersByTime(delayMs);
     return isHeld;
   });
   expect(sent).toHaveLength(2 * entries.length);
-  expect(waited.filter(({ index }) => index > 1_000).length).toBeLessThan(1 + 1_000 / unheldMax);
+  expect(waited.filter(({ index }) => index > 1_000).length).toBeLessThan(
+    1 + 1_000 / immediateSendsMax,
+  );
 });
 
 test("a heartbeat that confirms reads is never delayed", () => {
@@ -75,7 +82,7 @@ test("a delayed commit notification is sent before any other message, before a m
   second.outbox.send(makeBoot(1, 2), entry(2));
   expect(second.sent).toEqual([entry(1), commit(1), entry(2)]);
   third.outbox.flush();
-  vi.advanceTimersByTime(holdMs);
+  vi.advanceTimersByTime(delayMs);
   expect(third.sent).toEqual([entry(1), commit(1)]);
 });
 
@@ -107,7 +114,7 @@ test("only commit notifications are ever dropped, and the follower learns the la
       submitted.push(message);
       send(message);
     }
-    vi.advanceTimersByTime(holdMs);
+    vi.advanceTimersByTime(delayMs);
     expect(sent).toEqual(submitted.filter((message) => sent.includes(message)));
     for (const [at, message] of submitted.entries()) {
       if (sent.includes(message)) continue;

@@ -169,7 +169,7 @@ test.each([
   [
     "leader-suspected",
     "endpoint-unreachable",
-    "node1 has not answered at its client endpoint for 1.0 s: suspecting the leader",
+    "node1 has not responded at its client endpoint for 1.0 s: suspecting the leader",
   ],
   ["no-confidence-signed", "", `voted ${vote}`],
   [

@@ -43,7 +43,7 @@ test("a boot that was verified is not verified again, whatever proof it brings n
   const again = await verdicts.verify({ ...testProof(1), blockNumber: "8" });
   expect(again).toBe(appraisal);
   expect(verify).toHaveBeenCalledTimes(1);
-  expect(verdicts.of(testBootKey(1))).toMatchObject({ kind: "verified", appraisal, atMs: 0 });
+  expect(verdicts.get(testBootKey(1))).toMatchObject({ kind: "verified", appraisal, atMs: 0 });
 });
 
 test("a verdict for one wallet does not apply to another with the same boot key", async () => {
@@ -68,7 +68,7 @@ test("a rejection is cached, and the boot is verified again after a while", asyn
   verify.mockRejectedValueOnce(refusal);
   await refused(verdicts.verify(testProof(1))).toThrow("compose hash");
   expect(verdicts.refused()).toEqual([testBootKey(1)]);
-  expect(verdicts.of(testBootKey(1))).toMatchObject({ kind: "refused", fault: refusal.fault });
+  expect(verdicts.get(testBootKey(1))).toMatchObject({ kind: "refused", fault: refusal.fault });
 
   clock.ms = 4_999;
   await refused(verdicts.verify(testProof(1))).toThrow("compose hash");
@@ -93,7 +93,7 @@ test.each([
     const { verdicts, verify, counted } = setUp();
     verify.mockRejectedValueOnce(error);
     await refused(verdicts.verify(testProof(1))).toBe(error);
-    expect(verdicts.of(testBootKey(1))).toBeNull();
+    expect(verdicts.get(testBootKey(1))).toBeNull();
     expect(counted).toEqual([["attestation_refused_total", { check: code }]]);
     expect(await verdicts.verify(testProof(1))).toBe(appraisal);
   },
@@ -138,9 +138,9 @@ test("a renewal verifies the kept boots by the current rules, and forgets the re
     return appraisal;
   });
   await verdicts.renew((key) => key !== testBootKey(3));
-  expect(verdicts.of(testBootKey(1))).toMatchObject({ kind: "verified", atMs: 60_000 });
+  expect(verdicts.get(testBootKey(1))).toMatchObject({ kind: "verified", atMs: 60_000 });
   expect(verdicts.refused()).toEqual([testBootKey(2)]);
-  expect(verdicts.of(testBootKey(3))).toBeNull();
+  expect(verdicts.get(testBootKey(3))).toBeNull();
 });
 
 test("a renewal that cannot verify a boot leaves its verdict unchanged", async () => {
@@ -149,7 +149,7 @@ test("a renewal that cannot verify a boot leaves its verdict unchanged", async (
   clock.ms = 60_000;
   reverify.mockRejectedValue(unverifiable("the PCCS is away"));
   await verdicts.renew(() => true);
-  expect(verdicts.of(testBootKey(1))).toMatchObject({ kind: "verified", atMs: 0 });
+  expect(verdicts.get(testBootKey(1))).toMatchObject({ kind: "verified", atMs: 0 });
 });
 
 test("a renewal can reverse a refusal", async () => {
@@ -167,7 +167,7 @@ test("a host's clones displace one another, but not other members' verdicts or p
   await verdicts.renew(() => true);
   await verdicts.verify(testProof(3, "bb"));
   for (let clone = 100; clone < 200; clone += 1) await verdicts.verify(testProof(clone));
-  const known = (number: number) => verdicts.of(testBootKey(number)) !== null;
+  const known = (number: number) => verdicts.get(testBootKey(number)) !== null;
   expect([1, 2, 3].map(known)).toEqual([true, true, true]);
   expect([100, 191, 192, 199].map(known)).toEqual([false, false, true, true]);
 });

@@ -83,7 +83,7 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
     events: {
       connected: (boot) => connected.push(boot),
       disconnected: (boot) => disconnected.push(boot),
-      answers: (_boot, isAnswering) => answering.push(isAnswering),
+      responsivenessChanged: (_boot, isAnswering) => answering.push(isAnswering),
       attesting(member) {
         attesting.add(member);
         return () => attesting.delete(member);

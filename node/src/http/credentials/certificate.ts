@@ -36,13 +36,13 @@ export async function findCertificateUser(
   const secret =
     (await readSecret(consistency)) ?? (isLastAttempt ? null : await readSecret("linearizable"));
   if (secret === null) return null;
-  if (peer.checked?.secret !== secret) {
-    peer.checked = {
+  if (peer.cachedVerification?.secret !== secret) {
+    peer.cachedVerification = {
       secret,
       user: verifyWorkloadCertificate(peer.certificate, peer.subject, secret),
     };
   }
-  return peer.checked.user;
+  return peer.cachedVerification.user;
 }
 
 /** Whether a connection has no usable certificate. `findCertificateUser` then always returns null for it. */
@@ -65,7 +65,7 @@ type Identity =
       readonly kind: "workload";
       readonly certificate: X509Certificate;
       readonly subject: Subject;
-      checked: { readonly secret: Bytes; readonly user: string | null } | null;
+      cachedVerification: { readonly secret: Bytes; readonly user: string | null } | null;
     };
 
 const peerCertificates = new WeakMap<TLSSocket, PeerCertificate>();
@@ -82,7 +82,8 @@ function readPeerCertificate(socket: TLSSocket): PeerCertificate {
   if (certificate === undefined) return anonymous;
   const subject: Subject = socket.getPeerCertificate().subject;
   const endsMs = certificate.validToDate.getTime();
-  if (!socket.authorized) return { kind: "workload", certificate, subject, checked: null, endsMs };
+  if (!socket.authorized)
+    return { kind: "workload", certificate, subject, cachedVerification: null, endsMs };
   // A certificate with several common names is rejected, because clients and authorities may disagree about which name
   // counts.
   const { CN: name } = subject;

@@ -62,7 +62,7 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
     bytes = 0,
   ): Promise<T> {
     if (!limit.hasCapacity()) throw overloaded(`${limit.allowed()} calls are already in progress`);
-    if (bytes > 0) budget.take(bytes);
+    if (bytes > 0) budget.reserve(bytes);
     const startedMs = nowMs();
     let outcome: CallOutcome = "completed";
     limit.start();

@@ -51,7 +51,7 @@ function describeTarget(
 ): OperationSchema {
   const { to, names = {}, defaults = {}, values = {} } = target;
   const operation =
-    target.mapResponse === undefined ? original : { ...original, answers: reshapedResponses };
+    target.mapResponse === undefined ? original : { ...original, responses: reshapedResponses };
   const clientNames = new Map(Object.entries(names).map(([name, original]) => [original, name]));
   const toClientName = (original: string) => clientNames.get(original) ?? original;
   const parameters = operation.parameters

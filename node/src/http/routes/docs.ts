@@ -49,6 +49,7 @@ export function swaggerUi(): HttpResponse {
 </head>
 <body>
 <div id="api"></div>
+<noscript>This page needs JavaScript. The same reference is at <a href="/openapi.json">/openapi.json</a>.</noscript>
 <script src="/docs/swagger-ui.js"></script>
 <script src="/docs/begin-swagger-ui.js"></script>
 </body>

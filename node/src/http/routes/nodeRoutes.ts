@@ -303,7 +303,7 @@ async function health({ service, services }: AppOptions, context: Context): Prom
   const verbose = new URLSearchParams(getQueryString(context)).get("verbose");
   const isVerbose = verbose !== null && verbose !== "false" && verbose !== "0";
   const verboseFields = isVerbose && {
-    parts: await service.parts(),
+    parts: await service.dependencyStatuses(),
     clock: service.clock(),
     services: services.filter(isActive).map(({ name }) => name),
   };

@@ -7,16 +7,16 @@ export const budgetBytes = 64 * commandBytesMax;
 
 export type CommandBudget = {
   /** @throws CallError overloaded if the budget is used up; in that case no bytes are reserved */
-  take(bytes: number): void;
+  reserve(bytes: number): void;
   release(bytes: number): void;
 };
 
 export function createCommandBudget(): CommandBudget {
   let usedBytes = 0;
   return {
-    take(bytes) {
+    reserve(bytes) {
       if (usedBytes >= budgetBytes) {
-        throw overloaded(`${budgetBytes / 2 ** 20} MiB of writes are in progress already`);
+        throw overloaded(`${budgetBytes / 2 ** 20} MiB of writes are already in progress`);
       }
       usedBytes += bytes;
     },

@@ -76,7 +76,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
       },
       async read(consistency, read, { waitsForLeader } = { waitsForLeader: true }) {
         if (consistency === "uncommitted") {
-          return readUncommitted((store, at, lookup) => read(store, at, lookup));
+          return readUncommitted((store, moment, lookup) => read(store, moment, lookup));
         }
         if (consistency === "local") return requireCaughtUp(nodeState).replicated.read(read);
         const member = await (waitsForLeader ? catchUp() : catchUpOnce());
@@ -116,17 +116,17 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     clock: () => nodeState.member?.clock.status() ?? null,
     log(from, limit, mayRead) {
       const member = requireCaughtUp(nodeState);
-      return member.replicated.page(member.runner.replica(), { from, limit, mayRead });
+      return member.replicated.readLogPage(member.runner.replica(), { from, limit, mayRead });
     },
-    receipt: async (index, mayRead) => requireCaughtUp(nodeState).receipts.of(index, mayRead),
+    receipt: async (index, mayRead) => requireCaughtUp(nodeState).receipts.get(index, mayRead),
     async proof(key) {
       // The proof must include keys that were written on other members before this call.
       const { proofs } = await catchUp();
-      return proofs.of(key, () => requireMember(nodeState));
+      return proofs.prove(key, () => requireMember(nodeState));
     },
     at: (definition) => requireMemberServices(nodeState).at(definition),
     health: () => getHealth(nodeState, nowMs()),
-    parts: nodeState.dependencies.all,
+    dependencyStatuses: nodeState.dependencies.all,
     async handOver(to) {
       const member = requireMember(nodeState);
       if (!leads(member.runner.replica())) throw notLeaderError(member);
@@ -275,7 +275,7 @@ async function sendToLeader(
   if (peers === null) throw noLeaderError("the peer channel is not open yet");
   try {
     const response = peers.request(leader, request, callMsMax);
-    return await member.forwarded.until(leader.bootKey, response);
+    return await member.forwarded.track(leader.bootKey, response);
   } catch (error) {
     throw asCallError(error, request.kind);
   }
@@ -295,18 +295,24 @@ function asCallError(error: unknown, kind: PeerRequest["kind"]): unknown {
     return new CallError({ code: "read.timeout", waitedMs }, "the leader did not confirm in time");
   }
   return fault.code === "peer.timeout"
-    ? new CallError({ code: "commit.timeout", waitedMs: fault.waitedMs }, "no answer in time")
-    : new CallError({ code: "leader.lost" }, "the channel to the leader broke before its answer");
+    ? new CallError(
+        { code: "commit.timeout", waitedMs: fault.waitedMs },
+        "the leader did not respond in time",
+      )
+    : new CallError(
+        { code: "leader.lost" },
+        "the connection to the leader was lost before it responded",
+      );
 }
 
 function unexpectedResponseError(response: PeerResponse, expectedKind: string): Error {
   if (response.kind !== "failed") {
-    return new Error(`the leader answered ${response.kind} where ${expectedKind} was expected`);
+    return new Error(`expected a ${expectedKind} response from the leader, got ${response.kind}`);
   }
   const { fault } = response;
   // The leader is stopping. This node is not, and another leader will follow.
   if (fault.code === "node.unavailable") return noLeaderError(`at the leader: ${fault.reason}`);
-  return new CallError(fault, "the leader declined");
+  return new CallError(fault, "the leader refused the request");
 }
 
 function requireLeader(member: Member): Boot {
@@ -321,7 +327,7 @@ function notLeaderError(member: Member): CallError {
   const view = member.chainView()?.view ?? null;
   const leader = findMemberRecord(view, servingLeaderId(member.runner.replica()));
   const leaderUrl = leader?.endpoint ?? "";
-  return new CallError({ code: "leader.elsewhere", leaderUrl }, "this node does not lead");
+  return new CallError({ code: "leader.elsewhere", leaderUrl }, "this node is not the leader");
 }
 
 function noLeaderError(reason: string): CallError {
@@ -345,7 +351,7 @@ function requireCaughtUp(nodeState: NodeState): Member {
   throw unavailableError(
     member.runner.replica().status === "normal"
       ? "this boot has not applied its log yet"
-      : "this boot has not rejoined yet: how much of its log is committed is not known",
+      : "this boot has not rejoined yet, so it does not know how much of its log is committed",
   );
 }
 

@@ -9,7 +9,7 @@ export type ForwardedCalls = {
    *
    * Rejects with CallError leader.lost when another boot becomes leader meanwhile.
    */
-  until<T>(leader: BootKey, response: Promise<T>): Promise<T>;
+  track<T>(leader: BootKey, response: Promise<T>): Promise<T>;
   /** Ends calls that wait for a replaced leader. */
   sweep(serving: ServingLeader | null): void;
 };
@@ -18,7 +18,7 @@ export function createForwardedCalls(nowMs: () => number): ForwardedCalls {
   let lastId = 0;
   const waiting = new Map<number, Call<never> & { readonly leader: BootKey }>();
   return {
-    until(leader, response) {
+    track(leader, response) {
       lastId += 1;
       const id = lastId;
       return new Promise((resolve, reject) => {

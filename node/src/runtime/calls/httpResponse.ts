@@ -10,7 +10,7 @@ export function waitForResponse(request: ClientRequest): Promise<IncomingMessage
     request.once("response", resolve);
     request.on("error", reject);
     // This is always the last event. If the promise has settled, it has no effect.
-    request.once("close", () => reject(new Error("it ended without an HTTP response")));
+    request.once("close", () => reject(new Error("the request ended without an HTTP response")));
   });
 }
 

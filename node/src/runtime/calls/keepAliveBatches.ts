@@ -31,13 +31,13 @@ export type KeepAliveForwarderOptions = {
 };
 
 export function createKeepAliveForwarder({
-  sendToLeader: askLeader,
+  sendToLeader,
   forwardAlone,
   toError,
 }: KeepAliveForwarderOptions): (request: Request) => Promise<CommandResult> {
   return batched<Request, CommandResult>(batchMax, async (requests) => {
     const payload = encodeJson(requests.map(({ command }) => command));
-    const response = await askLeader({ kind: "service", service: keepAliveService, payload });
+    const response = await sendToLeader({ kind: "service", service: keepAliveService, payload });
     if (response.kind === "service") return resultsSchema.parse(decodeJson(response.answer));
     const isUnknownService = response.kind === "failed" && response.fault.code === "command.failed";
     if (!isUnknownService) throw toError(response);

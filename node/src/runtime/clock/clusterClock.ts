@@ -30,7 +30,7 @@ export type ClusterClock = {
   /** Records the timestamp that one RPC endpoint would give to the next block. */
   recordPendingBlock(timestampMs: number): void;
   /**
-   * @param timesMs what `confirmedOffsetMs` returns at other members
+   * @param timesMs what `confirmedMs` returns at other members
    * @param memberCount how many other members there are
    */
   recordMemberTimes(timesMs: readonly number[], memberCount: number): void;

@@ -93,7 +93,7 @@ async function sendAndLog(
     else
       log.warn(
         { ...logFields, fault },
-        `sending ${description} failed, and is repeated while it is needed`,
+        `sending ${description} failed, and will be retried while it is needed`,
       );
     refreshView();
   }
@@ -220,17 +220,17 @@ async function buildCertificate(
       return {
         member,
         signature,
-        counts: isSignedByMember && isOnRoster && !view.revoked.includes(member),
+        isValid: isSignedByMember && isOnRoster && !view.revoked.includes(member),
       };
     }),
   );
-  const counted = checked.filter(({ counts }) => counts);
+  const counted = checked.filter(({ isValid }) => isValid);
   if (!isQuorumOfEach([view.roster], new Set(counted.map(({ member }) => member)))) {
-    const excludedMembers = checked.filter(({ counts }) => !counts).map(({ member }) => member);
+    const excludedMembers = checked.filter(({ isValid }) => !isValid).map(({ member }) => member);
     const exclusionNote =
       excludedMembers.length === 0
         ? ""
-        : `, the signatures for ${excludedMembers.join(", ")} left out`;
+        : `; the signatures of ${excludedMembers.join(", ")} were excluded`;
     throw new Error(`the certificate of index ${checkpoint.index} lacks a quorum${exclusionNote}`);
   }
   return { checkpoint, signatures: toSlotSignatures(view, counted) };

@@ -12,7 +12,7 @@ export type ContractStatus = {
 export type Removal = {
   /** The mandate in which this member was first missing from the contract. */
   readonly mandate: Mandate;
-  readonly was: "member" | "pending";
+  readonly formerRole: "member" | "pending";
   /** Whether the wallet is revoked, so that it cannot register again. */
   readonly revoked: boolean;
 };
@@ -40,25 +40,29 @@ function detectRemoval(
   if (findListing(currentView, self) !== null) return null;
   const listing = previousView === null ? null : findListing(previousView, self);
   if (listing === null) return knownRemoval;
-  return { mandate: currentView.view.mandate, was: listing.was, revoked: listing.record.revoked };
+  return {
+    mandate: currentView.view.mandate,
+    formerRole: listing.formerRole,
+    revoked: listing.record.revoked,
+  };
 }
 
 function findListing(
   { members, pending }: ChainView,
   self: MemberId,
-): { readonly was: Removal["was"]; readonly record: MemberRecord } | null {
+): { readonly formerRole: Removal["formerRole"]; readonly record: MemberRecord } | null {
   const isSelf = ({ id }: MemberRecord) => id === self;
   const member = members.find(isSelf);
-  if (member !== undefined) return { was: "member", record: member };
+  if (member !== undefined) return { formerRole: "member", record: member };
   const pendingMember = pending.find(isSelf);
-  return pendingMember === undefined ? null : { was: "pending", record: pendingMember };
+  return pendingMember === undefined ? null : { formerRole: "pending", record: pendingMember };
 }
 
-export function describeRemoval({ mandate, was, revoked }: Removal): string {
-  const subject = was === "member" ? "member" : "registration";
+export function describeRemoval({ mandate, formerRole, revoked }: Removal): string {
+  const subject = formerRole === "member" ? "member" : "registration";
   if (revoked) {
-    return `nothing: this ${subject} was revoked, gone by mandate ${mandate}; its wallet cannot register again`;
+    return `nothing: this ${subject} was revoked, and is no longer listed in mandate ${mandate}; its wallet cannot register again`;
   }
-  const ended = was === "member" ? "removed" : "withdrawn before it was admitted,";
-  return `nothing: this ${subject} was ${ended} in mandate ${mandate}; start it again to register anew`;
+  const ended = formerRole === "member" ? "removed" : "withdrawn before it was admitted,";
+  return `nothing: this ${subject} was ${ended} in mandate ${mandate}; restart it to register again`;
 }

@@ -35,7 +35,7 @@ export type MandateEvent = Omit<MandateStart, "leaderName" | "voterNames"> & {
  * then.
  */
 type KnownMandate = {
-  readonly logged: MandateEvent;
+  readonly event: MandateEvent;
   readonly tokens: ReadonlyMap<number, bigint>;
 };
 
@@ -61,9 +61,9 @@ export function trackMandates(
   names: Pick<MemberNames, "forToken">,
   log: Log,
 ): Mandates {
-  const known = new Map<number, KnownMandate>();
+  const knownMandates = new Map<number, KnownMandate>();
   let newest: ChainView | null = null;
-  let readTo = { mandate: 0, leader: "", block: -1n };
+  let lastRead = { mandate: 0, leader: "", block: -1n };
   /** The newest block that is known to have no change of mandate or leader. */
   let lastUnchangedBlock = -1n;
   let reading: Promise<void> | null = null;
@@ -71,7 +71,7 @@ export function trackMandates(
   function findUnreadView(): ChainView | null {
     if (newest === null) return null;
     const { mandate, leader } = newest.view;
-    return mandate !== readTo.mandate || (leader ?? "") !== readTo.leader ? newest : null;
+    return mandate !== lastRead.mandate || (leader ?? "") !== lastRead.leader ? newest : null;
   }
 
   function catchUp(): Promise<void> {
@@ -84,7 +84,7 @@ export function trackMandates(
       for (let unread = findUnreadView(); unread !== null; unread = findUnreadView())
         await readUpTo(unread);
     } catch (error) {
-      log.debug({ reason: String(error) }, "how mandates began could not be read");
+      log.debug({ reason: String(error) }, "the history of mandates could not be read");
     } finally {
       reading = null;
     }
@@ -93,8 +93,8 @@ export function trackMandates(
   async function readUpTo({ view, members, block }: ChainView): Promise<void> {
     const earliest = block.number > blocksMax ? block.number - blocksMax : 0n;
     // A reorganisation may have replaced mandates that were read before.
-    const isContinuation = view.mandate > readTo.mandate && readTo.block <= block.number;
-    const from = isContinuation && readTo.block > earliest ? readTo.block : earliest;
+    const isContinuation = view.mandate > lastRead.mandate && lastRead.block <= block.number;
+    const from = isContinuation && lastRead.block > earliest ? lastRead.block : earliest;
     const events = await read(from, block.number).catch((error: unknown) => {
       // Some endpoints allow only a smaller block range. The change itself is in the last few blocks, so search only
       // those.
@@ -106,8 +106,9 @@ export function trackMandates(
         block.number,
       );
     });
-    for (const mandate of withTokens(events, members)) known.set(mandate.logged.mandate, mandate);
-    readTo = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
+    for (const mandate of withTokens(events, members))
+      knownMandates.set(mandate.event.mandate, mandate);
+    lastRead = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
     lastUnchangedBlock = block.number;
   }
 
@@ -131,8 +132,10 @@ export function trackMandates(
     latest: () => {
       const currentMandate = newest?.view.mandate ?? 0;
       // Leave out mandates that a chain reorganisation has reverted.
-      const all = [...known.values()].filter(({ logged }) => logged.mandate <= currentMandate);
-      all.sort((a, b) => b.logged.mandate - a.logged.mandate);
+      const all = [...knownMandates.values()].filter(
+        ({ event }) => event.mandate <= currentMandate,
+      );
+      all.sort((a, b) => b.event.mandate - a.event.mandate);
       return all.slice(0, mandatesMax).map((mandate) => withNames(mandate, names));
     },
   };
@@ -151,17 +154,17 @@ function withTokens(
   members: ChainView["members"],
 ): readonly KnownMandate[] {
   let tokens = new Map(members.map(({ slot, tokenId }) => [slot, tokenId]));
-  const known: KnownMandate[] = [];
-  for (const logged of oldestFirst.toReversed()) {
-    known.push({ logged, tokens });
-    const { removed } = logged;
+  const knownMandates: KnownMandate[] = [];
+  for (const event of oldestFirst.toReversed()) {
+    knownMandates.push({ event, tokens });
+    const { removed } = event;
     if (removed !== null) tokens = new Map(tokens).set(removed.slot, removed.tokenId);
   }
-  return known;
+  return knownMandates;
 }
 
 function withNames(
-  { logged: { removed: _, ...mandateEvent }, tokens }: KnownMandate,
+  { event: { removed: _, ...mandateEvent }, tokens }: KnownMandate,
   names: Pick<MemberNames, "forToken">,
 ): MandateStart {
   function findName(slot: number): string {

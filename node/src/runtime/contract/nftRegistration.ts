@@ -11,7 +11,7 @@ import type { Chain, Log, Registration, RegistrationStatus } from "../ports.ts";
 export type NftRegistrationOptions = {
   readonly chain: Pick<
     Chain,
-    | "standing"
+    | "readRegistrationStatus"
     | "register"
     | "reregister"
     | "announceBoot"
@@ -25,7 +25,7 @@ export type NftRegistrationOptions = {
   /** The token to register with; null to use the one that the contract finds for this wallet. */
   readonly tokenId: bigint | null;
   readonly registration: () => Promise<Registration>;
-  readonly onWaiting: (what: string | null) => void;
+  readonly onWaiting: (reason: string | null) => void;
   readonly log: Log;
   readonly signal: AbortSignal;
 };
@@ -49,10 +49,10 @@ export async function registerWithNft(
 ): Promise<"this-boot" | "earlier-boot"> {
   const { log, signal, onWaiting } = options;
   let lastReason = "";
-  const reportWaiting = (what: string) => {
-    onWaiting(what);
-    if (what !== lastReason) log.info({ waitingFor: what }, "waiting");
-    lastReason = what;
+  const reportWaiting = (reason: string) => {
+    onWaiting(reason);
+    if (reason !== lastReason) log.info({ waitingFor: reason }, "waiting");
+    lastReason = reason;
   };
   const attempt = createRegistrationAttempt(options, reportWaiting);
   let pauseMs = pollIntervalMs;
@@ -77,39 +77,37 @@ export async function registerWithNft(
  */
 function createRegistrationAttempt(
   options: NftRegistrationOptions,
-  reportWaiting: (what: string) => void,
+  reportWaiting: (reason: string) => void,
 ): () => Promise<"this-boot" | "earlier-boot" | "wait"> {
   const { chain, bootKey, tokenId, registration, log } = options;
   let mayBeRegistered = false;
 
   async function attempt(): Promise<"this-boot" | "earlier-boot" | "wait"> {
-    const standing = await chain.standing();
-    switch (standing.kind) {
+    const status = await chain.readRegistrationStatus();
+    switch (status.kind) {
       case "registered":
-        if (tokenId !== null && tokenId !== standing.tokenId) warnOfOtherToken(options, standing);
-        await updateEndpoints(options, standing, reportWaiting);
+        if (tokenId !== null && tokenId !== status.tokenId) warnOfOtherToken(options, status);
+        await updateEndpoints(options, status, reportWaiting);
         // A cold start lists recovering boots as well, so the key alone does not show that this process registered.
-        if (standing.bootKey === bootKey && mayBeRegistered) return "this-boot";
-        if (standing.waiting) return reregister(await registration());
+        if (status.bootKey === bootKey && mayBeRegistered) return "this-boot";
+        if (status.waiting) return reregister(await registration());
         await announceRestart(options);
         return "earlier-boot";
       case "revoked":
         reportWaiting(
-          `nothing: the owner revoked token ${standing.tokenId}, this wallet cannot register`,
+          `nothing: the owner revoked token ${status.tokenId}, this wallet cannot register`,
         );
         return "wait";
       case "no-token":
         if (tokenId === null) {
-          reportWaiting(
-            `a membership token for wallet ${standing.wallet}: mint or assign one to it`,
-          );
+          reportWaiting(`a membership token for wallet ${status.wallet}: mint or assign one to it`);
           return "wait";
         }
         return register(tokenId, await registration());
       case "token":
-        return register(tokenId ?? standing.tokenId, await registration());
+        return register(tokenId ?? status.tokenId, await registration());
       default:
-        return standing satisfies never;
+        return status satisfies never;
     }
   }
 
@@ -149,7 +147,10 @@ function warnOfOtherToken(
   listed: RegisteredStatus,
 ): void {
   const tokens = { registered: `${listed.tokenId}`, TOKEN_ID: `${tokenId}` };
-  log.warn(tokens, "this node is registered with another token: TOKEN_ID counts once it has left");
+  log.warn(
+    tokens,
+    "this node is registered with another token: TOKEN_ID takes effect only after it has left the cluster",
+  );
 }
 
 /**
@@ -159,14 +160,16 @@ function warnOfOtherToken(
 async function updateEndpoints(
   { chain, endpoint, peerEndpoint }: NftRegistrationOptions,
   listed: RegisteredStatus,
-  reportWaiting: (what: string) => void,
+  reportWaiting: (reason: string) => void,
 ): Promise<void> {
   const update = async (name: string, from: string, to: string, send: () => Promise<void>) => {
     if (from === to) return;
-    reportWaiting(`the chain: the contract lists ${from} as ${name}, and is told of ${to}`);
+    reportWaiting(
+      `the chain: the contract lists ${from} as ${name}, and is being updated to ${to}`,
+    );
     await send().catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : String(error);
-      const what = `the contract lists ${from} as ${name}, and cannot be told of ${to}`;
+      const what = `the contract lists ${from} as ${name}, and could not be updated to ${to}`;
       throw new Error(`${what}: ${reason}`, { cause: error });
     });
   };

@@ -15,14 +15,14 @@ export type DaemonsOptions = {
 
 const pauses = { firstPauseMs: 1_000, pauseMsMax: 60_000 } as const;
 
-export function startDaemons({ services, at, log, signal }: DaemonsOptions): void {
+export function startDaemons({ services, at: getContext, log, signal }: DaemonsOptions): void {
   for (const service of services) {
     for (const [daemon, run] of service.daemons) {
       const attempt = async () => {
         // Daemons have no deadline. It would cover only the code before the daemon's first `await`, and the deadline's
         // watchdog thread would use memory and CPU time on every idle node.
-        await runAsService(service.name, () => run(at(service)));
-        throw new Error("it has ended");
+        await runAsService(service.name, () => run(getContext(service)));
+        throw new Error("the daemon returned");
       };
       const onFailure = (error: unknown) => {
         const fields = { service: service.name, daemon, reason: getErrorMessage(error) };

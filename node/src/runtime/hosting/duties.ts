@@ -34,7 +34,7 @@ export type DutiesOptions = {
   /** Derives a secret of 32 bytes, as hex, that is the same on every member. */
   readonly deriveSecret: (path: string) => Promise<string>;
   readonly shareWallet: OpenSharedWallet;
-  /** Runs a service's code. `outside` runs the node's own code when the service calls into the node. */
+  /** Runs a service's code. `runOutsideService` runs the node's own code when the service calls into the node. */
   readonly within: Host["runInServiceScope"];
   readonly outside: <Result>(run: () => Result) => Result;
   readonly log: Pick<Log, "warn">;
@@ -63,7 +63,7 @@ export function createDuties(options: DutiesOptions): Duties {
 
   function startDuty(duty: Duty, task: QueuedDuty): void {
     task.attempts += 1;
-    task.untilMs = Number.POSITIVE_INFINITY;
+    task.nextAttemptMs = Number.POSITIVE_INFINITY;
     const service = byName.get(duty.service);
     // This release does not have the service. Sooner or later, a member whose release has it will lead.
     if (service === undefined) return;
@@ -83,13 +83,13 @@ export function createDuties(options: DutiesOptions): Duties {
       queue.remove(duty.id);
     } catch (error) {
       const waitMs = Math.min(retryBackoff.firstMs * 2 ** (attempt - 1), retryBackoff.maxMs);
-      task.untilMs = nowMs() + waitMs;
+      task.nextAttemptMs = nowMs() + waitMs;
       if (signal.aborted) return;
       const { kind, name, id } = duty;
       const fields = { service: service.name, [kind]: name, id, attempt, waitMs };
       log.warn(
         { ...fields, reason: getErrorMessage(error) },
-        `a ${kind} failed, and is tried again`,
+        `a ${kind} failed, and will be retried`,
       );
     }
   }
@@ -103,13 +103,13 @@ export function createDuties(options: DutiesOptions): Duties {
         leaderTerm = term;
       }
       if (term === null || !options.isTermApplied()) return;
-      const dueDuties = replicated().read(({ system }, at) => {
-        dutyQueue.refresh(system, at.system, wallMs());
+      const dueDuties = replicated().read(({ system }, moment) => {
+        dutyQueue.refresh(system, moment.system, wallMs());
         return dutyQueue
           .selectDue(nowMs())
-          .map((queued) => ({ one: queued, duty: findStoredDuty(queued, system, at.system) }));
+          .map((queued) => ({ queued, duty: findStoredDuty(queued, system, moment.system) }));
       });
-      for (const { one: queued, duty } of dueDuties) {
+      for (const { queued, duty } of dueDuties) {
         // The duty was cancelled, or a previous leader has finished it.
         if (duty === null) dutyQueue.remove(queued.id);
         else startDuty(duty, queued);
@@ -130,7 +130,7 @@ async function runDuty(
   { kind, id, name, input }: Duty,
   { attempt, signal }: { readonly attempt: number; readonly signal: AbortSignal },
 ): Promise<void> {
-  const { outside } = options;
+  const { outside: runOutsideService } = options;
   const origin = { caller: null, idempotencyKey: null };
   if (kind === "timer") {
     await options.executeRequest(encodeRequest(toRequest(service, ["timer", id], origin)));
@@ -144,18 +144,21 @@ async function runDuty(
     id,
     attempt,
     signal: abortSignal,
-    wallet: () => outside(async () => (await options.getWallet(service.name)).address),
-    secret: (secret) => outside(() => options.deriveSecret(secretPath(service.name, secret))),
+    wallet: () => runOutsideService(async () => (await options.getWallet(service.name)).address),
+    secret: (secret) =>
+      runOutsideService(() => options.deriveSecret(secretPath(service.name, secret))),
     transact(outgoing) {
       transactionCount += 1;
-      return outside(() => options.transact(service, { id, nth: transactionCount }, outgoing));
+      return runOutsideService(() =>
+        options.transact(service, { id, nth: transactionCount }, outgoing),
+      );
     },
   };
   const result = await Promise.race([
     options.within(service, async () => effect.run(effect.schema.parse(input), context)),
     // An effect that ignores the signal is abandoned all the same.
     once(abortSignal, "abort").then(() => {
-      throw new Error("it took too long, or this node is no longer the leader");
+      throw new Error("the effect timed out, or this node is no longer the leader");
     }),
   ]);
   await options.executeRequest(

@@ -2,11 +2,11 @@
 import { listEffectsAfter, listTimersDueBy, type PendingDuty } from "../../framework/duties.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 
-/** `untilMs` is the earliest time of the duty's next attempt. It is infinite while an attempt is in progress. */
+/** `nextAttemptMs` is the earliest time of the duty's next attempt. It is infinite while an attempt is in progress. */
 export type QueuedDuty = PendingDuty & {
   readonly group: string;
   attempts: number;
-  untilMs: number;
+  nextAttemptMs: number;
 };
 
 /** Maximum number of timers, or effects, that one service can start in one turn of the event loop. */
@@ -35,13 +35,13 @@ export function createDutyQueue(): DutyQueue {
       for (const duty of [...listTimersDueBy(wallMs, system, revision), ...effects]) {
         const { kind, id, service } = duty;
         if (dutiesById.has(id)) continue;
-        dutiesById.set(id, { ...duty, group: `${kind} ${service}`, attempts: 0, untilMs: 0 });
+        dutiesById.set(id, { ...duty, group: `${kind} ${service}`, attempts: 0, nextAttemptMs: 0 });
       }
     },
     selectDue(nowMs) {
       const inFlight = new Map<string, number>();
-      for (const { group, untilMs } of dutiesById.values()) {
-        if (untilMs === Number.POSITIVE_INFINITY)
+      for (const { group, nextAttemptMs } of dutiesById.values()) {
+        if (nextAttemptMs === Number.POSITIVE_INFINITY)
           inFlight.set(group, (inFlight.get(group) ?? 0) + 1);
       }
       const chosen: QueuedDuty[] = [];
@@ -49,7 +49,7 @@ export function createDutyQueue(): DutyQueue {
       // Start with duties that were not tried yet. Otherwise they would wait behind all the duties that keep failing.
       for (const isFirstAttempt of [true, false]) {
         for (const duty of dutiesById.values()) {
-          if (duty.untilMs > nowMs || (duty.attempts === 0) !== isFirstAttempt) continue;
+          if (duty.nextAttemptMs > nowMs || (duty.attempts === 0) !== isFirstAttempt) continue;
           const count = started.get(duty.group) ?? 0;
           if (count >= Math.min(startsPerTurnMax, inFlightMax - (inFlight.get(duty.group) ?? 0)))
             continue;

@@ -89,7 +89,7 @@ export function createServiceHost({
       const command = `${service} ${what}`;
       if (!warmedUp.has(command)) warmedUp.add(command);
       else if (ms > commandMsMax) {
-        log.warn({ service, what, ms: Math.round(ms) }, "a service's command held up the leader");
+        log.warn({ service, what, ms: Math.round(ms) }, "a service's command blocked the leader");
       }
     },
   };

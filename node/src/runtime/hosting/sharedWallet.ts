@@ -31,7 +31,7 @@ export type SharedWallet = {
    */
   sign(outgoing: Outgoing, nonceMin: number): Promise<SignedTransaction>;
   /** Signs a replacement transaction, at a price high enough for the chain's nodes to accept it. */
-  raiseFee(outgoing: Outgoing, before: SignedTransaction): Promise<SignedTransaction>;
+  raiseFee(outgoing: Outgoing, previous: SignedTransaction): Promise<SignedTransaction>;
   /**
    * Sends the last transaction in `signed`, and waits until any transaction in that list is mined.
    * @returns null if none is mined in time

@@ -21,7 +21,7 @@ export type TransactOptions = {
 
 export type Transact = (
   service: AnyService,
-  place: { readonly id: string; readonly nth: number },
+  position: { readonly id: string; readonly nth: number },
   outgoing: Outgoing,
 ) => Promise<Mined>;
 
@@ -69,6 +69,8 @@ export function createTransact({
     const lastSigned = signed.at(-1);
     if (lastSigned !== undefined)
       await record(service, key, [...signed, await wallet.raiseFee(outgoing, lastSigned)]);
-    throw new Error(`${lastSigned?.hash} was not mined in time: the next try bids more`);
+    throw new Error(
+      `${lastSigned?.hash} was not mined in time: the next attempt offers a higher fee`,
+    );
   };
 }

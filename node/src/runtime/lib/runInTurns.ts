@@ -1,30 +1,33 @@
 import type { Steps } from "../../store/steps.ts";
 
 /** Called with the finished fraction of the work, from 0 to 1. */
-export type ProgressCallback = (share: number) => void;
+export type ProgressCallback = (fraction: number) => void;
 
 /**
- * Minimum (`least`) and maximum (`most`) time in one turn of the event loop. The maximum limits how long other work has
+ * Minimum and maximum time in one turn of the event loop. The maximum limits how long other work has
  * to wait.
  */
-const turnMs = { least: 1, most: 8 };
+const turnMs = { min: 1, max: 8 };
 
 /**
  * Runs part of a long task in each turn of the event loop, beginning now. On a busy node the task gets a third of the
  * time: with less it would never finish.
  *
  * @param isWanted when it returns false, the task stops
- * @param tell progress callback, called with the finished fraction of the task
+ * @param onProgress progress callback, called with the finished fraction of the task
  */
 export function runInTurns<Result>(
   steps: Steps<Result>,
   onDone: (result: Result) => void,
-  { isWanted, tell }: { isWanted?: () => boolean; tell?: ProgressCallback | undefined } = {},
+  {
+    isWanted,
+    onProgress,
+  }: { isWanted?: () => boolean; onProgress?: ProgressCallback | undefined } = {},
 ): void {
   function runTurn(otherWorkMs: number): void {
     if (isWanted?.() === false) return;
     const startMs = performance.now();
-    const endMs = startMs + Math.min(Math.max(otherWorkMs / 2, turnMs.least), turnMs.most);
+    const endMs = startMs + Math.min(Math.max(otherWorkMs / 2, turnMs.min), turnMs.max);
     let nowMs = startMs;
     while (nowMs < endMs) {
       const next = steps.next();
@@ -36,7 +39,7 @@ export function runInTurns<Result>(
         void next.value.then(() => setImmediate(runTurn, 0));
         return;
       }
-      if (typeof next.value === "number") tell?.(next.value);
+      if (typeof next.value === "number") onProgress?.(next.value);
       nowMs = performance.now();
     }
     setImmediate(() => runTurn(performance.now() - nowMs));

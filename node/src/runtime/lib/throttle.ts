@@ -18,7 +18,8 @@ export function createThrottle(
   let ready: Promise<unknown> = Promise.resolve();
   let waiting = 0;
   return (work) => {
-    if (waiting >= waitingMax) return Promise.reject(overloaded(`${waiting} such reads wait`));
+    if (waiting >= waitingMax)
+      return Promise.reject(overloaded(`${waiting} reads of this kind are already waiting`));
     waiting += 1;
     let tookMs = 0;
     const result = ready.then(() => {

@@ -31,18 +31,19 @@ export function createCertificates({
   recoverCheckpointSigner,
   cluster,
 }: CertificatesOptions): Certificates {
-  let newest: { readonly given: Certificate; readonly vetted: Promise<Certificate> } | null = null;
+  let newest: { readonly received: Certificate; readonly verified: Promise<Certificate> } | null =
+    null;
   /** The last valid certificate. A newer certificate may lack a quorum once its invalid signatures are dropped. */
   let lastValid: Certificate | null = null;
 
   return {
     async newest() {
-      const { certificate: given } = replica().certification;
-      if (given !== null && given !== newest?.given) {
-        newest = { given, vetted: dropInvalidSignatures(given, recoverCheckpointSigner) };
+      const { certificate: received } = replica().certification;
+      if (received !== null && received !== newest?.received) {
+        newest = { received, verified: dropInvalidSignatures(received, recoverCheckpointSigner) };
       }
-      const vetted = newest === null ? null : await newest.vetted;
-      if (vetted !== null && isAcceptable(replica(), vetted)) lastValid = vetted;
+      const verified = newest === null ? null : await newest.verified;
+      if (verified !== null && isAcceptable(replica(), verified)) lastValid = verified;
       return lastValid !== null && isAcceptable(replica(), lastValid) ? lastValid : null;
     },
     format(certificate) {

@@ -28,7 +28,7 @@ const bytes = z
   .refine(
     (field) => field.text === undefined || field.text === decodeUtf8(readBase64(field.base64)),
     {
-      error: "expected the text that the bytes are",
+      error: "expected the text to match the base64 bytes",
     },
   );
 

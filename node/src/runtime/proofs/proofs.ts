@@ -34,7 +34,7 @@ export type Proofs = {
    * @param check throws when this node can no longer respond
    * @throws ProofError; and anything that `check` throws
    */
-  of(key: Bytes, check: () => void): Promise<SignedStateProof>;
+  prove(key: Bytes, check: () => void): Promise<SignedStateProof>;
   /** Call this before the state is hashed for another mark. */
   onStateHashed(): void;
 };
@@ -42,7 +42,7 @@ export type Proofs = {
 type Caller = {
   readonly key: Bytes;
   /** The minimum revision of a proof. Before this revision, the key had a different value. */
-  readonly since: number;
+  readonly revisionMin: number;
   /** Proofs without signatures yet, oldest first. */
   readonly candidates: Proven[];
 };
@@ -57,28 +57,28 @@ export function createProofs(options: ProofsOptions): Proofs {
   const { replicated, certificates, msMax, nowMs, pause } = options;
   const callers = new Set<Caller>();
 
-  function collectProof({ key, since, candidates: taken }: Caller): void {
+  function collectProof({ key, revisionMin, candidates }: Caller): void {
     const proven = replicated.prove(key);
-    if (proven !== null && proven.proof.revision >= since) taken.push(proven);
-    if (taken.length > candidatesMax) taken.shift();
+    if (proven !== null && proven.proof.revision >= revisionMin) candidates.push(proven);
+    if (candidates.length > candidatesMax) candidates.shift();
   }
 
-  async function findSignedProof({ candidates: taken }: Caller): Promise<SignedStateProof | null> {
+  async function findSignedProof({ candidates }: Caller): Promise<SignedStateProof | null> {
     const certificate = await certificates.newest();
     if (certificate === null) return null;
     const { stateHash } = certificate.checkpoint;
-    const proven = taken.find((candidate) => candidate.stateHash === stateHash);
+    const proven = candidates.find((candidate) => candidate.stateHash === stateHash);
     if (proven === undefined) return null;
     return { proof: proven.proof, certified: certificates.format(certificate) };
   }
 
   return {
-    async of(key, check) {
+    async prove(key, check) {
       const sinceMs = nowMs();
-      const since = replicated.read(
+      const revisionMin = replicated.read(
         ({ data }, moment) => versionAt(data, key, moment.data)?.modRevision ?? moment.data,
       );
-      const caller: Caller = { key, since, candidates: [] };
+      const caller: Caller = { key, revisionMin, candidates: [] };
       collectProof(caller);
       callers.add(caller);
       try {

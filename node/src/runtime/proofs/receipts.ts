@@ -34,17 +34,17 @@ export class ReceiptError extends ClusterError<ReceiptFault> {}
 
 export type Receipts = {
   /** @throws ReceiptError; CallError command.denied */
-  of(index: number, mayRead?: MayRead): Promise<Receipt>;
+  get(index: number, mayRead?: MayRead): Promise<Receipt>;
 };
 
 export function createReceipts(replica: () => Replica, certificates: Certificates): Receipts {
   const cache = createSubtreeCache();
 
   return {
-    async of(index, mayRead = () => true) {
+    async get(index, mayRead = () => true) {
       requireRetained(replica().log, index);
       const certificate = await certificates.newest();
-      const { log, frontiers: trees, setup } = replica();
+      const { log, frontiers, setup } = replica();
       // The log may have been compacted meanwhile.
       const entry = requireRetained(log, index);
       if (certificate === null || entry === null || index > certificate.checkpoint.index) {
@@ -52,7 +52,7 @@ export function createReceipts(replica: () => Replica, certificates: Certificate
       }
       requireLeaseAccess(entry, mayRead);
       const { checkpoint } = certificate;
-      const path = buildMerklePath({ log, frontiers: trees, setup }, entry, checkpoint, cache);
+      const path = buildMerklePath({ log, frontiers, setup }, entry, checkpoint, cache);
       return {
         format: 1,
         index,
@@ -122,29 +122,31 @@ function notCertifiedError(index: number, certifiedIndex: number): ReceiptError 
     certifiedIndex === 0 ? "none yet" : `the newest covers entries 1 to ${certifiedIndex}`;
   return new ReceiptError(
     { code: "receipt.notYet", certifiedIndex },
-    `entry ${index} is not under a checkpoint that a quorum signed: ${coverage}`,
+    `entry ${index} is not covered by a checkpoint that a quorum signed: ${coverage}`,
   );
 }
 
 function buildMerklePath(
-  { log, frontiers: trees, setup }: Pick<Replica, "log" | "frontiers" | "setup">,
+  { log, frontiers, setup }: Pick<Replica, "log" | "frontiers" | "setup">,
   { index, hash: entryHash }: Entry,
   { index: size, logRoot }: Checkpoint,
   cache: SubtreeMemory,
 ): readonly Hash[] {
   const { treeHash } = setup;
-  const [frontier = emptyFrontier] = trees;
+  const [frontier = emptyFrontier] = frontiers;
   cache.forget(frontier.size);
   const subtreeAt = createSubtreeLookup(
     frontier,
     (leafIndex) => hashAt(log, leafIndex),
     treeHash,
-    cache.remember,
+    cache.getOrCompute,
   );
   const path = inclusionPath({ index, size }, subtreeAt, treeHash);
   const root = rootOfPath({ index, size, entryHash }, path, treeHash);
   if (root === logRoot) return path;
-  throw new Error(`a quorum signed the root ${logRoot} at index ${size}, this log's is ${root}`);
+  throw new Error(
+    `a quorum signed the root ${logRoot} at index ${size}, but this log has the root ${root}`,
+  );
 }
 
 function hashAt(log: Log, index: number): Hash {

@@ -9,7 +9,7 @@ import type { SubtreeCache } from "../../consensus/checkpoints/merkle.ts";
 import type { Hash } from "../../consensus/state/ids.ts";
 
 export type SubtreeMemory = {
-  readonly remember: SubtreeCache;
+  readonly getOrCompute: SubtreeCache;
   /** Forgets subtrees that begin before leaf `start`, because the log now begins there. */
   forget(start: number): void;
   /** The number of cached hashes: at most one for every 16 leaves since the last `forget`. */
@@ -33,10 +33,10 @@ export function createSubtreeCache(): SubtreeMemory {
   }
 
   return {
-    remember(start, width, make) {
-      if (width < widthMin || start < firstLeaf) return make();
+    getOrCompute(start, width, compute) {
+      if (width < widthMin || start < firstLeaf) return compute();
       const subtrees = getSubtrees(width);
-      const cached = subtrees.get(start) ?? make();
+      const cached = subtrees.get(start) ?? compute();
       subtrees.set(start, cached);
       return cached;
     },

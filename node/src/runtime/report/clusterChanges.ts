@@ -90,7 +90,7 @@ function describeLeaders(
   const explanation =
     now.mandate > before.mandate
       ? "the RPC endpoint did not return the votes and the transaction"
-      : `a reorganisation of the chain took back mandate ${before.mandate}`;
+      : `a reorganisation of the chain reverted mandate ${before.mandate}`;
   const leaderName = names.forWallet(now.leader);
   const fields = { mandate: now.mandate, leaderName };
   return [

@@ -10,6 +10,7 @@ import type { Count } from "../ports.ts";
 
 /** Times are in ISO 8601, by this node's clock. */
 export type Outage = {
+  /** The name of the dependency, such as "chain". */
   readonly part: string;
   readonly since: string;
   readonly reason: string;
@@ -30,7 +31,7 @@ export type Dependencies = {
   /** @param probe uses a dependency, which records the outcome */
   addProbe(probe: () => Promise<unknown>): void;
   /** The dependencies that are currently known to be unreachable. This is cheap enough to call on every request. */
-  away(): readonly Outage[];
+  outages(): readonly Outage[];
   /** The status of every dependency. Waits briefly for the probes. */
   all(): Promise<readonly DependencyStatus[]>;
 };
@@ -43,7 +44,7 @@ const reasonLengthMax = 300;
 export function createDependencies(count: Count, wallMs = Date.now): Dependencies {
   const statuses = new Map<string, DependencyStatus>();
   const probes: (() => Promise<unknown>)[] = [];
-  let away: readonly Outage[] = [];
+  let outages: readonly Outage[] = [];
   let probedMs = Number.NEGATIVE_INFINITY;
   let probing: Promise<unknown> | null = null;
 
@@ -63,7 +64,7 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
     statuses.set(part, current);
     if (previous !== undefined) addToMetrics(previous, -1);
     addToMetrics(current, 1);
-    away = [...statuses.values()].flatMap(({ part, since, reason, affects }) =>
+    outages = [...statuses.values()].flatMap(({ part, since, reason, affects }) =>
       reason === undefined ? [] : { part, since, reason, affects },
     );
   }
@@ -85,9 +86,9 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
   return {
     add: (part, affects) => (problem) => recordOutcome(part, affects, problem),
     addProbe: (probe) => void probes.push(probe),
-    away() {
+    outages() {
       probeIfDue();
-      return away;
+      return outages;
     },
     async all() {
       probeIfDue();

@@ -36,7 +36,7 @@ function describeFailure({ cause, waitedMs }: Note["detail"]): string {
   const duration = `${(Number(waitedMs) / 1_000).toFixed(1)} s`;
   if (cause === "silent") return `has been silent for ${duration}`;
   if (cause === "endpoint-unreachable") {
-    return `has not answered at its client endpoint for ${duration}`;
+    return `has not responded at its client endpoint for ${duration}`;
   }
   return `has not been serving for ${duration}`;
 }

@@ -17,14 +17,14 @@ export function memberStatuses(
   const view = member?.chainView()?.view ?? null;
   if (member === null || view === null) return null;
   const replica = member.runner.replica();
-  const findVerdict = (bootKey: BootKey) => verdicts?.of(bootKey) ?? null;
+  const findVerdict = (bootKey: BootKey) => verdicts?.get(bootKey) ?? null;
   const row = (record: MemberRecord, pending: boolean) =>
     memberStatus(replica, {
       record,
       name: names.forToken(record.tokenId),
       pending,
       nowMs,
-      verdictOf: findVerdict,
+      findVerdict,
     });
   return [
     ...view.members.map((record) => row(record, false)),
@@ -70,12 +70,12 @@ type MemberStatusInput = {
   readonly name: string;
   readonly pending: boolean;
   readonly nowMs: number;
-  readonly verdictOf: (bootKey: BootKey) => Verdict | null;
+  readonly findVerdict: (bootKey: BootKey) => Verdict | null;
 };
 
 function memberStatus(
   replica: Replica,
-  { record, name, pending, nowMs, verdictOf: findVerdict }: MemberStatusInput,
+  { record, name, pending, nowMs, findVerdict }: MemberStatusInput,
 ): MemberStatus {
   const { setup, membership, view, log } = replica;
   const isSelf = record.id === setup.self.member;

@@ -11,7 +11,7 @@ import type { ChainView } from "../ports.ts";
  * After an ordinary restart all members are back within this time, so no member should be considered permanently lost
  * before then.
  */
-const goneForGoodAfterMs = 60_000;
+const permanentlyLostAfterMs = 60_000;
 
 /** @returns null when the reachable members can elect a leader without waiting for anything else */
 export function describeMissingMembers(
@@ -42,14 +42,14 @@ export function describeMissingMembers(
     missing.map(({ tokenId, endpoint }) => `${names.forToken(tokenId)} (${endpoint})`),
   );
   if (present.length < quorum)
-    return `${missingNames}: of ${length} members, ${quorum} have to be in touch`;
+    return `${missingNames}: a quorum (${quorum} of ${length} members) must be connected`;
   if (normalCount + missing.length >= quorum)
     return `${missingNames}: too many of the others have restarted`;
   if (setup.coldStart === "majority") return null;
-  const restarted = `${missingNames}: a majority has restarted, so all members have to be back`;
-  if (!missing.some(({ id }) => isSilentFor(replica, id, goneForGoodAfterMs))) return restarted;
+  const restarted = `${missingNames}: a majority has restarted, so all members must be running again`;
+  if (!missing.some(({ id }) => isSilentFor(replica, id, permanentlyLostAfterMs))) return restarted;
   return (
-    `${restarted}; if one is gone for good, start the others again with COLD_START=majority ` +
+    `${restarted}; if one is permanently lost, restart the others with COLD_START=majority ` +
     "(this may lose acknowledged writes)"
   );
 }

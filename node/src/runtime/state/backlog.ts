@@ -55,7 +55,7 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
   function* tryReading(snapshot: Snapshot): Steps<{ readonly error: unknown } | null> {
     try {
       if (yield* read(snapshot)) return null;
-      const message = `the snapshot at index ${snapshot.at.index} cannot be read: is it a later version's?`;
+      const message = `the snapshot at index ${snapshot.at.index} cannot be read: it may have been written by a later version`;
       return { error: new Error(message) };
     } catch (error) {
       return { error };
@@ -88,7 +88,7 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
         }
         runInTurns(tryReading(snapshot), onFinished, {
           isWanted: () => activeQueue === queue,
-          tell: onProgress,
+          onProgress,
         });
       });
     },

@@ -12,8 +12,8 @@ import type { Log } from "../ports.ts";
 export type DiskSpaceMonitorOptions = {
   /** The other members of the roster. */
   readonly others: () => readonly Boot[];
-  readonly hasOwnRoom: () => Promise<boolean>;
-  readonly hasRoom: (member: Boot) => Promise<boolean | null>;
+  readonly hasLocalFreeSpace: () => Promise<boolean>;
+  readonly hasFreeSpace: (member: Boot) => Promise<boolean | null>;
   readonly nowMs: () => number;
   readonly log: Pick<Log, "info" | "error">;
 };
@@ -36,15 +36,15 @@ export function createDiskSpaceMonitor(options: DiskSpaceMonitorOptions): DiskSp
 
   async function check(): Promise<void> {
     const responses = await Promise.all([
-      options.hasOwnRoom(),
-      ...options.others().map(options.hasRoom),
+      options.hasLocalFreeSpace(),
+      ...options.others().map(options.hasFreeSpace),
     ]);
-    const full = responses.filter((hasRoom) => hasRoom === false).length;
+    const full = responses.filter((hasFreeSpace) => hasFreeSpace === false).length;
     const wereFull = areFull;
     areFull = 2 * full >= responses.length;
     nextCheckMs = nowMs() + checkEveryMs;
     if (areFull === wereFull) return;
-    if (!areFull) log.info({}, "enough disks have room again");
+    if (!areFull) log.info({}, "enough disks have free space again");
     else log.error({ full }, "too many disks are nearly full: delete keys, or enlarge the disks");
   }
 

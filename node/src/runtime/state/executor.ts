@@ -55,14 +55,19 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
 
   function startOrResume(
     { ticket, payload }: ProposedRequests["commands"][number],
-    place: EntryPosition,
+    position: EntryPosition,
   ): Execution {
     const previous = paused;
     paused = null;
-    if (previous?.ticket !== ticket || previous.place.term !== place.term) {
-      return { ticket, place, steps: machine.proposeInSteps(payload, place), loading: null };
+    if (previous?.ticket !== ticket || previous.place.term !== position.term) {
+      return {
+        ticket,
+        place: position,
+        steps: machine.proposeInSteps(payload, position),
+        loading: null,
+      };
     }
-    Object.assign(previous.place, place);
+    Object.assign(previous.place, position);
     return previous;
   }
 

@@ -4,7 +4,7 @@
  *
  * 1. a piece of a file: name, offset (6), length (4), hash. The response is 1 and the bytes, or 0.
  * 2. values: for each its key and mod revision (6). The response has salt ‖ value for each, or an empty text.
- * 3. whether the disk has room. The response is 1 or 0.
+ * 3. whether the disk has free space. The response is 1 or 0.
  *
  * Texts follow their length (4).
  */
@@ -32,13 +32,13 @@ import type { FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
 /** A service name whose messages the node handles itself. */
 export const filesService = "dstack-cluster-files";
 
-const kinds = { piece: 1, values: 2, room: 3 } as const;
+const kinds = { piece: 1, values: 2, freeSpace: 3 } as const;
 /** Keys can be as long as values, so the total size of the keys in a request is limited too. */
 const keyBytesMax = 65_536;
 const pieceMsMax = 10_000;
 /** A client may wait for the value, and the next member must be asked in time. */
 const valuesMsMax = 2_000;
-const roomMsMax = 1_000;
+const freeSpaceMsMax = 1_000;
 
 /** @throws Error if the request is malformed */
 export async function handleFileRequest(
@@ -47,7 +47,7 @@ export async function handleFileRequest(
 ): Promise<Uint8Array> {
   const input = reader(payload);
   const kind = readNumber(input, 1);
-  if (kind === kinds.room) return Uint8Array.of((await files.hasRoom()) ? 1 : 0);
+  if (kind === kinds.freeSpace) return Uint8Array.of((await files.hasFreeSpace()) ? 1 : 0);
   if (kind === kinds.values) return encodeValues(readRequestedVersions(input, data), files);
   const name = readText(input);
   const [offset, length, hash] = [readNumber(input, 6), readNumber(input, 4), readText(input)];
@@ -86,13 +86,13 @@ export type FileClient = {
   fetchPieceFrom(member: Boot): FetchPiece;
   readonly fetchValues: FetchValues;
   /** @returns null if the member does not respond */
-  hasRoom(member: Boot): Promise<boolean | null>;
+  hasFreeSpace(member: Boot): Promise<boolean | null>;
 };
 
-/** @param others the members that are connected */
+/** @param listConnectedMembers the members that are connected */
 export function createFileClient(
   peers: () => Peers | null,
-  others: () => readonly Boot[],
+  listConnectedMembers: () => readonly Boot[],
 ): FileClient {
   async function send(member: Boot, request: Writer, msMax: number): Promise<Uint8Array | null> {
     const payload = writtenSoFar(request);
@@ -103,19 +103,19 @@ export function createFileClient(
   }
 
   /** @returns the versions that this member has not supplied */
-  async function fetchValuesFrom(member: Boot, ...[versions, take]: Parameters<FetchValues>) {
+  async function fetchValuesFrom(member: Boot, ...[versions, onValue]: Parameters<FetchValues>) {
     const missing: StoredVersion[] = [];
     for (let nextIndex = 0; nextIndex < versions.length; ) {
-      const { request, asked } = encodeValuesRequest(versions.slice(nextIndex));
+      const { request, included } = encodeValuesRequest(versions.slice(nextIndex));
       const body = await send(member, request, valuesMsMax);
       if (body === null) return [...missing, ...versions.slice(nextIndex)];
       const input = reader(body);
-      for (const version of asked) {
+      for (const version of included) {
         const length = readNumber(input, 4);
         input.at += length;
-        if (!take(version, body.subarray(input.at - length, input.at))) missing.push(version);
+        if (!onValue(version, body.subarray(input.at - length, input.at))) missing.push(version);
       }
-      nextIndex += asked.length;
+      nextIndex += included.length;
     }
     return missing;
   }
@@ -132,12 +132,13 @@ export function createFileClient(
         const body = await send(member, request, pieceMsMax);
         return body?.[0] === 1 ? body.subarray(1) : null;
       },
-    async fetchValues(versions, take) {
+    async fetchValues(versions, onValue) {
       let missing = versions;
-      for (const member of others()) missing = await fetchValuesFrom(member, missing, take);
+      for (const member of listConnectedMembers())
+        missing = await fetchValuesFrom(member, missing, onValue);
     },
-    async hasRoom(member) {
-      const body = await send(member, beginRequest("room"), roomMsMax);
+    async hasFreeSpace(member) {
+      const body = await send(member, beginRequest("freeSpace"), freeSpaceMsMax);
       return body === null ? null : body[0] === 1;
     },
   };
@@ -151,12 +152,12 @@ function beginRequest(kind: keyof typeof kinds): Writer {
 
 function encodeValuesRequest(versions: readonly StoredVersion[]) {
   const request = beginRequest("values");
-  const asked: StoredVersion[] = [];
+  const included: StoredVersion[] = [];
   for (const version of versions) {
-    if (asked.length > 0 && request.length + version.key.length > keyBytesMax) break;
+    if (included.length > 0 && request.length + version.key.length > keyBytesMax) break;
     writeText(request, version.key);
     writeNumber(request, version.modRevision, 6);
-    asked.push(version);
+    included.push(version);
   }
-  return { request, asked };
+  return { request, included };
 }

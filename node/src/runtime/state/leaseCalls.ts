@@ -43,12 +43,12 @@ export type LeaseCallsOptions = {
   readonly clock: LeaseClock;
   readonly read: Replicated["read"];
   /** The term in which this member leads; null if it does not, or has not applied all earlier terms. */
-  readonly ledTerm: () => Term | null;
+  readonly leaderTerm: () => Term | null;
   /**
    * Resolves when a quorum has confirmed this leader after the call, and all entries committed before the call are
    * applied.
    */
-  readonly confirm: () => Promise<ReadIndex>;
+  readonly confirmLeadership: () => Promise<ReadIndex>;
   /** Executes a request as a log entry. */
   readonly commit: Execute;
 };
@@ -62,7 +62,7 @@ type Context = LeaseCallsOptions & {
 export function withLeaseCalls(options: LeaseCallsOptions): Execute {
   const context = {
     ...options,
-    confirm: coalesce(options.confirm),
+    confirm: coalesce(options.confirmLeadership),
     record: createRecorder(options.commit),
   };
 
@@ -87,17 +87,17 @@ async function keepAlive(context: Context, { command }: Request): Promise<Comman
   const { clock, read } = context;
   const { ID } = decode(schema.leaseKeepAliveRequest, encodeLatin1(command));
   const lease = encodeLeaseId(ID);
-  const ledTerm = context.ledTerm();
-  if (ledTerm === null) return null;
-  clock.enterTerm(ledTerm);
+  const leaderTerm = context.leaderTerm();
+  if (leaderTerm === null) return null;
+  clock.enterTerm(leaderTerm);
   const TTL = read((store, moment) => findSettledTtl(store, moment, lease));
   // Once the TTL has run out, the expiry may be half executed, which the lease's record does not show.
   if (TTL === null || clock.remaining(lease) === 0) return null;
   clock.renew(lease, TTL);
   const needsRecord =
     isLong(TTL) && !read((_store, _moment, lookup) => isCovered(clock, lookup, lease));
-  const { index, term } = await (needsRecord ? context.record(lease) : context.confirm());
-  if (term !== ledTerm) return null;
+  const { index, term } = await (needsRecord ? context.record(lease) : context.confirmLeadership());
+  if (term !== leaderTerm) return null;
   const header = create(schema.header, { revision: read((_store, moment) => moment.data) });
   return { index, term, result: encodeText(schema.leaseKeepAliveResponse, { header, ID, TTL }) };
 }
@@ -115,8 +115,8 @@ async function timeToLive(
   const { clock, read } = context;
   const { ID, keys: isWithKeys } = decode(schema.leaseTimeToLiveRequest, encodeLatin1(command));
   const lease = encodeLeaseId(ID);
-  const { index, term } = await context.confirm();
-  if (term !== context.ledTerm()) return null;
+  const { index, term } = await context.confirmLeadership();
+  if (term !== context.leaderTerm()) return null;
   clock.enterTerm(term);
   return read((store, moment, lookup) => {
     const grantedTTL = findSettledTtl(store, moment, lease);

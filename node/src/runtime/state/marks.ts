@@ -44,10 +44,10 @@ export function createMarks(machine: StateMachine) {
     runInTurns(next.steps, (bytes) => finish(next, hash(toHex(bytes))), { isWanted });
   }
 
-  function finish({ index, callbacks: takers }: Hashing, stateHash: Hash): void {
+  function finish({ index, callbacks }: Hashing, stateHash: Hash): void {
     hashing = null;
     storeHash(hashes, index, stateHash);
-    for (const callback of takers) callback(stateHash);
+    for (const callback of callbacks) callback(stateHash);
     hashNext();
   }
 
@@ -99,7 +99,7 @@ export function createMarks(machine: StateMachine) {
 }
 
 function abandon(marks: readonly Hashing[]): void {
-  for (const { callbacks: takers } of marks) for (const callback of takers) callback(undefined);
+  for (const { callbacks } of marks) for (const callback of callbacks) callback(undefined);
 }
 
 type Hashing = {

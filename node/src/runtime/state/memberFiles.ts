@@ -39,8 +39,8 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
   const client = createFileClient(peers, () => listReachable(replica()));
   const files = options.journal.openStoreFiles({
     sealKey: Buffer.from(await options.deriveSecret(sealKeyPath), "hex"),
-    // The values of these keys stay in memory.
-    resident: listServiceKeys(options.services),
+
+    inMemoryKeys: listServiceKeys(options.services),
     fetchValues: client.fetchValues,
   });
   return {
@@ -48,8 +48,8 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
     fetcher: createSnapshotFetcher({ ...options, files, client }),
     diskRoom: createDiskSpaceMonitor({
       others: () => listOtherMembers(replica()),
-      hasOwnRoom: files.hasRoom,
-      hasRoom: client.hasRoom,
+      hasLocalFreeSpace: files.hasFreeSpace,
+      hasFreeSpace: client.hasFreeSpace,
       nowMs: () => performance.now(),
       log,
     }),

@@ -20,7 +20,7 @@ export type SnapshotFetcher = {
 };
 
 export function createSnapshotFetcher(options: SnapshotFetcherOptions): SnapshotFetcher {
-  const { files, client, report, onDefect } = options;
+  const { files, client, report, onDefect: onInternalError } = options;
   let currentOffer: FetchFiles | null = null;
   let working: Promise<void> | null = null;
   let isStopped = false;
@@ -41,10 +41,10 @@ export function createSnapshotFetcher(options: SnapshotFetcherOptions): Snapshot
 
   async function work(): Promise<void> {
     for (let offer = currentOffer; offer !== null; offer = currentOffer) {
-      const isWhole = await files.fetch(offer, createPieceFetcher(offer));
+      const isComplete = await files.fetch(offer, createPieceFetcher(offer));
       if (currentOffer !== offer) continue;
       currentOffer = null;
-      report({ kind: "files-fetched", state: offer.state, isComplete: isWhole });
+      report({ kind: "files-fetched", state: offer.state, isComplete });
     }
     working = null;
   }
@@ -59,7 +59,7 @@ export function createSnapshotFetcher(options: SnapshotFetcherOptions): Snapshot
     fetch(offer) {
       if (isStopped || currentOffer?.state === offer.state) return;
       setOffer(offer);
-      working ??= work().catch(onDefect);
+      working ??= work().catch(onInternalError);
     },
     async stop() {
       isStopped = true;

@@ -31,7 +31,7 @@ export type StoreFilesOptions = {
   /** The same on all members, and known only to their enclaves. */
   readonly sealKey: Uint8Array;
   /** Keys whose values stay in memory, because the code that reads them cannot wait for the disk. */
-  readonly resident: readonly Interval[];
+  readonly inMemoryKeys: readonly Interval[];
   readonly fetchValues: FetchValues;
 };
 
@@ -74,7 +74,7 @@ export type StoreFiles = {
     onValue: (version: StoredVersion, bytes: Uint8Array) => void,
   ): Promise<unknown>;
   /** Whether the disk has room for more keys, beyond a reserve for the log, the index and cleaning. */
-  hasRoom(): Promise<boolean>;
+  hasFreeSpace(): Promise<boolean>;
   usage(): FileUsage;
 };
 

@@ -55,7 +55,7 @@ export type StoreDirectoryOptions = StoreFilesOptions & {
 const storedBytesMin = 256;
 
 export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirectory {
-  const { directory, resident } = options;
+  const { directory, inMemoryKeys: resident } = options;
   const removals = new Set<Promise<unknown>>();
   const components = createComponents(options, {
     onRelease: () => deleteUnneeded(),
@@ -142,7 +142,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     fetch: transfer.fetch,
     readPiece: transfer.readPiece,
     readValues: values.reader.readLocal,
-    hasRoom: async () => hasRoom(await readDiskSpace(directory), measureIndexBytes()),
+    hasFreeSpace: async () => hasRoom(await readDiskSpace(directory), measureIndexBytes()),
     usage: () => ({
       bytes: [...retention.inUse()]
         .flatMap((name) => values.find(name) ?? [])

@@ -12,7 +12,7 @@ export type Device = {
 export type WatchDeviceOptions = {
   readonly policy: Policy;
   readonly log: (message: string) => void;
-  readonly attempts: () => Iterable<Pick<Attempt, "suspend" | "giveBack" | "cpu">>;
+  readonly attempts: () => Iterable<Pick<Attempt, "suspend" | "release" | "cpu">>;
   readonly onChange: () => void;
 };
 

@@ -55,6 +55,6 @@ test("load-balanced RPC backends that are one block apart neither fail a read no
       expect(number).toBeGreaterThanOrEqual(before);
       before = number;
     }
-    await chain.standing();
+    await chain.readRegistrationStatus();
   }
 });

@@ -12,7 +12,7 @@ test("the /docs page loads only files that this node serves", async () => {
   );
   const html = await response.text();
   expect(html).not.toMatch(/<script>|https?:|style=/);
-  const loaded = [...html.matchAll(/(?:src|href)="(\/[^"]+)"/g)].map(([, url = ""]) => url);
+  const loaded = [...html.matchAll(/(?:src|(?<!<a )href)="(\/[^"]+)"/g)].map(([, url = ""]) => url);
   expect(loaded.length).toBeGreaterThan(1);
   for (const url of loaded) {
     const file = await app.request(url);
@@ -20,6 +20,11 @@ test("the /docs page loads only files that this node serves", async () => {
     expect(file.headers.get("content-type")).toMatch(/^text\/(css|javascript)/);
     expect(file.headers.get("x-content-type-options")).toBe("nosniff");
   }
+});
+
+test("the page links to /openapi.json for clients without JavaScript", async () => {
+  const html = await (await app.request("/docs")).text();
+  expect(html).toMatch(/<noscript>.*<a href="\/openapi\.json">.*<\/noscript>/);
 });
 
 test("/redoc shows the same page as /docs", async () => {

@@ -34,7 +34,7 @@ test.each([
       fixture({
         health: () => health,
         status: () => ({ ...status, away: [outage] }),
-        parts: async () => [part],
+        dependencyStatuses: async () => [part],
       }),
     );
     const plain = await app.request("/health");

@@ -148,7 +148,7 @@ test.each([
 function createApiThatLosesOneCall(): NodeApi {
   let isReplaced = false;
   const forwarded: ForwardedCalls = {
-    async until(_leader, response) {
+    async track(_leader, response) {
       if (isReplaced) return await response;
       isReplaced = true;
       throw new CallError({ code: "leader.lost" }, "replaced");

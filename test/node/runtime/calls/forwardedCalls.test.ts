@@ -13,7 +13,7 @@ function setUp() {
   const clock = { nowMs: 0 };
   const forwarded = createForwardedCalls(() => clock.nowMs);
   const answer = Promise.withResolvers<string>();
-  const call = forwarded.until(a, answer.promise).catch((error) => error.fault?.code ?? "failed");
+  const call = forwarded.track(a, answer.promise).catch((error) => error.fault?.code ?? "failed");
   return { clock, forwarded, answer, call };
 }
 

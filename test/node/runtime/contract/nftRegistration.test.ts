@@ -31,7 +31,7 @@ function startRegistration(
   let pollCount = 0;
   const outcome = registerWithNft({
     chain: {
-      async standing() {
+      async readRegistrationStatus() {
         const now = statuses[Math.min(pollCount, statuses.length - 1)];
         pollCount += 1;
         if (now === undefined) throw new Error("no standing was arranged");

@@ -35,7 +35,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
   controllers.push(controller);
   const reattest = startReattestation({
     verdicts: {
-      of: refusal,
+      get: refusal,
       refused: () => state.refused,
       async renew(keep) {
         state.rounds += 1;
@@ -50,7 +50,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
     log,
     signal: controller.signal,
     pauseMs: 1,
-    lookMs: 5,
+    pollMs: 5,
     ...changes,
   });
   const onBlock = (number: bigint) =>
@@ -118,7 +118,7 @@ test("a failed re-attestation round keeps the earlier results and is retried", a
   const { told, lines } = start({
     everyMs: 2,
     verdicts: {
-      of: () => null,
+      get: () => null,
       refused: () => [second],
       renew: () => {
         tries += 1;

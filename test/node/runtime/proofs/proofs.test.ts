@@ -69,7 +69,8 @@ function node(isBuildingTree = () => false) {
   return {
     commit,
     raise,
-    of: async (key: string, check = () => {}) => toProofJson(await proofs.of(toBytes(key), check)),
+    of: async (key: string, check = () => {}) =>
+      toProofJson(await proofs.prove(toBytes(key), check)),
     stateHash: () => stateHash,
     async certify(hashed = stateHash, slots: readonly number[] = [0, 2]) {
       const checkpoint: Checkpoint = { ...createCheckpoint(log, 30), stateHash: hashed };

@@ -44,7 +44,7 @@ function createNode(first: Replica, recover: RecoverCheckpointSigner = recoverCh
     cluster,
   });
   return {
-    of: createReceipts(() => replica, certificates).of,
+    of: createReceipts(() => replica, certificates).get,
     recovered,
     become(next: Replica) {
       replica = next;

@@ -13,7 +13,7 @@ const hashes = listHashes(createEntries(size));
 
 function computeAllPaths(cache: ReturnType<typeof createSubtreeCache>): void {
   const hashAt = (index: number) => hashes[index - 1] ?? expect.unreachable();
-  const subtreeAt = createSubtreeLookup(emptyFrontier, hashAt, sha256Tree, cache.remember);
+  const subtreeAt = createSubtreeLookup(emptyFrontier, hashAt, sha256Tree, cache.getOrCompute);
   for (let index = 1; index <= size; index += 1)
     inclusionPath({ index, size }, subtreeAt, sha256Tree);
 }

@@ -116,7 +116,7 @@ test("a new leader is reported even if the RPC endpoint returns no logs", async 
 
 test("an election that a reorganisation reverts is reported as reverted", async () => {
   expect(await follow(history, [second, first])).toEqual([
-    "new-leader: node1 is the new leader: a reorganisation of the chain took back mandate 2",
+    "new-leader: node1 is the new leader: a reorganisation of the chain reverted mandate 2",
   ]);
 });
 

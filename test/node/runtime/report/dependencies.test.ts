@@ -16,7 +16,7 @@ test("a dependency is reported as unreachable from its first failure until it re
   note("refused");
   clock.ms = 9_000;
   note("timed out");
-  expect(dependencies.away()).toEqual([
+  expect(dependencies.outages()).toEqual([
     {
       part: "database",
       since: "1970-01-01T00:00:05.000Z",
@@ -29,7 +29,7 @@ test("a dependency is reported as unreachable from its first failure until it re
     'dstack_cluster_part_away_since_seconds{part="database"} 5',
   ]);
   note(null);
-  expect(dependencies.away()).toEqual([]);
+  expect(dependencies.outages()).toEqual([]);
   expect(await dependencies.all()).toMatchObject([{ ok: true, since: "1970-01-01T00:00:09.000Z" }]);
   expect(lines()?.map((line) => line.at(-1))).toEqual(["0", "0"]);
 });
@@ -37,7 +37,7 @@ test("a dependency is reported as unreachable from its first failure until it re
 test("an outage's reason is truncated and contains no password", () => {
   const { dependencies, note } = setUp();
   note(`postgres://me:p@ss@db/x ${"long ".repeat(999)}`);
-  expect(dependencies.away()[0]?.reason).toMatch(/^postgres:\/\/db\/x .{200,300}$/);
+  expect(dependencies.outages()[0]?.reason).toMatch(/^postgres:\/\/db\/x .{200,300}$/);
 });
 
 test("probes run on demand, at most every ten seconds", async () => {
@@ -50,9 +50,9 @@ test("probes run on demand, at most every ten seconds", async () => {
   });
   expect(probes).toBe(0);
   expect(await dependencies.all()).toMatchObject([{ ok: false }]);
-  dependencies.away();
+  dependencies.outages();
   expect(probes).toBe(1);
   clock.ms += 10_000;
-  dependencies.away();
+  dependencies.outages();
   expect(probes).toBe(2);
 });

@@ -105,12 +105,12 @@ function createNodeState(known: NodeState["verdicts"]): NodeState {
     attestation: null,
     attestationRoot: "intel",
     stopping: false,
-    here: null,
+    memberServices: null,
     streams: null,
   };
 }
 
-const stateWithVerdicts = createNodeState({ of: (bootKey) => verdicts.get(bootKey) ?? null });
+const stateWithVerdicts = createNodeState({ get: (bootKey) => verdicts.get(bootKey) ?? null });
 
 test("each member's attestation is this node's verdict on its current boot", () => {
   const statuses = memberStatuses(stateWithVerdicts, nowMs)?.map(({ attestation, attested }) => ({

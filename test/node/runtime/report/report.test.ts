@@ -75,7 +75,7 @@ function createNodeState(
     endpoint: "http://127.0.0.1:8081",
     version: "0.1.0",
     startedMs: 0,
-    here: null,
+    memberServices: null,
     streams: null,
     identity: { wallet: addressForSlot(0), instanceId: "ab" },
     chain: {
@@ -224,7 +224,7 @@ test("a removed member reports the mandate of its removal, and is unhealthy even
     viewWith(all),
     viewWith(others, { number: 7 }),
   ]);
-  const what = "nothing: this member was removed in mandate 7; start it again to register anew";
+  const what = "nothing: this member was removed in mandate 7; restart it to register again";
   expect(getNodeStatus(nodeState, nowMs)).toMatchObject({ role: "unregistered", waitingFor: what });
   expect(getHealthReason(nodeState)).toBe(`unregistered: it waits for ${what}`);
   const later = [viewWith(all), viewWith(others, { number: 7 }), viewWith(others, { number: 8 })];
@@ -267,7 +267,7 @@ test("a refused cold start names both indexes and what is missing between them",
   const nodeState = createNodeState({ ...withLeader(alone, 10), leadership }, [viewWith(all)]);
   const { waitingFor } = getNodeStatus(nodeState, nowMs);
   expect(waitingFor).toBe(
-    "an operator: all logs that answered end 110 entries before the anchor at index 120 on the " +
+    "an operator: the logs of all responding members end 110 entries before the anchor at index 120 on the " +
       "chain, the longest at index 10: a rollback; bring back a disk that holds it",
   );
   expect(getHealthReason(nodeState)).toBe(waitingFor);
@@ -345,14 +345,14 @@ test("a node reports the members that it waits for after an outage, and the reme
     `${second}: too many of the others have restarted`,
   );
   const restarted = outage("recovering", [[1, "recovering"]]);
-  const allBack = `${third}: a majority has restarted, so all members have to be back`;
+  const allBack = `${third}: a majority has restarted, so all members must be running again`;
   const silentFor = (ms: number) => {
     const { id } = roster.members[2] ?? expect.unreachable();
     return { ...restarted, silentSince: new Map([[id, restarted.awakeMs - ms]]) };
   };
   expect(waitingFor(silentFor(59_999))).toBe(allBack);
   expect(waitingFor(silentFor(60_000))).toBe(
-    `${allBack}; if one is gone for good, start the others again with COLD_START=majority ` +
+    `${allBack}; if one is permanently lost, restart the others with COLD_START=majority ` +
       "(this may lose acknowledged writes)",
   );
   const broken = { ...restarted, setup: { ...restarted.setup, coldStart: "majority" as const } };

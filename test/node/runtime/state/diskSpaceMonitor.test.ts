@@ -10,8 +10,8 @@ function start(own: boolean, others: (boolean | null)[]) {
   const hasOwnRoom = vi.fn(async () => own);
   const room = createDiskSpaceMonitor({
     others: () => boots,
-    hasOwnRoom,
-    hasRoom: async (boot) => others[boots.indexOf(boot)] ?? null,
+    hasLocalFreeSpace: hasOwnRoom,
+    hasFreeSpace: async (boot) => others[boots.indexOf(boot)] ?? null,
     nowMs: () => nowMs,
     log: createRecordingLog().log,
   });

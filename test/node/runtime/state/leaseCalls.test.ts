@@ -74,8 +74,8 @@ function startLeader(world: World) {
   const execute = withLeaseCalls({
     clock,
     read,
-    ledTerm: () => own.term,
-    async confirm() {
+    leaderTerm: () => own.term,
+    async confirmLeadership() {
       counts.rounds += 1;
       requireQuorum();
       return { index: world.log.length, term: own.term };

@@ -167,7 +167,7 @@ test("a log page shows marks, and checkpoints with their content", () => {
   const log = entries([mark, makeCheckpoint(1, hash("ab".repeat(32)))]);
   commit(log);
   const replica = boot(makeSetup(makeBoot(0)), { promised: null, snapshot: null, entries: log }, 0);
-  const page = replicated.page(
+  const page = replicated.readLogPage(
     { ...replica, commitIndex: 2 },
     { from: 1, limit: 10, mayRead: () => true },
   );
@@ -191,7 +191,10 @@ test("a log page shows an increment's result, as the first release did", () => {
   commit(log);
   const replica = boot(makeSetup(makeBoot(0)), { promised: null, snapshot: null, entries: log }, 0);
   const pageFor = (mayRead: boolean) =>
-    replicated.page({ ...replica, commitIndex: 2 }, { from: 2, limit: 1, mayRead: () => mayRead });
+    replicated.readLogPage(
+      { ...replica, commitIndex: 2 },
+      { from: 2, limit: 1, mayRead: () => mayRead },
+    );
   expect([...pageFor(true).entries]).toMatchObject([{ application: "counter", result: 7 }]);
   expect([...pageFor(false).entries][0]).not.toHaveProperty("result");
 });

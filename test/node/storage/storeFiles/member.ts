@@ -87,7 +87,11 @@ export async function openMember(options: MemberOptions = {}) {
     () => others.map((_, slot) => makeBoot(slot)),
   );
   const resident = [prefixInterval(toBytes("service/"))];
-  const files = journal.openStoreFiles({ sealKey, resident, fetchValues: client.fetchValues });
+  const files = journal.openStoreFiles({
+    sealKey,
+    inMemoryKeys: resident,
+    fetchValues: client.fetchValues,
+  });
   const machine = createStateMachine({ ...storeOptions, ...options.quota, values: files.values });
   const followers: ReturnType<typeof createStateMachine>[] = [];
   let index = 0;

@@ -170,7 +170,7 @@ test("a PCCS that responds with 101 Switching Protocols is retried", async () =>
   let isLying = true;
   const pccs = await startPccs(pki, async (request, forward) => (isLying ? lie : forward(request)));
   const { clock, usable } = createTestStore(pccs, temporaryFolder());
-  await expect(usable()).rejects.toThrow("it ended without an HTTP response");
+  await expect(usable()).rejects.toThrow("the request ended without an HTTP response");
   isLying = false;
   clock.ms += 60_000;
   expect((await usable()).atMs).toBe(clock.dateMs);

@@ -76,7 +76,9 @@ test("a passed proposal of the legacy governor can be executed a year later", as
   await advanceTime(365 * days);
   await runAsDeveloper("carry", id);
   await advanceTime(pace.delay);
-  expect(await runAsDeveloper("carry", id)).toMatchObject({ text: "It is done." });
+  expect(await runAsDeveloper("carry", id)).toMatchObject({
+    text: "The proposal has been executed.",
+  });
 });
 
 test("a proposal that would break voting is refused before it is sent", async () => {
@@ -93,7 +95,9 @@ test("legacy stakes cool down for 21 days, and each unstake restarts the period"
   await advanceTime(21 * days);
   const warned = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   await runAsDeveloper("unstake", "1");
-  expect(warned.mock.calls.join()).toMatch(/now, by `withdraw`: this has them wait 21 days anew/);
+  expect(warned.mock.calls.join()).toMatch(
+    /now, by `withdraw`: this restarts their cool-down of 21 days/,
+  );
   warned.mockRestore();
   await expect(runAsDeveloper("withdraw")).rejects.toThrow(
     "101 tokens can be withdrawn in 21 days",

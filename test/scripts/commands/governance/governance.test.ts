@@ -153,7 +153,7 @@ test("governance takes ownership of the contract through a --call proposal", asy
   await advanceTime(pace.delay);
   expect(await runAsDeveloper("carry", idPrefix)).toMatchObject({
     exitCode: 0,
-    text: "It is done.",
+    text: "The proposal has been executed.",
   });
   const owner = AbiFunction.fromAbi(membershipAbi, "owner");
   const callRequest = { to: contract, data: AbiFunction.encodeData(owner) };
@@ -192,7 +192,7 @@ test("an invalid ballot is reported with the reason", async () => {
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   const first = (await runAsDeveloper("vote", one, "for", "--sign")).document as object;
   expect(stderr.mock.calls.join()).toMatch(
-    /^It is void once another ballot of 0x\w+ was brought.*\n$/,
+    /^This ballot becomes invalid once another ballot of 0x\w+ is submitted.*\n$/,
   );
   stderr.mockRestore();
   const second = (await runAsDeveloper("vote", two, "for", "--sign")).document as object;
@@ -280,7 +280,9 @@ test("a vote can change the governor's own rules, such as its guardian", async (
   await advanceTime(pace.votingPeriod);
   await runAsDeveloper("carry", id);
   await advanceTime(pace.delay);
-  expect(await runAsDeveloper("carry", id)).toMatchObject({ text: "It is done." });
+  expect(await runAsDeveloper("carry", id)).toMatchObject({
+    text: "The proposal has been executed.",
+  });
   expect(await guardianNow()).toBe(zeroAddress);
 });
 
@@ -300,7 +302,7 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
   const warned = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   await runAsDeveloper("unstake", "1");
   expect(warned.mock.calls.join()).toMatch(
-    /50,000 tokens .* in 45 days: this has them wait 56 days/,
+    /50,000 tokens .* in 45 days: this restarts their cool-down of 56 days/,
   );
   warned.mockRestore();
   await expect(runAsDeveloper("withdraw")).rejects.toThrow(
@@ -333,7 +335,7 @@ test("`carry --wait` queues and executes a passed proposal, and reports a defeat
   ];
   await advanceTime(2);
   await runOnQuickGovernor("vote", id, "for");
-  const done = { exitCode: 0, document: { id }, text: "It is done." };
+  const done = { exitCode: 0, document: { id }, text: "The proposal has been executed." };
   expect(await runOnQuickGovernor("carry", id, "--wait")).toEqual(done);
   const { document } = await main(["list", "--rpc", anvil.url, "--governance", address]);
   const { parameters } = document as { readonly parameters: readonly object[] };

@@ -69,7 +69,7 @@ test("an invalid receipt exits with 1 and names the failed steps", async () => {
   const { code, output } = await run([tampered, "--roster", rosterFile]);
   expect(code).toBe(1);
   expect(output).toMatch(/entry +failed +expected entry 7 of term 9, the bytes say entry 7 of/);
-  expect(output).toMatch(/\nThe receipt does not hold: entry\.\n$/);
+  expect(output).toMatch(/\nThe receipt is not valid: entry\.\n$/);
 });
 
 test("a failed proof's verdict is printed before its claim", async () => {

@@ -50,7 +50,7 @@ export async function sampleReceipt(
   const certificate = await signCertificate(signers, checkpoint, contractVersion);
   const view = { beginnings };
   const replica = createTestReplica({ entries, certificate, roster: rosterForSlots(slots), view });
-  return createReceipts(() => replica, createTestCertificates(replica, contractVersion)).of(index);
+  return createReceipts(() => replica, createTestCertificates(replica, contractVersion)).get(index);
 }
 
 /** A state in which the counter is 5, and which remembers ten orders. */

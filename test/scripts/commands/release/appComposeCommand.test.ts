@@ -67,7 +67,7 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
     2,
     /no contract is at the zero/,
   ],
-  [[...release, RPC_URLS, CONTRACT_ADDRESS, "RPC_KEYS=a"], 2, /RPC_KEYS: each member's own/],
+  [[...release, RPC_URLS, CONTRACT_ADDRESS, "RPC_KEYS=a"], 2, /RPC_KEYS: differs for each member/],
   [["--release", "2.0.0", RPC_URLS, CONTRACT_ADDRESS], 1, /there is no release 2\.0\.0/],
   [["--release", "1.1.0", RPC_URLS, CONTRACT_ADDRESS], 1, /is not what was released: expected 00/],
   [[...release, RPC_URLS, CONTRACT_ADDRESS, "OTHER=a"], 1, /compose file has no OTHER/],

@@ -119,7 +119,7 @@ test("a truncated or foreign file is not restored", async () => {
   const part = join(directory, "part.jsonl");
   const lines = (await readFile(file, "utf8")).trim().split("\n");
   await writeFile(part, lines.slice(0, -1).join("\n"));
-  await expect(one.store("restore", part)).rejects.toThrow("is not whole");
+  await expect(one.store("restore", part)).rejects.toThrow("is incomplete");
   await writeFile(part, lines.with(2, '{"key":"Yg==","value":"by hand!"}').join("\n"));
   await expect(one.store("restore", part)).rejects.toThrow("line 3: expected a key and a value");
   await writeFile(part, `\ufeff${lines.join("\r\n")}\r\n\r\n`, "utf16le");

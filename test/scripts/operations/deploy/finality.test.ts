@@ -69,7 +69,7 @@ test("deploy waits until the hash that it allowed is final, and not when nothing
   const lines: string[] = [];
   for await (const line of createInterface(child.stdout)) {
     lines.push(line);
-    if (/^Waiting until .*: about 2\d minutes\.$/.test(line)) await finalize();
+    if (/^Waiting for finality, .*: about 2\d minutes\.$/.test(line)) await finalize();
   }
   expect(await ended).toEqual([0, null]);
   expect(lines.join("\n")).toMatch(/1 done.*Waiting for finality.*The changes are final, after /s);

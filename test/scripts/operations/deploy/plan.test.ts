@@ -209,7 +209,7 @@ test("a member that returns with a new wallet has its old wallet removed once", 
       { ...found, membership: { ...found.membership, nodes, remainingWallets: staying } },
     ).steps.map(({ what }) => what);
   expect(listSteps([old])).toContain(`request the removal of ${old}`);
-  expect(listSteps([])).toEqual(listSteps([old]).filter((what) => !what.startsWith("ask")));
+  expect(listSteps([])).toEqual(listSteps([old]).filter((what) => !what.startsWith("request")));
 });
 
 test("a member's removal is requested by its token's holder, regardless of the contract's owner", async () => {
@@ -224,7 +224,7 @@ test("a member's removal is requested by its token's holder, regardless of the c
     tokens: [{ id: 1n, holder, wallet: old, revoked: false }],
   };
   const { steps } = planDeployment(gone, { ...found, membership });
-  expect(steps.find(({ what }) => what.startsWith("ask"))?.by).toBe(holder);
+  expect(steps.find(({ what }) => what.startsWith("request"))?.by).toBe(holder);
 });
 
 test("no vote to mint a token is proposed while a member that has one is being removed", async () => {

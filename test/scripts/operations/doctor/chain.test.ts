@@ -43,7 +43,7 @@ test("endpoints that agree pass, even if they lack old states", async () => {
     endpoint("b"),
   ]);
   expect(one).toEqual(["well", "a", expect.stringMatching(/keeps recent states, which is enough/)]);
-  expect(agreement).toEqual(["well", "endpoints", "2 of 2 that answer agree, 2 must"]);
+  expect(agreement).toEqual(["well", "endpoints", "2 of 2 responding endpoints agree, 2 required"]);
   expect(clock).toEqual(["well", "clock", expect.stringMatching(/^the newest block is \d s old$/)]);
 });
 
@@ -51,7 +51,7 @@ test("an endpoint on another fork is a warning, and no agreeing quorum is a fail
   const [a, b, other] = [endpoint("a"), endpoint("b"), endpoint("c", { fork: "x" })];
   expect((await diagnose([a, b, other]))[3]?.[0]).toBe("doubtful");
   expect((await diagnose([a, other]))[2]).toEqual([
-    ...["ill", "endpoints", "1 of 2 that answer agree, 2 must"],
+    ...["ill", "endpoints", "1 of 2 responding endpoints agree, 2 required"],
   ]);
 });
 

@@ -20,7 +20,7 @@ test("a database fails the check if members could not write their mirror there",
   await server.begin();
   await server.query("CREATE USER guest PASSWORD 'hunter2'");
   const guest = server.url.replace("//postgres:", "//guest:");
-  expect(await diagnose(server.url)).toMatch(/^well: .* has none yet$/);
+  expect(await diagnose(server.url)).toMatch(/^well: .* has no mirror yet$/);
   expect(await diagnose(guest)).toMatch(/^ill: guest may not write/);
   expect(await diagnose(server.url.replace("hunter2", "wrong"))).toMatch(
     /^ill: .*password authentication failed/,

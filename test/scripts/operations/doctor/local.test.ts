@@ -26,7 +26,7 @@ test("processes missing from the record are reported as ended", () => {
   const nodes = [1, 2].map((number) => ({ number, wallet: null, leaving: false }));
   expect(checkProcesses({ nodes, processes }, { dataDir: "here" })).toMatchObject({
     result: "ill",
-    found: "ended: simulator, node2",
+    found: "exited:simulator, node2",
   });
 });
 

@@ -3,7 +3,7 @@ import { showLog } from "../../../../scripts/operations/jobs/logs.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
 
 async function followLog(parts: (readonly [string, number, number, string])[]) {
-  const ask = async (route: string) => {
+  const call = async (route: string) => {
     if (route.endsWith("/output")) return { output: "at the end\n" };
     const [status, attempt, from, text] = parts.shift() ?? expect.unreachable();
     return { status, attempt, from, next: from + text.length, text };
@@ -11,9 +11,9 @@ async function followLog(parts: (readonly [string, number, number, string])[]) {
   const lines: string[] = [];
   const screen = {
     print: (text: string) => lines.push(text),
-    remark: (text: string) => lines.push(`(${text})`),
+    printStatus: (text: string) => lines.push(`(${text})`),
   };
-  await showLog({ call: ask } as Pick<Market, "ask">, { id: "j1", follow: true }, screen, 0);
+  await showLog({ call } as Pick<Market, "call">, { id: "j1", follow: true }, screen, 0);
   return lines;
 }
 

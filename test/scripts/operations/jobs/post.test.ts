@@ -19,7 +19,7 @@ test("nothing is paid for a job whose files can't be used", async () => {
   const tryPost = (overrides: Partial<JobRequest>) =>
     postJob(context, { inputs: [], ...overrides } as JobRequest, () => expect.unreachable());
   await expect(tryPost({ module: text })).rejects.toThrow(
-    `--module ${text}: expected a module of WebAssembly`,
+    `--module ${text}: expected a WebAssembly module`,
   );
   await expect(tryPost({ module, inputs: ["nowhere"] })).rejects.toThrow(
     "--input nowhere: there is no such file",

@@ -46,12 +46,12 @@ function chainWith(feeBasisPoints: number): Endpoint {
 
 function marketWith(job: JobView, output: string | null, file: Uint8Array, rpc = chainWith(0)) {
   const unknown = { status: 404, code: "output.none", title: "None", outcome: "definite" } as const;
-  const ask = async (route: string) => {
+  const call = async (route: string) => {
     if (!route.endsWith("/output")) return job;
     if (output !== null) return { output };
     throw new RefusedError(unknown, { outcome: "definite", idempotencyKey: null });
   };
-  const market = { ask, raw: async () => file, signUpload: () => "" } as unknown as Market;
+  const market = { call, raw: async () => file, signUpload: () => "" } as unknown as Market;
   return { market, content: createContentClient(market), rpc };
 }
 
@@ -65,7 +65,7 @@ test("a job shows its worker, its output, and the end of its review period", asy
     "worker    0xa",
     "progress  100 %",
     "reward    0.5",
-    "it printed:",
+    "output:",
     "7 words",
   ]);
 });
@@ -78,7 +78,7 @@ test("an open job shows which workers are excluded", async () => {
   );
   const postponed = { ...open, isPostponed: true, after: ["c2"], afterState: "confirmed" };
   const later = formatJob(await inspectJob(marketWith(postponed, null, resultBytes), { id: "c1" }));
-  expect(later).toContain("open: it waits for c2 to be confirmed, and can");
+  expect(later).toContain("open: waiting for c2 to be confirmed; a result can");
 });
 
 test("a job without a description is not shown as waiting for a worker", async () => {
@@ -103,7 +103,7 @@ test("a disputed job shows the reason, and a finished job shows where the money 
     );
   const disputed = await textFor({ status: "disputed", disputeReason: "it is empty" });
   expect(disputed).toMatch(/^dispute +it is empty$/m);
-  expect(await textFor({ status: "confirmed" })).toContain('"job settle c1" moves the money');
+  expect(await textFor({ status: "confirmed" })).toContain('"job settle c1" pays out the reward');
   const paid = { status: "confirmed", chain: { book, closedIn: "0x7a" } };
   expect(await textFor(paid)).toContain("the reward was paid out in 0x7a");
 });

@@ -90,7 +90,9 @@ test("the first release's counter is restored into a new cluster with its past r
   // Nothing is left to do.
   expect(await store("restore", from)).toMatchObject({ document });
   expect(await raise(1, "new")).toMatchObject({ value: 242 });
-  await expect(store("restore", from)).rejects.toThrow("raised to 242 already: expected a new");
+  await expect(store("restore", from)).rejects.toThrow(
+    "incremented to 242 already: expected a new",
+  );
 });
 
 test("an interrupted restore resumes, and counts nothing twice", async () => {

@@ -39,7 +39,7 @@ async function createReceipt(index: number, signers: readonly number[] = [0, 1])
     recoverCheckpointSigner,
     cluster,
   });
-  return createReceipts(() => replica, certificates).of(index);
+  return createReceipts(() => replica, certificates).get(index);
 }
 
 const receipt = await createReceipt(1_300);

@@ -66,7 +66,7 @@ test("a quote without a TLS key skips the check, and reports who could change re
   const plain = await checkServers(noTlsKey, null);
   expect(plain).toMatchObject({ result: "skipped" });
   expect(plain.actual).toMatch(
-    /^TLS does not end in the enclave: over plain HTTP, whoever is in between can/,
+    /^TLS does not end in the enclave: over plain HTTP, an intermediary can/,
   );
   const ordinary = await checkServers(noTlsKey, interceptor);
   expect(ordinary).toMatchObject({ result: "skipped" });

@@ -149,7 +149,7 @@ test("members are compared pairwise if there is no index that all signed", () =>
   ]);
   expect(common).toBeNull();
   expect([0, 1, 2].map(resultsOf)).toEqual([same, same, same]);
-  expect(findingsOf(0)[0]?.actual).toMatch(/at index 5, as 1 other of 3 that answered signed it$/);
+  expect(findingsOf(0)[0]?.actual).toMatch(/at index 5, also signed by 1 of 3 responding members$/);
   expect(findingsOf(1)[0]?.actual).toMatch(/at index 9, /);
   expect(laggards).toEqual([addressForSlot(0)]);
 });

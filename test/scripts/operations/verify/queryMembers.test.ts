@@ -34,6 +34,6 @@ test("a member that responds with a protocol upgrade does not block the verifier
     { ...onChain, members },
     { nodeUrl: null, timeoutMs: patienceMs },
   );
-  const reason = "/attestation: it ended without an HTTP response";
+  const reason = "/attestation: the request ended without an HTTP response";
   expect(subjects.map(({ attestation }) => attestation)).toEqual([{ kind: "none", reason }]);
 });

@@ -105,9 +105,9 @@ test("an unreachable member shows the reason, and no checks", () => {
   );
   const lines = formatReport(createReport({ members })).split("\n");
   expect(lines.slice(-3)).toEqual([
-    "  does not answer: is it running? (/attestation: refused)",
+    "  does not respond: is it running? (/attestation: refused)",
     "",
-    "NOT verified: 2 of 3 members pass; token-6 does not answer.",
+    "NOT verified: 2 of 3 members pass; token-6 does not respond.",
   ]);
 });
 

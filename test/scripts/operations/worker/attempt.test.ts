@@ -77,7 +77,7 @@ async function runFailingJob({ reward, exitCode, ...options }: FailingJobOptions
 test("a paid job that fails gives its creator nothing of its output", async () => {
   expect(await runFailingJob({ reward: "1", exitCode: 1 })).toEqual(["exit code 1"]);
   const [sentErrors] = await runFailingJob({ reward: "1", exitCode: 0 });
-  expect(sentErrors).toContain("could not be handed in");
+  expect(sentErrors).toContain("could not be submitted");
   expect(sentErrors).not.toContain("the answer");
 });
 

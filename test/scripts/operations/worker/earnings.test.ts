@@ -26,7 +26,7 @@ async function settleAndCollectReports(
   const reports: string[] = [];
   const market = {
     address: worker,
-    ask: async (route: string) => {
+    call: async (route: string) => {
       if (route === "GET /api/v1/jobs") return [{ ...job, ...overrides }];
       throw new Error("it was asked to settle it");
     },

@@ -14,7 +14,7 @@ function runTestWorker(calls: unknown[], options: Pick<WorkerOptions, "jobsMax" 
     const taken = { status: 409, code: "job.taken", title: "Taken", outcome: "definite" } as const;
     throw new RefusedError(taken, { outcome: "definite", idempotencyKey: null });
   };
-  const market = { signedCall, ask: async () => [{ id: "c1" }, { id: "c2" }] };
+  const market = { signedCall, call: async () => [{ id: "c1" }, { id: "c2" }] };
   return runWorker({
     market: market as unknown as Market,
     programs: {},

@@ -66,7 +66,7 @@ export function connectChain(chain: SimulatedChain, sender: MemberId): Chain {
     handOver: ({ mandate, successorSlot }) =>
       send("a handover", handOver({ sender, mandate, successor: memberAt(successorSlot) })),
     coldStart: (start) => send("a cold start", coldStart({ ...start, sender }, sha256Chain)),
-    standing: notModelled,
+    readRegistrationStatus: notModelled,
     register: notModelled,
     reregister: notModelled,
     announceBoot: notModelled,

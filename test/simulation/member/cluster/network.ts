@@ -127,7 +127,7 @@ export function createNetwork(latencyMs: number): Network {
     if (silenceMs > defaultLimits.silenceMs) close(channel);
     else if (isAnswering !== channel.isAnswering) {
       channel.isAnswering = isAnswering;
-      post(from.process, 0, () => from.events.answers(there.to.boot, isAnswering));
+      post(from.process, 0, () => from.events.responsivenessChanged(there.to.boot, isAnswering));
     }
   }
 

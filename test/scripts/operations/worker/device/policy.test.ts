@@ -25,7 +25,7 @@ test.each([
   ["it is not the time yet", {}, { hours: { from: 13, to: 20 } }, "from 13 to 20"],
 ])("a device stops at once when %s, and reports why", (_, readings, limits, why) => {
   const state = nextState(free, { ...idle, ...readings }, { ...policy, ...limits }, noon);
-  expect(state).toMatchObject({ isFree: false, why: expect.stringContaining(why) });
+  expect(state).toMatchObject({ isFree: false, reason: expect.stringContaining(why) });
 });
 
 test.each([
