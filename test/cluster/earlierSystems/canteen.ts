@@ -63,7 +63,7 @@ export const canteen: readonly Row[] = [
     "a member's memory is published encrypted, and still counts",
     elsewhere(
       "test/node/services/deployments/deployments.test.ts",
-      "members with sealed capacity get only as many replicas as fit",
+      "members with encrypted capacity get only as many replicas as fit",
     ),
   ),
   row("C5", "its four variables configure a node", async () => {
@@ -88,7 +88,7 @@ export const canteen: readonly Row[] = [
     elsewhere("test/node/config/aliases.test.ts", "options win over variables"),
     elsewhere(
       "test/node/services/deployments/member/engine.test.ts",
-      "a member with 1024 MB that is configured to lend %j lends %i",
+      "a member with 1024 MB and the capacity setting %j offers %i MB",
     ),
   ),
   row(

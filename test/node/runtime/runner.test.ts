@@ -37,12 +37,12 @@ async function runUntilWritten(replica: Replica, input: Input, isOverloaded = ()
   return { runner, send };
 }
 
-test("a leader counts its finished write without waiting for another input", async () => {
+test("a leader counts its completed disk write towards the quorum without waiting for another input", async () => {
   const { runner } = await runUntilWritten(createServingCluster([a]).replica(a), propose(1));
   expect(runner.replica().commitIndex).toBe(2);
 });
 
-test("a follower acknowledges a finished write at once, and records it with the next input", async () => {
+test("a follower acknowledges a completed disk write immediately, and tells its core with the next input", async () => {
   const cluster = createServingCluster([a, b, c]);
   const [append = expect.unreachable()] = findMessages(cluster.take(a, propose(1)), "append", b);
   const { runner, send } = await runUntilWritten(cluster.replica(b), receive(a, append));
@@ -54,7 +54,7 @@ test("a follower acknowledges a finished write at once, and records it with the 
   expect(runner.replica().durable.lastIndex).toBe(2);
 });
 
-test("5.11 an overloaded follower repeats its last position, until it has caught up", async () => {
+test("5.11 an overloaded follower keeps acknowledging its previous log position until it has caught up", async () => {
   const cluster = createServingCluster([a, b, c]);
   const nextAppend = () => {
     const [append = expect.unreachable()] = findMessages(cluster.take(a, propose(1)), "append", b);

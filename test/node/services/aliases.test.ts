@@ -61,7 +61,7 @@ test("a field sent under two names is refused, because a signature does not cove
   );
 });
 
-test("a status change without a fence pauses or resumes a job, and a call without a status updates it", () => {
+test("a status change without a fencing token pauses or resumes a job, and a call without a status updates the job", () => {
   for (const route of ["PUT /api/jobs/:id/status", "PATCH /api/scheduler/jobs/:id"]) {
     expect(translateBody(route, { status: "paused" })).toEqual({ paused: true });
     for (const status of ["open", "pending", "running"]) {

@@ -76,7 +76,7 @@ test("/status of a starting node has null for what it does not know", async () =
   });
 });
 
-test("/status answers even if the counter's key does not hold a number", async () => {
+test("/status responds even if the counter's key does not contain a number", async () => {
   const store = await storeWithCounter("seven");
   expect(await get({ store }, "/status")).toMatchObject({ role: "leader", counter_value: null });
 });
@@ -165,7 +165,7 @@ test("/log lists the page's increments as operations", async () => {
   expect(await get({ log }, "/log?limit=1000")).toEqual({ entries, firstIndex: 1, lastIndex: 6 });
 });
 
-test("/health says healthy with 200, and keeps the numeric status of a problem document", async () => {
+test('/health reports the status "healthy" with 200, and keeps the numeric status of a problem document', async () => {
   stopClock();
   const healthy = { status: "healthy", instance_id: "ab", timestamp: 1_700_000_000.5 };
   expect(await get({}, "/health")).toEqual({ ok: true, health: "true", ...healthy });
@@ -173,7 +173,7 @@ test("/health says healthy with 200, and keeps the numeric status of a problem d
   expect(await get({ health }, "/health")).toMatchObject({ status: 503 });
 });
 
-test("the fields are absent while the counter is switched off", async () => {
+test("the counter's fields are absent from /status while the counter service is disabled", async () => {
   const services = await loadBuiltIn(noExternalSystems, ["counter"]);
   const response = await createApp({ ...fixture(), services }).request("/status");
   expect(await response.json()).toEqual(status);

@@ -13,12 +13,12 @@ const vector = {
 };
 const text = utf8ToBytes("Beauty is truth, truth beauty");
 
-test("open decrypts the test vector of RFC 9180", async () => {
+test("HPKE open decrypts the test vector of RFC 9180", async () => {
   const { privateKey, sealed, bound } = vector;
   expect(await open(privateKey, sealed, bound)).toEqual(text);
 });
 
-test("a sealed message opens only with the recipient's key and the same binding", async () => {
+test("an HPKE message can be decrypted only with the recipient's key and the same context", async () => {
   const { bound } = vector;
   const [ours, others] = await Promise.all([generateKeyPair(), generateKeyPair()]);
   const sealed = await seal(ours.publicKey, text, bound);
@@ -32,6 +32,6 @@ test("a sealed message opens only with the recipient's key and the same binding"
   await expect(open(ours.privateKey, sealed.subarray(0, 40), bound)).rejects.toThrow();
 });
 
-test("seal rejects a public key of low order", async () => {
+test("HPKE seal rejects a public key of low order", async () => {
   await expect(seal(new Uint8Array(32), text, vector.bound)).rejects.toThrow();
 });

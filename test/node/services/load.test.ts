@@ -11,7 +11,7 @@ import { isWithin } from "../../../node/src/store/bytes.ts";
 const names = services.map(({ name }) => name);
 
 test.each([...names.map((name) => [[name]]), [names]])(
-  "without %j, clients still cannot write guarded keys",
+  "clients cannot write a service's guarded keys even if %j is disabled",
   async (off) => {
     const left = await loadBuiltIn(noExternalSystems, off);
     expect(left.filter(({ name }) => off.includes(name))).toEqual([]);
@@ -23,7 +23,7 @@ test.each([...names.map((name) => [[name]]), [names]])(
   },
 );
 
-test("a service can be disabled only together with those that need it", () => {
+test("a service can be disabled only together with the services that depend on it", () => {
   expect(validateDisabledServices(names, noExternalSystems)).toBeNull();
   expect(validateDisabledServices(["workers", "reputation"], noExternalSystems)).toMatch(
     /^jobs needs workers/,

@@ -50,7 +50,7 @@ function setUp() {
   };
 }
 
-test("each job that ended for a worker is written once, in the order of its history", async () => {
+test("each finished job of a worker is written to the reputation book once, in the order of the worker's history", async () => {
   const { register, create, attempt, follow, written } = setUp();
   for (const key of [ann, bob]) register(key);
   const [one, two] = [create(), create()];
@@ -71,7 +71,7 @@ test("each job that ended for a worker is written once, in the order of its hist
   expect((await written()).at(-1)).toEqual([annsAddress, three, true, 515]);
 });
 
-test("a job's id that comes again in a worker's history gets another name, so the book counts it", async () => {
+test("a job id that appears again in a worker's history gets a suffix, so that the reputation book counts it", async () => {
   const { register, create, attempt, follow, written, say, cluster } = setUp();
   register(ann);
   const id = create();
@@ -86,7 +86,7 @@ test("a job's id that comes again in a worker's history gets another name, so th
   ]);
 });
 
-test("a write started for another book is abandoned, and blocks nothing", async () => {
+test("a write that was started for another reputation book is abandoned, and blocks nothing", async () => {
   const { register, create, attempt, cluster, written } = setUp();
   register(ann);
   await attempt(ann, create(), 95);

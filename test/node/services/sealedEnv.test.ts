@@ -20,7 +20,7 @@ const context = at(deployments, member, noChain);
 const { chainId, contract } = cluster;
 const shop: Owner = { chainId, contract, service: "deployments", owner: "shop" };
 
-test("variables sealed for a deployment open only under its name, and not for a job", async () => {
+test("variables sealed for a deployment can be decrypted only under that deployment's name, and not for a job", async () => {
   const responseBody = await (await serveEnvKey(context, "deployments")).json();
   const { publicKey, signature } = responseBody as { publicKey: string; signature: string };
   const statement = memberWord("deployments", envKeyStatementText(shop, publicKey));
@@ -35,7 +35,7 @@ test("variables sealed for a deployment open only under its name, and not for a 
   await expect(openEnv(sealed, jobsKey, shop)).rejects.toThrow();
 });
 
-test("variables that release 0.2.0 sealed still open, and its public key is the same", async () => {
+test("variables that release 0.2.0 sealed can still be decrypted, and the public key is unchanged", async () => {
   const privateKey = "ff".repeat(32);
   const sealed = [
     "477117b37431c5f9bd10bcfd28fc878c9b43a4bf9c0369209debad52661b4648f8e205296a726b947bf43093",

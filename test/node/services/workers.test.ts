@@ -45,7 +45,7 @@ test("a worker that never had a job is deleted soon", async () => {
   expect(get(route(annsAddress))).toMatchObject({ reputation: 500 });
 });
 
-test("a device gets jobs while it is free, and its free hours are counted", async () => {
+test("a device gets jobs while it is idle, and its idle hours are counted", async () => {
   const { cluster, create, say, get } = createMarket();
   say(ann, registration, { capabilities, whenIdle: true });
   const id = create();
@@ -72,7 +72,7 @@ test("a device gets jobs while it is free, and its free hours are counted", asyn
   expect(byDay.reduce((sum, hours) => sum + hours, 0)).toBeCloseTo(30 / 3_600);
 });
 
-test("only a device itself can withdraw, and it then gets no jobs", async () => {
+test("only a device itself can withdraw its registration, and it then gets no jobs", async () => {
   const { cluster, create, register, say, get } = createMarket();
   say(ann, registration, { capabilities, whenIdle: true });
   register(bob);
@@ -155,7 +155,7 @@ test("a worker is verified while it authenticates with a workload's certificate"
   expect(getWorker()).toMatchObject({ ...verifiedByWorkload, changes: 2 });
 });
 
-test("a workload that the contract no longer lists verifies no worker, even with a certificate", async () => {
+test("a workload that the contract no longer lists cannot make a worker verified, even with a certificate", async () => {
   const roles = new Map([[workload, ["any"]]]);
   const store = loneStore({ rootPassword: "", contractRoles: (name) => roles.get(name) ?? [] });
   const verifiedAt = async (nonce: number) => {
@@ -170,7 +170,7 @@ test("a workload that the contract no longer lists verifies no worker, even with
   expect(await verifiedAt(2)).toBe(false);
 });
 
-test("a member is verified by its own attestation", () => {
+test("a member that registers as a worker is verified by its own attestation", () => {
   const { cluster, call, get } = createMarket();
   const [member = ""] = cluster.cluster.members;
   const key = createKey("1e");

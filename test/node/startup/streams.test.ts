@@ -23,12 +23,12 @@ const view: ContractView = {
 const replica = { view, membership: noMembership, refusedBoots: new Set<typeof newer>() };
 const withValidBoot = (id: typeof alice) => ({ ...noMembership, valid: new Map([[id, newer]]) });
 
-test("streams go to the boot named in the log, or else to the one in the contract", () => {
+test("streams are routed to the member's boot that the log records, or else to the boot in the contract", () => {
   expect(findBootForStreams(replica, alice)).toBe(registered);
   expect(findBootForStreams({ ...replica, membership: withValidBoot(alice) }, alice)).toBe(newer);
 });
 
-test("pending, removed, revoked and refused nodes get no streams", () => {
+test("no streams are routed to nodes that are pending, removed, revoked or rejected by attestation", () => {
   expect([
     findBootForStreams(replica, bob),
     findBootForStreams({ ...replica, membership: withValidBoot(bob) }, bob),

@@ -23,7 +23,7 @@ function proposed(leader: StateMachine, request: Uint8Array, index: number) {
 
 const getWriteKinds = (payload: Uint8Array) => decodeOpenWrites(payload)?.map(({ kind }) => kind);
 
-test("entries name their author once the cluster version is raised", () => {
+test("entries record their author once the cluster version is raised", () => {
   const [leader, follower] = [newer(), older()];
   const byAda = encodeIncrement(1, null, "ada");
   const before = proposed(leader, byAda, 1);

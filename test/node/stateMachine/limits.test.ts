@@ -69,7 +69,7 @@ test("a full store compacts old revisions first, then accepts deletions but no p
   expect(await alarms()).not.toHaveProperty("alarms");
 });
 
-test("a store that is full of keys without values takes writes again once they are deleted", async () => {
+test("a store that is full of keys with empty values accepts writes again once they are deleted", async () => {
   const store = loneStore({ quotaBytes: 100_000 });
   const { ask } = client({ store });
   const put = (key: string) => ask("etcdserverpb.KV/Put", { key: base64(key) });

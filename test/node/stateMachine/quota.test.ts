@@ -35,7 +35,7 @@ test("values in files count towards the disk quota, and deleting them makes room
   expect(await fill(member, "m")).toBe(20);
 });
 
-test("values count as memory until the cluster's snapshots are manifests", async () => {
+test("values count towards the memory quota until the cluster version stores snapshots as manifests", async () => {
   const member = await openMember({ quota: { quotaBytes: 50_000 }, version: manifestsVersion - 1 });
   expect(await fill(member)).toBe(5);
   await member.execute(encodeRaiseVersion(manifestsVersion));

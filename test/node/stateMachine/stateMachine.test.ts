@@ -65,7 +65,7 @@ test("uncommitted writes are undone when another leader's entries are committed 
   expect(former.apply(proposed(former, raise(1), 4, 3))).toMatchObject({ result: "103" });
 });
 
-test("a former leader's entry that is committed after all returns its outcome", () => {
+test("a former leader's entry that is committed later still returns its outcome", () => {
   const [former, next] = [machine(), machine()];
   const entry = proposed(former, raise(1), 1);
   next.apply(entry);
@@ -105,7 +105,7 @@ test("the newest idempotency keys are remembered, and forgotten ones leave no re
   expect(leader.store().system.newest.size).toBe(2 * keysMax);
 });
 
-test("a remembered response is repeated only to a caller who may make the request", () => {
+test("a stored idempotent response is returned only to a caller who may make the request", () => {
   const leader = createStateMachine({ ...storeOptions, rootPassword: "its hash" });
   const asked = (caller: string | null, index: number) =>
     leader.apply(proposed(leader, encodeIncrement(5, "a", caller), index));
@@ -119,7 +119,7 @@ test("a remembered response is repeated only to a caller who may make the reques
   expect(count(leader)).toBe(5);
 });
 
-test("idempotency keys are per caller, and keys from before that apply to all callers", () => {
+test("idempotency keys are per caller, and keys from before that cluster version apply to all callers", () => {
   const leader = machine();
   const asked = (caller: string | null, key: string, index: number) =>
     leader.apply(proposed(leader, encodeIncrement(5, key, caller), index));
@@ -171,7 +171,7 @@ test("an error thrown by a handler is reported, truncated if long, and does not 
   expect(reasonFor("long")).toMatch(/^long: x{4096}… \(truncated from 9000000 characters\)$/);
 });
 
-test("refusals change nothing, and are repeated under their key", () => {
+test("refused commands change nothing, and the same refusal is returned for their idempotency key", () => {
   const leader = machine();
   const asked = (request: Uint8Array, index: number) =>
     leader.apply(proposed(leader, request, index));

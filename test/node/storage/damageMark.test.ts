@@ -61,7 +61,7 @@ const losses: Record<string, (directory: string) => void> = {
 };
 
 test.for(Object.entries(losses))(
-  "3.10 %s marks the disk, through restarts, until the mark is cleared",
+  "3.10 %s marks the disk as damaged, across restarts, until the mark is cleared",
   async ([, applyDamage]) => {
     const directory = await intactDirectory();
     applyDamage(directory);
@@ -81,14 +81,17 @@ const harmless: Record<string, (directory: string) => void> = {
     flipBit(join(directory, "promises"), 34),
 };
 
-test.for(Object.entries(harmless))("%s does not mark the disk", async ([, applyDamage]) => {
-  const directory = await intactDirectory();
-  applyDamage(directory);
-  expect(await restart(directory)).toBeUndefined();
-});
+test.for(Object.entries(harmless))(
+  "%s does not mark the disk as damaged",
+  async ([, applyDamage]) => {
+    const directory = await intactDirectory();
+    applyDamage(directory);
+    expect(await restart(directory)).toBeUndefined();
+  },
+);
 
 test.for(["a flipped bit in a segment", "a flipped bit in the snapshot"])(
-  "after %s, recovery changes nothing before the mark is durable",
+  "after %s, recovery changes nothing before the damage mark is durable",
   async (loss) => {
     const directory = await intactDirectory();
     losses[loss]?.(directory);
@@ -103,7 +106,7 @@ test.for(["a flipped bit in a segment", "a flipped bit in the snapshot"])(
   },
 );
 
-test("an accepted id does not accept further damage", async () => {
+test("an accepted damage id does not cover further damage", async () => {
   const directory = await intactDirectory();
   flipBit(segment(directory, 4), 100);
   const { id } = (await restart(directory)) ?? expect.fail();
@@ -115,7 +118,7 @@ test("an accepted id does not accept further damage", async () => {
   expect(await restart(directory, [], accepting)).toMatchObject({ isAccepted: false });
 });
 
-test("an accepted id does not accept the same damage after a rejoin", async () => {
+test("an accepted damage id does not cover the same damage after a rejoin", async () => {
   const directory = await intactDirectory();
   flipBit(join(directory, "snapshot"), 100);
   const { id } =

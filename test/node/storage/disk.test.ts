@@ -62,7 +62,7 @@ test("a directory is created with all missing parents", async () => {
   expect(existsSync(path)).toBe(true);
 });
 
-test("one slow write leaves the next on the event loop, and several send them to the thread pool", async () => {
+test("writes stay on the event loop after one slow write, and move to the thread pool after several", async () => {
   const file = await realDisk("none").open(join(temporaryFolder(), "file"), "empty");
   let [nowMs, stepMs] = [0, 0];
   const clock = vi.spyOn(performance, "now").mockImplementation(() => {

@@ -12,7 +12,7 @@ test.for([
   ["snapshot", 5],
   ["00000001.segment", 5],
 ] as const)(
-  "%s of another version, %i, is refused, and nothing is touched",
+  "%s of another format version, %i, is refused, and no file is changed",
   async ([name, version]) => {
     const entries = firstEntries(3);
     const directory = await writeJournal(entries);

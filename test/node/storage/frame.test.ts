@@ -69,14 +69,14 @@ test("a frame that is truncated anywhere is invalid", () => {
   }
 });
 
-test("a frame of another segment inside a payload is not taken for a frame", () => {
+test("a frame of another segment inside a payload is not mistaken for a frame", () => {
   const foreign = makeFrame([{ after: 0, entries: firstEntries(2) }]);
   const around = Buffer.concat([Buffer.alloc(9, 1), foreign, Buffer.alloc(9, 1)]);
   expect(findNextFrame(around, 0, marker)).not.toBeNull();
   expect(findNextFrame(around, 0, marker + 1)).toBeNull();
 });
 
-test("bytes that are not runs of entries are refused, never misread", () => {
+test("bytes that are not valid sequences of entries are refused, never misread", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const frame = Buffer.concat([Buffer.alloc(frameHeaderBytes), bytes]);
@@ -88,7 +88,7 @@ test("bytes that are not runs of entries are refused, never misread", () => {
   );
 });
 
-test("splitting into frames keeps the runs, and stays within the size limit", () => {
+test("splitting entries into frames preserves their sequences, and stays within the size limit", () => {
   const run = fc.record({
     after: fc.nat(9),
     count: fc.nat(12),

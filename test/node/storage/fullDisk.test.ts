@@ -108,7 +108,7 @@ test.for([
   // Everything arrives, but the sync fails: the data may not be durable.
   { arriving: "all of it", arrivingBytes: 10_000 },
 ])(
-  "after a failed sync with $arriving written, the whole frame goes to a new segment",
+  "after a failed sync with $arriving written, the whole frame is written again to a new segment",
   async (given) => {
     const disk = faultyDisk(realDisk("none"));
     const directory = temporaryFolder();
@@ -132,7 +132,7 @@ test.for([
   },
 );
 
-test("a segment whose very first write fails leaves no gap in the numbers", async () => {
+test("a segment whose very first write fails leaves no gap in the segment numbers", async () => {
   const disk = faultyDisk(realDisk("none"));
   const directory = temporaryFolder();
   const { journal } = await openTestJournal(directory, { disk });

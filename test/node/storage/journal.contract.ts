@@ -29,14 +29,14 @@ export function journalContract(name: string, make: () => JournalMaker): void {
 }
 
 function logContract(make: () => JournalMaker): void {
-  test("a new journal holds nothing and is healthy", async () => {
+  test("a new journal is empty and healthy", async () => {
     const journal = await make().open();
     expect(journal.recovered).toEqual({ promised: null, snapshot: null, entries: [] });
     expect(journal.health()).toEqual({ ok: true });
     await journal.close();
   });
 
-  test("entries come back as they were written", async () => {
+  test("entries are recovered as they were written", async () => {
     const entries = firstEntries(30);
     const recovered = await afterRestart(
       make,
@@ -47,13 +47,13 @@ function logContract(make: () => JournalMaker): void {
     expect(recovered.entries).toEqual(entries);
   });
 
-  test("entries of every kind come back", async () => {
+  test("entries of every kind are recovered", async () => {
     const entries = makeEntriesOfEveryKind();
     const recovered = await afterRestart(make, [makeAppendWrite(entries)]);
     expect(recovered.entries).toEqual(entries);
   });
 
-  test("the latest promise comes back", async () => {
+  test("the latest promised term is recovered", async () => {
     const recovered = await afterRestart(
       make,
       [{ kind: "promise", promised: promised(1) }],
@@ -95,7 +95,7 @@ function snapshotContract(make: () => JournalMaker): void {
     expect(recovered).toEqual({ promised: null, snapshot, entries: entries.slice(40) });
   });
 
-  test("the latest snapshot wins, at the very end of the log too", async () => {
+  test("the latest snapshot is recovered, even if it is at the very end of the log", async () => {
     const entries = firstEntries(60);
     const recovered = await afterRestart(
       make,
@@ -121,7 +121,7 @@ function snapshotContract(make: () => JournalMaker): void {
   });
 
   test.for(["snapshot", "install"] as const)(
-    "a %s with another log's tree is refused as a broken invariant",
+    "a %s with another log's Merkle tree is refused as a broken invariant",
     async (kind) => {
       const journal = await make().open();
       const entries = firstEntries(10);
@@ -147,7 +147,7 @@ function snapshotContract(make: () => JournalMaker): void {
 }
 
 function orderContract(make: () => JournalMaker): void {
-  test("a snapshot that is taken while another one is installed comes after it", async () => {
+  test("a snapshot that is taken while another snapshot is being installed is written after it", async () => {
     const maker = make();
     const journal = await maker.open();
     const entries = firstEntries(20);

@@ -95,7 +95,7 @@ test("a batch larger than a segment, and an entry larger than a frame, are kept"
   );
 });
 
-test("a write that would leave a gap in the log is a broken invariant, and ends all writing", async () => {
+test("a write that would leave a gap in the log is a broken invariant, and stops all further writes", async () => {
   const { journal } = await openTestJournal(temporaryFolder());
   const entries = firstEntries(5);
   const message = "entries follow index 2, the log ends at 0";

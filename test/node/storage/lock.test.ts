@@ -31,7 +31,7 @@ async function startLockHolder(directory: string): Promise<ChildProcess> {
   return holder;
 }
 
-test("a second process is refused with the holder's name, and kill -9 frees the directory", async () => {
+test("a second process is refused with the lock holder's pid and host, and kill -9 releases the lock", async () => {
   const directory = temporaryFolder();
   const holder = await startLockHolder(directory);
   await expect(openTestJournal(directory)).rejects.toMatchObject({
@@ -59,7 +59,7 @@ test("one process cannot open a directory twice, and can after closing it", asyn
   expect(existsSync(join(directory, "lock.holder"))).toBe(false);
 });
 
-test("a lock file with content is refused with its path", async () => {
+test("a lock file that is not empty is refused, and the error gives its path", async () => {
   const directory = temporaryFolder();
   writeFileSync(join(directory, "lock"), "x".repeat(5000));
   await expect(openTestJournal(directory)).rejects.toThrow(
@@ -67,7 +67,7 @@ test("a lock file with content is refused with its path", async () => {
   );
 });
 
-test("a directory that cannot be made is a fault that names it", async () => {
+test("a directory that cannot be created fails with an error that names it", async () => {
   const file = join(temporaryFolder(), "file");
   writeFileSync(file, "");
   await expect(openTestJournal(join(file, "data"))).rejects.toMatchObject({

@@ -40,7 +40,7 @@ test("a crash may keep the first of the unacknowledged writes", () => {
   });
 });
 
-test("a copy keeps what was durable when it was made", async () => {
+test("a copy of an in-memory disk keeps what was durable when the copy was made", async () => {
   const disk = memoryDisk();
   const entries = firstEntries(2);
   const journal = disk.open();

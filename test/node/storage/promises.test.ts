@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { temporaryFolder } from "../../support/folders.ts";
 import { flipBit, listDamagedFiles, openTestJournal, promised } from "./sample.ts";
 
-test("one damaged slot leaves the previous promise, and two leave none", async () => {
+test("one damaged copy of the promise record leaves the previous promise, and two damaged copies leave none", async () => {
   const directory = temporaryFolder();
   const { journal } = await openTestJournal(directory);
   for (const value of [1, 2, 3]) {

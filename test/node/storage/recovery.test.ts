@@ -65,7 +65,7 @@ test("a torn tail before preallocated space is also truncated", async () => {
   expect(counted).toEqual([]);
 });
 
-test("a flipped bit in the middle loses the log from there, and the rest is kept aside", async () => {
+test("a flipped bit in the middle of the log loses the entries from there on, and the damaged files are kept under other names", async () => {
   const entries = firstEntries(20);
   const directory = await writeJournal(entries);
   const names = listSegments(directory);
@@ -121,7 +121,7 @@ test("a missing segment loses all later entries", async () => {
   expect(counted).toEqual(["journal_damaged_total"]);
 });
 
-test("a frame missing at the end of an earlier segment is found", async () => {
+test("a frame that is missing at the end of an earlier segment is detected", async () => {
   const entries = firstEntries(20);
   const directory = await writeJournal(entries);
   const first = join(directory, listSegments(directory)[0] ?? "none");
@@ -152,21 +152,24 @@ const forgeries: { run: Run<Entry>; reason: string }[] = [
   },
   { run: { after: 4, entries: firstEntries(5).slice(4) }, reason: "entries after 2 are missing" },
 ];
-test.for(forgeries)("a frame is damaged in spite of its CRC when $reason", async (forged) => {
-  const directory = await writeJournal([first, second]);
-  const path = join(directory, "00000001.segment");
-  const bytes = readFileSync(path);
-  const frame = Buffer.alloc(frameBytes([forged.run]));
-  encodeFrame(frame, [forged.run]);
-  sealFrame(frame, readSegmentHeader(bytes, path)?.marker ?? expect.fail());
-  writeFileSync(path, Buffer.concat([bytes, frame]));
+test.for(forgeries)(
+  "a frame counts as damaged despite a valid CRC when $reason",
+  async (forged) => {
+    const directory = await writeJournal([first, second]);
+    const path = join(directory, "00000001.segment");
+    const bytes = readFileSync(path);
+    const frame = Buffer.alloc(frameBytes([forged.run]));
+    encodeFrame(frame, [forged.run]);
+    sealFrame(frame, readSegmentHeader(bytes, path)?.marker ?? expect.fail());
+    writeFileSync(path, Buffer.concat([bytes, frame]));
 
-  const { journal, lines, counted } = await openTestJournal(directory);
-  expect(journal.recovered.entries).toEqual([first, second]);
-  const reason: unknown = expect.stringContaining(forged.reason);
-  expect(lines).toMatchObject([{ level: "error", fields: { offset: bytes.length, reason } }]);
-  expect(counted).toEqual(["journal_damaged_total"]);
-});
+    const { journal, lines, counted } = await openTestJournal(directory);
+    expect(journal.recovered.entries).toEqual([first, second]);
+    const reason: unknown = expect.stringContaining(forged.reason);
+    expect(lines).toMatchObject([{ level: "error", fields: { offset: bytes.length, reason } }]);
+    expect(counted).toEqual(["journal_damaged_total"]);
+  },
+);
 
 test("truncating the log at damage does not revive an older branch after the snapshot", async () => {
   const old = firstEntries(12, "old");
@@ -186,7 +189,7 @@ test("truncating the log at damage does not revive an older branch after the sna
   expect(again.journal.recovered).toMatchObject({ snapshot: { at: { index: 8 } }, entries: [] });
 });
 
-test("a file that cannot be read at all is named, and nothing is changed", async () => {
+test("a file that cannot be read at all is named in the error, and nothing is changed", async () => {
   const directory = await writeJournal(firstEntries(4));
   const path = join(directory, "00000002.segment");
   const kept = readFileSync(path);

@@ -30,14 +30,14 @@ async function nearlyFull() {
   return { disk, journal, lines, waiting, takeSnapshot, reopen };
 }
 
-test("a snapshot that fits does not wait behind an older one that does not", async () => {
+test("a snapshot that fits on the disk does not wait behind an older snapshot that does not fit", async () => {
   const { journal, takeSnapshot, reopen } = await nearlyFull();
   await takeSnapshot(20, 100);
   expect(journal.health()).toEqual({ ok: true });
   expect((await reopen()).snapshot).toEqual(makeSnapshot(20, 100));
 });
 
-test("only the newest snapshot waits for room", async () => {
+test("only the newest snapshot waits for disk space", async () => {
   const { disk, lines, waiting, takeSnapshot, reopen } = await nearlyFull();
   const older = [waiting, takeSnapshot(12, 2 * mebibyte), takeSnapshot(14, 2 * mebibyte)];
   const newest = takeSnapshot(16, 2 * mebibyte);
@@ -48,7 +48,7 @@ test("only the newest snapshot waits for room", async () => {
   expect(lines.map(({ level }) => level)).toEqual(["error", "info"]);
 });
 
-test("a snapshot from the leader does not wait behind a local one that does not fit", async () => {
+test("a snapshot from the leader does not wait behind a local snapshot that does not fit on the disk", async () => {
   const { journal, reopen } = await nearlyFull();
   await journal.write([{ kind: "install", snapshot: makeSnapshot(30, 100) }]);
   expect(journal.health()).toEqual({ ok: true });

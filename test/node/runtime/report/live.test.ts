@@ -68,7 +68,7 @@ test("the write rate counts the commands committed since the last report", () =>
   expect(getReport(10, 60_000).writesPerSecond).toBeNull();
 });
 
-test("unanchored entries are those after the anchor, with the age of the first one", () => {
+test("the status reports the number of entries after the anchor, and the age of the first of them", () => {
   expect(createReporter(null)(8, 0).unanchored).toEqual({ entries: 8, ageMs: 1_999 });
   expect(createReporter(5)(8, 0).unanchored).toEqual({ entries: 3, ageMs: 1_994 });
   expect(createReporter(8)(8, 0).unanchored).toEqual({ entries: 0, ageMs: 0 });

@@ -112,7 +112,7 @@ function createNodeState(known: NodeState["verdicts"]): NodeState {
 
 const stateWithVerdicts = createNodeState({ get: (bootKey) => verdicts.get(bootKey) ?? null });
 
-test("each member's attestation is this node's verdict on its current boot", () => {
+test("each member's attestation status is this node's verification result for the member's current boot", () => {
   const statuses = memberStatuses(stateWithVerdicts, nowMs)?.map(({ attestation, attested }) => ({
     attestation,
     attested,
@@ -129,7 +129,7 @@ test("each member's attestation is this node's verdict on its current boot", () 
   ]);
 });
 
-test("the attested count includes verified members and this node", () => {
+test("the count of attested members includes verified members and this node", () => {
   expect(attestedCounts(stateWithVerdicts, nowMs)).toMatchObject({ attested: 2 });
   expect(attestedCounts(createNodeState(null), nowMs)).toEqual({ attested: 1, refused: 0 });
 });

@@ -140,7 +140,7 @@ const getHealthReason = (nodeState: NodeState): string => {
   return health.ok ? "healthy" : health.reason;
 };
 
-test("the status names the endpoints that disagree about the chain, and none before it is known", () => {
+test("the status lists the RPC endpoints that disagree about the chain, and none before the chain has been read", () => {
   const nodeState = createNodeState(alone, [viewWith(all)]);
   expect(getNodeStatus(nodeState, nowMs).chain.disagreeing).toEqual(["rpc 2 (127.0.0.1:8545)"]);
   expect(getNodeStatus({ ...nodeState, chain: null }, nowMs).chain.disagreeing).toEqual([]);
@@ -167,7 +167,7 @@ test("status fields are null while unknown, also after a restart", () => {
   expect(indexes(withLeader(alone, 10))).toEqual([10, 10, 10]);
 });
 
-test("the reported term never decreases, even if an isolated leader sees an earlier one serving", () => {
+test("the reported term never decreases, even if an isolated leader sees the leader of an earlier term serving", () => {
   const promised = { term: term(5), leaderBootKey: selfMember.bootKey };
   const termIn = (replica: Replica) =>
     getNodeStatus(createNodeState(replica, [viewWith(all)]), nowMs).term;
@@ -198,7 +198,7 @@ test("the status names the newest checkpoint and anchor, and null while there is
   });
 });
 
-test("a member in touch with its leader is healthy and waits for nothing", () => {
+test("a member that is connected to its leader is healthy and reports no waitingFor", () => {
   const nodeState = createNodeState(withLeader(alone, 10), [viewWith(all)]);
   expect(getHealth(nodeState, nowMs)).toEqual({ ok: true });
   expect(getNodeStatus(nodeState, nowMs)).not.toHaveProperty("waitingFor");
@@ -261,7 +261,7 @@ test("a wallet that was never listed is unregistered, and reports what its regis
   expect(getHealthReason(registering)).toBe("unregistered: it waits for a membership token");
 });
 
-test("a refused cold start names both indexes and what is missing between them", () => {
+test("a cold start that is refused as a rollback reports the anchor's index, the last index and the number of missing entries", () => {
   const rollback = { anchorIndex: 120, lastIndex: 10 };
   const leadership = { stage: "gathering", rollback } as unknown as Leadership;
   const nodeState = createNodeState({ ...withLeader(alone, 10), leadership }, [viewWith(all)]);
@@ -288,7 +288,7 @@ function outage(status: Status, responding: readonly (readonly [slot: number, st
   return { ...alone, status, awakeMs: nowMs, peers: new Map(peers) };
 }
 
-test("a node whose cold start waits for damaged disks names them and the remedy, and logs that once", () => {
+test("a node whose cold start is blocked by damaged disks reports those disks and the remedy, and logs that once", () => {
   const restarted = outage("recovering", [
     [1, "recovering"],
     [2, "recovering"],
@@ -314,7 +314,7 @@ test("a node whose cold start waits for damaged disks names them and the remedy,
   expect(getNodeStatus(withOneDamaged, nowMs).waitingFor).toBeUndefined();
 });
 
-test("a member that waits for the leader of a cold start names it", () => {
+test("a member that waits for the leader of a cold start reports which member that is", () => {
   const restarted = outage("recovering", [
     [1, "recovering"],
     [2, "recovering"],
@@ -399,7 +399,7 @@ test("the status has the names of this node and of the leader, and the id of its
   expect(unlisted.node).toMatchObject({ name: null, tokenId: null });
 });
 
-test("a node without a leader or the chain reports that the election waits for the chain", () => {
+test("a node that has no leader and cannot reach the chain reports that the election is waiting for the chain", () => {
   const chainProblem = "the chain cannot be reached: connection refused";
   const survivor = createNodeState(outage("normal", [[1, "normal"]]), [viewWith(all)]);
   const waitingFor = `the chain: the election of a leader needs it, but ${chainProblem}`;

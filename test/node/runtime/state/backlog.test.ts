@@ -60,7 +60,7 @@ test("a later snapshot replaces the one being read, and the work queued behind i
   expect(happened).toEqual(["state 9", "10"]);
 });
 
-test("an unreadable snapshot rejects, and nothing is applied after it", async () => {
+test("restoring an unreadable snapshot fails, and nothing is applied after it", async () => {
   const { backlog, add, happened, readable } = setUp();
   readable.set(5, false);
   await expect(backlog.restore(snapshotAt(5))).rejects.toThrow("the snapshot at index 5");
@@ -69,7 +69,7 @@ test("an unreadable snapshot rejects, and nothing is applied after it", async ()
   expect(happened).toEqual([]);
 });
 
-test("long work runs over several turns, and later work waits for it", async () => {
+test("long work runs over several event loop turns, and later work waits for it", async () => {
   const { backlog, add, happened } = setUp();
   add("5", 3);
   add("6");

@@ -21,14 +21,14 @@ function startTracking(replica: Replica, appliedIndex: number) {
   return { state, isCaughtUp: trackCaughtUp(() => state.replica, replicated) };
 }
 
-test("a boot has caught up once it has applied the entry that names it", () => {
+test("a boot has caught up once it has applied the entry that makes it the member's valid boot", () => {
   const { state, isCaughtUp } = startTracking(withValidBoot(b, 300), 299);
   expect(isCaughtUp()).toBe(false);
   state.appliedIndex = 300;
   expect(isCaughtUp()).toBe(true);
 });
 
-test("a boot has not caught up while it recovers, or while the log names no boot or another one", () => {
+test("a boot has not caught up while it recovers, or while the log lists no valid boot or another boot for its member", () => {
   expect(startTracking({ ...withValidBoot(b, 1), status: "recovering" }, 300).isCaughtUp()).toBe(
     false,
   );
@@ -36,7 +36,7 @@ test("a boot has not caught up while it recovers, or while the log names no boot
   expect(startTracking(withValidBoot(a, 1), 300).isCaughtUp()).toBe(false);
 });
 
-test("a boot that has caught up stays so when a cold start names it again", () => {
+test("a boot that has caught up stays caught up when a cold start lists it again", () => {
   const { state, isCaughtUp } = startTracking(withValidBoot(b, 1), 300);
   expect(isCaughtUp()).toBe(true);
   state.replica = withValidBoot(b, 301);

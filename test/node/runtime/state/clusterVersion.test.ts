@@ -20,7 +20,7 @@ import {
 
 const leading = { ...a, term: term(1), mandate: 1 as Mandate, isSelf: true };
 
-test("5.10 the cluster version is raised once every member reports support for the next one", () => {
+test("5.10 the cluster version is raised once every member reports support for the next version", () => {
   const machine = createStateMachine(storeOptions);
   const proposals: Uint8Array[] = [];
   let nowMs = 0;

@@ -30,7 +30,7 @@ test.each<[string, boolean, (boolean | null)[], boolean]>([
   ["two of four are full", true, [true, false, false], true],
   ["one is full and one does not answer", true, [false, null], false],
 ])(
-  "puts are refused only without a majority that has room: %s",
+  "puts are refused only if no majority of the members has free disk space: %s",
   async (_, own, others, areFull) => {
     const { room, passSecond } = start(own, others);
     room.areFull();
@@ -39,7 +39,7 @@ test.each<[string, boolean, (boolean | null)[], boolean]>([
   },
 );
 
-test("disks are checked while they are full or written to, and not in an idle cluster", async () => {
+test("free disk space is checked while the disks are full or being written to, and not in an idle cluster", async () => {
   const others = [false, false];
   const { room, hasOwnRoom, passSecond } = start(true, others);
   room.areFull();

@@ -109,7 +109,7 @@ function createSingleStepLeader() {
   return { machine, log, turn };
 }
 
-test("a request that waits for the disk is put back, and takes no step until its value is loaded", async () => {
+test("a request that waits for the disk is requeued, and does not run until its value is loaded", async () => {
   const loaded = Promise.withResolvers<void>();
   let steps = 0;
   const execute = createExecutor({
@@ -137,7 +137,7 @@ test("a request that waits for the disk is put back, and takes no step until its
   expect([turn(), steps]).toEqual([1, 1]);
 });
 
-test("a large deletion takes many turns, in which readers see all of its keys", () => {
+test("a large deletion takes many event loop turns, during which readers still see all of its keys", () => {
   const { machine, turn } = createSingleStepLeader();
   const request = makeTxn(deletion(0, keyCount));
   let [entry, turns] = [turn(1, request), 1];
@@ -214,7 +214,7 @@ test("an interrupted request has the same effect as an uninterrupted one, or non
   fc.assert(property, { seed: 1, numRuns: 25 });
 });
 
-test("a lease with more keys than one entry can delete is revoked in several, and stays ended", () => {
+test("a lease with more keys than one entry can delete is revoked in several entries, and cannot be renewed in between", () => {
   const count = 70_000;
   const { machine, run } = createFilledMachine(count, () => true);
   expect(run(revocation)).toMatchObject({ kind: "applied" });

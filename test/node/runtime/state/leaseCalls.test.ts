@@ -126,7 +126,7 @@ beforeEach(() => {
   return () => fixed.mockRestore();
 });
 
-test("9.4 keep-alives write no entry, and those of one turn share a confirmation", async () => {
+test("9.4 keep-alives append no log entry, and keep-alives of one event loop turn share one leadership confirmation", async () => {
   const world = createWorld();
   const { grant, keepAlive, timeToLive, pass, counts } = startLeader(world);
   const ids = idsUpTo(50);
@@ -143,7 +143,7 @@ test("9.4 keep-alives write no entry, and those of one turn share a confirmation
   expect(await timeToLive(1n)).toMatchObject({ TTL: -1 });
 });
 
-test.each([10, 600])("9.4 a deposed leader promises nothing for a lease of %i s", async (ttl) => {
+test.each([10, 600])("9.4 a deposed leader does not renew a lease of %i s", async (ttl) => {
   const world = createWorld();
   const { grant, keepAlive, timeToLive, pass } = startLeader(world);
   for (const id of [1n, 2n]) grant(id, ttl);
@@ -154,7 +154,7 @@ test.each([10, 600])("9.4 a deposed leader promises nothing for a lease of %i s"
   await expect(timeToLive(1n)).rejects.toThrow("deposed");
 });
 
-test("long leases share an entry for their renewals, and need the next one after five minutes", async () => {
+test("renewals of long leases share one log entry, and need another entry after five minutes", async () => {
   const world = createWorld();
   const { grant, keepAlive, pass } = startLeader(world);
   const ids = idsUpTo(300);
@@ -181,7 +181,7 @@ test.each([
   expect(await keepAlive(7n)).toBe(0);
 });
 
-test("a keep-alive after a lease's end goes through the log, because the expiry may have started", async () => {
+test("a keep-alive after a lease's TTL has passed goes through the log, because the revocation may have started", async () => {
   const world = createWorld();
   const { grant, keepAlive } = startLeader(world);
   grant(7n, 10);
@@ -217,7 +217,7 @@ test("time-to-live lists a lease's keys only for callers who may read them", asy
   expect((await timeToLive(7n)).keys).toHaveLength(1_102);
 });
 
-test.each([59, 600])("idle leases of %i s cost the same, however many there are", (ttl) => {
+test.each([59, 600])("the work for idle leases of %i s does not depend on their number", (ttl) => {
   const [few, many] = [1, 2_500].map((count) => {
     const world = createWorld();
     const former = startLeader(world);
@@ -231,7 +231,7 @@ test.each([59, 600])("idle leases of %i s cost the same, however many there are"
   expect(many).toBe(few);
 });
 
-test("leases that end together all expire, in batches of about a thousand", () => {
+test("leases that reach their TTL together all expire, in batches of about a thousand", () => {
   const world = createWorld();
   const { grant, pass } = startLeader(world);
   for (const id of idsUpTo(1_100)) grant(id, 2);
@@ -246,7 +246,7 @@ test("leases that end together all expire, in batches of about a thousand", () =
 
 const step = fc.oneof(fc.integer({ min: 1, max: 55 }), fc.constantFrom("renew", "renew", "change"));
 
-test("9.4 no leader ends a lease before the time that a keep-alive promised", async () => {
+test("9.4 no leader expires a lease before the TTL that a keep-alive returned", async () => {
   const steps = fc.array(step, { maxLength: 40, size: "max" });
   await fc.assert(
     fc.asyncProperty(fc.constantFrom(59, 60, 400), steps, async (ttl, all) => {

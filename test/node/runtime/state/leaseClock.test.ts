@@ -83,7 +83,7 @@ function leader() {
   };
 }
 
-test("a lease ends once its time is over, and not before", () => {
+test("a lease expires once its TTL has passed, and not before", () => {
   const { clock, keepAlive, asked, pass, carryOutAsked } = leader();
   pass(9);
   expect(keepAlive()).toBe(TTL);
@@ -128,7 +128,7 @@ test("a short lease gets its full TTL again in each new term", () => {
   expect(asked()).toBe(1);
 });
 
-test("a lease that is granted again under the same id has its own time", () => {
+test("a lease that is granted again under the same id gets a new TTL", () => {
   const { clock, grant, revoke, keepAlive, pass, carryOutAsked } = leader();
   revoke();
   grant(600);

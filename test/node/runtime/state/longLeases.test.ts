@@ -117,7 +117,7 @@ test.each([false, true])(
   },
 );
 
-test("a long lease counts from five minutes after its renewal, however often the leader changes", () => {
+test("a long lease's TTL starts to count down five minutes after its renewal, however often the leader changes", () => {
   const { grant, keepAlive, pass, changeLeader, timeToLive } = createCluster();
   grant(7n, 600);
   pass(500);
@@ -129,7 +129,7 @@ test("a long lease counts from five minutes after its renewal, however often the
   }
 });
 
-test("a long lease has its full time again after a leader of an earlier release", () => {
+test("a long lease gets its full TTL again after a leader of an earlier release", () => {
   const { grant, pass, renewAtEarlierRelease, changeLeader, timeToLive } = createCluster();
   grant(7n, 600);
   pass(500);
@@ -139,7 +139,7 @@ test("a long lease has its full time again after a leader of an earlier release"
   expect(timeToLive(7n)).toBe(500);
 });
 
-test("idle leases cost one entry in five seconds together, and nothing unless one is long", () => {
+test("idle leases together cost one log entry every five seconds, and none unless a lease is long", () => {
   const { log, grant, revoke, pass, leader } = createCluster();
   grant(1n, 59);
   pass(50);
@@ -157,7 +157,7 @@ test("idle leases cost one entry in five seconds together, and nothing unless on
   expect(leader().machine.store().system.keyCount).toBe(1);
 });
 
-test("a new leader counts no lease before it has applied the earlier terms", () => {
+test("a new leader counts down no lease before it has applied the entries of earlier terms", () => {
   const { grant, pass, changeLeader, leader, timeToLive } = createCluster();
   grant(7n, 3);
   changeLeader();
@@ -171,7 +171,7 @@ const step = fc.oneof(
   fc.constantFrom("renew", "renew at an earlier release", "change", "change by snapshot"),
 );
 
-test("a lease never ends before the time that its last renewal promised", () => {
+test("a lease never expires before the TTL that its last renewal returned", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 25, size: "max" }), (steps) => {
       const cluster = createCluster();

@@ -67,7 +67,7 @@ function restoredMember() {
   return { source, machine, marks, apply, restore, built, hashAt, hashCount: () => hashCount };
 }
 
-test("a restored state is usable before its tree is built, and proofs wait for the tree", async () => {
+test("a restored state is usable before its Merkle tree is built, and proofs wait for the tree", async () => {
   const { source, machine, marks, apply, built } = restoredMember();
   const restoredHash = computeStateHash(source);
   apply([put(1), remove(2), put(keyCount)]);
@@ -85,7 +85,7 @@ test("a restored state is usable before its tree is built, and proofs wait for t
   );
 });
 
-test("only the newest marks wait for the tree, and their hashes cover the skipped ones", async () => {
+test("only the newest checkpoint marks wait for the Merkle tree, and their hashes include the changes of skipped marks", async () => {
   const { source, marks, apply, hashAt } = restoredMember();
   const expected: (Hash | undefined)[] = [];
   const hashes: Promise<unknown>[] = [];
@@ -101,7 +101,7 @@ test("only the newest marks wait for the tree, and their hashes cover the skippe
   expect(reported).toEqual([22, 23, 24, 25, 26, 27, 28, 29]);
 });
 
-test("marks that are skipped during a long hash do not change that hash", async () => {
+test("checkpoint marks that are skipped during a long hash computation do not change its result", async () => {
   const { source, marks, apply, built, hashAt } = restoredMember();
   await built();
   apply(Array.from({ length: keyCount }, (_, at) => put(at)));
@@ -117,7 +117,7 @@ test("marks that are skipped during a long hash do not change that hash", async 
   ]);
 });
 
-test("a second restore cancels the building of the first tree, and the marks that wait", async () => {
+test("a second restore cancels the building of the first Merkle tree, and the checkpoint marks that wait for it", async () => {
   const { source, marks, apply, restore, built, hashAt, hashCount } = restoredMember();
   marks.add(1, () => expect.fail());
   const abandoned = hashAt(1);

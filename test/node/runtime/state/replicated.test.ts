@@ -63,7 +63,7 @@ function takeSnapshot(replicated: Replicated, at: Position): Promise<Snapshot> {
   });
 }
 
-test("a mark's state hash is computed at its index, and can be read later", () => {
+test("a checkpoint mark's state hash is computed at the mark's index, and can be read later", () => {
   const { replicated, hashed, commit } = setUp();
   const raise = createIncrementProposer();
   commit(entries([raise(1), mark, raise(2), mark, mark]));
@@ -81,14 +81,14 @@ test("a mark's state hash is computed at its index, and can be read later", () =
   expect(third).toBe(second);
 });
 
-test("the hashes of the last marks are kept, and no others", () => {
+test("only the state hashes of the latest checkpoint marks are kept", () => {
   const { replicated, commit } = setUp();
   commit(entries(Array.from({ length: 40 }, () => mark)));
   expect(hashAt(replicated, 24)).toBeUndefined();
   expect(hashAt(replicated, 25)).toBe(hashAt(replicated, 40));
 });
 
-test("a replica restored from a snapshot computes the same hashes, and has none for earlier marks", async () => {
+test("a replica restored from a snapshot computes the same state hashes, and has none for earlier checkpoint marks", async () => {
   const raise = createIncrementProposer();
   const log = entries([raise(1, "a"), mark, raise(2, "b"), raise(3), mark]);
   const one = setUp();
@@ -108,7 +108,7 @@ test("a replica restored from a snapshot computes the same hashes, and has none 
   expect(hashAt(late.replicated, 2)).toBeUndefined();
 });
 
-test("a checkpoint causes no divergence if it matches, or if its mark was not hashed here", () => {
+test("a checkpoint reports no divergence if it matches, or if this replica did not hash the state at its index", () => {
   const { replicated, hashed, divergences, commit } = setUp();
   const raise = createIncrementProposer();
   const log = entries([raise(1), mark]);
@@ -146,7 +146,7 @@ test("a diverged state is detected, and no further entry is applied to it", asyn
   expect(restored.replicated.appliedIndex()).toBe(4);
 });
 
-test("the hash of a large change, and its divergence, are reported once hashing finishes", async () => {
+test("the state hash after a large change, and any divergence, are reported once hashing finishes", async () => {
   const { replicated, divergences, commit } = setUp();
   const key = Array.from({ length: 2_000 }, (_, at) => String(at));
   const log = entries([
@@ -162,7 +162,7 @@ test("the hash of a large change, and its divergence, are reported once hashing 
   expect(divergences).toMatchObject([{ own }]);
 });
 
-test("a log page shows marks, and checkpoints with their content", () => {
+test("a page of /log shows mark entries, and checkpoint entries with their content", () => {
   const { replicated, commit } = setUp();
   const log = entries([mark, makeCheckpoint(1, hash("ab".repeat(32)))]);
   commit(log);
@@ -213,7 +213,7 @@ test("a few large entries also trigger a snapshot", async () => {
   await expect.poll(() => captured).toEqual([5]);
 });
 
-test("a snapshot after a large one waits for an equally large log, or five times the entries", async () => {
+test("after a large snapshot, the next snapshot waits for an equally large log, or five times the usual number of entries", async () => {
   const { replicated, commit } = setUp();
   const heavy = new Uint8Array(8 * 1_024 * 1_024);
   const log = entries([...largePuts(5), ...Array<Body>(16).fill(mark)]).map((entry) =>

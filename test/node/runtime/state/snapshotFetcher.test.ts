@@ -6,7 +6,7 @@ import { origin } from "../../../../node/src/consensus/state/log.ts";
 import { createSnapshotFetcher } from "../../../../node/src/runtime/state/snapshotFetcher.ts";
 import { a, b } from "../../consensus/boots.ts";
 
-test("a new leader's offer does not wait for an unresponsive former leader", async () => {
+test("a new leader's snapshot is fetched without waiting for an unresponsive former leader", async () => {
   const reports: FilesFetched[] = [];
   const started: Uint8Array[] = [];
   const fetcher = createSnapshotFetcher({

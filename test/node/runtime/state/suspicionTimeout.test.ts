@@ -34,14 +34,14 @@ function createReplica(changes: Partial<Setup>) {
   };
 }
 
-test("the suspicion timeout is the cluster's setting, or else the node's own", () => {
+test("the election timeout is the cluster-wide setting, or else the node's own SUSPECT_AFTER_MS", () => {
   const replica = createReplica({ suspectAfterMs: 2_000 });
   expect(replica.decide(null)).toBe(2_000);
   expect(replica.decide("5000")).toBe(5_000);
   expect(replica.decide("1000")).toBe(1_000);
 });
 
-test("the suspicion timeout is never shorter than three heartbeats of this node", () => {
+test("the election timeout is never shorter than three of this node's heartbeat intervals", () => {
   const replica = createReplica({ heartbeatMs: 1_000, suspectAfterMs: 4_000 });
   expect(replica.decide("1000")).toBe(3_000);
 });

@@ -8,7 +8,7 @@ test.each([
   ["two", 262_145, "bafybeib52y4qcv2i3osexvoqxnx4exn6gi43r2zbm7axqj7jexpzchr6u4"],
   ["174", 45_613_056, "bafybeidpjt6rtujnxhaspxtbg2qw3i3tsvnihxztvm4cvmhf3hy4qwrh5a"],
   ["a tree of trees", 45_613_057, "bafybeif6zafpiafna5ldttpdnfyhfbegqpskllavtlyihriumxqxmyrj3a"],
-])("the CID of %s is that of `ipfs add --cid-version=1`", async (_, bytes, expected) => {
+])("the CID of %s equals the CID from `ipfs add --cid-version=1`", async (_, bytes, expected) => {
   expect(await computeCid(Buffer.alloc(bytes, "attested "))).toBe(expected);
 });
 

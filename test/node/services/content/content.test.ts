@@ -133,7 +133,7 @@ test("a table row cannot point outside the content folder", async () => {
   await rm(outside);
 });
 
-test("workers upload results with a signature, and anyone can read by CID, while permissions are on", async () => {
+test("workers upload results with a signature, and anyone can read by CID, while authentication is enabled", async () => {
   const store = loneStore({ rootPassword: "its hash" });
   const app = createApp({ ...fixture({ store, at: () => at(a) as never }), services: [content] });
   const upload = async (query: string, body = "a result") =>
@@ -236,7 +236,7 @@ test("concurrent uploads use bounded memory", async () => {
   expect((await upload(64 * 1_048_576)).status).toBe(200);
 });
 
-test("an expired file stays known until each holder has deleted it", async () => {
+test("an expired file stays listed until each member that stores it has deleted it", async () => {
   const dayMs = 86_400_000;
   const before = inMemory([content], Date.now() - 40 * dayMs);
   const there = (member: string) =>
@@ -283,7 +283,7 @@ test("a download may be larger than the limit on unsent bytes for all clients", 
   expect(Buffer.from(await response.arrayBuffer()).equals(bytes)).toBe(true);
 });
 
-test("a member deletes no file because of its wall clock, or before its time is confirmed", async () => {
+test("a member deletes no file because of a wrong wall clock, or before its time is confirmed", async () => {
   const cluster = inMemory([content], Date.now() - 2 * 86_400_000);
   const at = cluster.at(content, a, () => expect.unreachable("no chain"));
   const bytes = Buffer.from("for a day");

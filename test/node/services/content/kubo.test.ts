@@ -53,7 +53,7 @@ test("a write fails if the Kubo node computes another CID", async () => {
   );
 });
 
-test("requests to a Kubo node use the login in its URL", async () => {
+test("requests to a Kubo node use the credentials in its URL", async () => {
   const server = createServer(({ headers }, response) =>
     response.writeHead(headers.authorization === `Basic ${btoa("ann:p@ss")}` ? 200 : 403).end(),
   );

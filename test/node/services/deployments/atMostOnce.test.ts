@@ -57,7 +57,7 @@ async function setUpReplacedReplica(overrides: object = {}) {
   return { ...fleet, lost };
 }
 
-test("an at-most-once deployment waits for a lost replica that nothing stops, and names its member", async () => {
+test("an at-most-once deployment waits for a lost replica that has no stop timeout, and names the replica's member", async () => {
   const { lost, members, call, miss, replicas, stopAsked } = await setUpReplacedReplica();
   await miss(lost.member, 86_400_000);
   expect(replicas()).toHaveLength(1);

@@ -86,7 +86,7 @@ test("an update stops an old replica first if there is no room for a new one", a
   expect(filterByState(fleet.replicas(), "pending")).toHaveLength(1);
 });
 
-test("a lost member's replicas start elsewhere, and it stops its own when it returns", async () => {
+test("a lost member's replicas start elsewhere, and the member stops its old replicas when it returns", async () => {
   const fleet = await startDeployment();
   const [lost] = fleet.replicas();
   if (lost === undefined) throw new Error("nothing runs");
@@ -145,7 +145,7 @@ test.each([
   ["without an engine", { capacity: null, reason: "it has none" }, "no member can: it has none"],
   ["too small", { capacity: { cpu: 4, memoryMb: 100 } }, "nobody has 256 MB of memory"],
 ])(
-  "a deployment reports why it waits on members %s",
+  "a deployment reports why it is waiting if the members are %s",
   async (_, heartbeatFields, expectedReason) => {
     const fleet = createFleet();
     await fleet.say(heartbeatFields);
@@ -157,7 +157,7 @@ test.each([
   },
 );
 
-test("a tag is resolved once, and later changes to it are ignored", async () => {
+test("an image tag is resolved once, and later changes to the tag are ignored", async () => {
   const fleet = createFleet();
   await fleet.say();
   await fleet.call("POST /api/v1/deployments", { ...three, image: "web:1" });
@@ -186,7 +186,7 @@ test("a plan lists the replicas that would start and stop, and changes nothing",
   expect(fleet.replicas()).toHaveLength(3);
 });
 
-test("members with sealed capacity get only as many replicas as fit", async () => {
+test("members with encrypted capacity get only as many replicas as fit", async () => {
   const fleet = createFleet();
   const secret = await fleet.cluster
     .at(deployments, fleet.members[0] ?? "", rpc)
@@ -220,7 +220,7 @@ test("redeploying keeps the settings that are left out", async () => {
   expect((await fleet.call("POST /deploy", { image: "env-key" })).body.name).toBe("app");
 });
 
-test("redeploying can set one field of a group, and a health check can use an existing port", async () => {
+test("redeploying can set a single field of a nested setting, and a health check can use an existing port", async () => {
   const fleet = await startDeployment({
     resources: { cpu: 2, memoryMb: 64 },
     ports: [{ port: 80 }],
@@ -250,7 +250,7 @@ test("a rollback runs the previous version with the current number of replicas",
   expect((await rollBack()).body.spec).toMatchObject({ ...update, replicas: 2 });
 });
 
-test("a rollback to a tag uses the image that the tag resolved to then", async () => {
+test("a rollback to a version with a tag uses the image that the tag resolved to at that time", async () => {
   const fleet = createFleet();
   await fleet.say();
   const { generation } = (await fleet.call("POST /deploy", { name: "web", image: "web:1" })).body;
@@ -273,7 +273,7 @@ test("a long failure reason is truncated safely, even within a character", async
   });
 });
 
-test("undeploy removes a deployment by its name or its image, and never another image's", async () => {
+test("undeploy removes a deployment by its name or its image, and never a deployment of another image", async () => {
   const fleet = createFleet();
   for (const name of ["web", "shop"]) await fleet.call("POST /deploy", { name, image: "web:1" });
   const undeploy = async (body: object) => (await fleet.call("POST /undeploy", body)).status;

@@ -32,7 +32,7 @@ async function startWeb() {
   return { ...fleet, front };
 }
 
-test("a front routes to healthy replicas in turn, with the others as fallbacks", async () => {
+test("a front (load balancer) routes to healthy replicas round-robin, with the other replicas as fallbacks", async () => {
   const { front, replicas, become } = await startWeb();
   expect(roundRobinRoutes(front(), 0)).toEqual([]);
   const healthy = replicas().slice(0, 2);
@@ -55,7 +55,7 @@ test("a replica gets no more connections once it is asked to stop, or its member
   expect(roundRobinRoutes(front(), 0)).toEqual([left]);
 });
 
-test("a front reaches each replica at its own port while an update changes the port", async () => {
+test("a front (load balancer) reaches each replica at that replica's port while an update changes the port", async () => {
   const { front, call, become, replicas } = await startWeb();
   await become("healthy");
   const old = new Set(replicas().map(({ id }) => id));
@@ -70,7 +70,7 @@ test("a front reaches each replica at its own port while an update changes the p
   expect(new Set(reached)).toEqual(new Set(["true 80", "false 81"]));
 });
 
-test("a new front replaces no replica, and knows whether others use it", async () => {
+test("adding a front (load balancer) replaces no replica, and the front records whether other deployments use it", async () => {
   const { front, call, replicas } = await startWeb();
   const before = replicas();
   const two = [9_000, 9_001].map((at) => ({ port: 80, at }));
@@ -86,7 +86,7 @@ test.each([
   [{ ...specWithFront(80), front: [{ port: 80, at: 8_080 }] }, 409, "9000 to 9009, got 8080"],
   [{ image, ports: [{ port: 80, published: 9_001 }] }, 409, "expected a port outside of"],
   [{ ...specWithFront(80), front: [{ port: 81, at: 9_001 }] }, 400, "among the ports"],
-])("%j is refused", async (spec, status, words) => {
+])("the invalid front (load balancer) setting %j is refused", async (spec, status, words) => {
   const response = await (await startWeb()).call("POST /deploy", { name: "shop", ...spec });
   expect([response.status, JSON.stringify(response.body)]).toEqual([
     status,
@@ -94,7 +94,7 @@ test.each([
   ]);
 });
 
-test("a rollback or plan is refused if another deployment now has its front port", async () => {
+test("a rollback or plan is refused if another deployment now uses its load balancer port", async () => {
   const { call, become } = await startWeb();
   await become("healthy");
   await call("PUT /api/v1/deployments/:name", { image });
@@ -109,19 +109,22 @@ test("a rollback or plan is refused if another deployment now has its front port
 test.each([
   ["stays", { ...specWithFront(80), env: { A: "1" } }, [9_000, 9_001], []],
   ["is closed and named if that version lacks its port", specWithFront(81), [9_000], [9_001]],
-])("in a rollback, a front that was added later %s", async (_, update, open, closed) => {
-  const { call, become } = await startWeb();
-  await become("healthy");
-  const added = { port: update.ports[0]?.port, at: 9_001 };
-  await call("PUT /api/v1/deployments/:name", { ...update, front: [...update.front, added] });
-  const { body } = await call("POST /api/v1/deployments/:name/rollback");
-  expect(body.spec.front).toEqual(open.map((at) => ({ port: 80, at })));
-  expect(body.closedFronts).toEqual(closed.map((at) => ({ port: 81, at })));
-  const events = JSON.stringify((await call("GET /api/v1/deployments/:name/events")).body);
-  expect(events.match(/(?<=closed the front )\d+/g)?.map(Number) ?? []).toEqual(closed);
-});
+])(
+  "in a rollback, a front (load balancer) that was added later %s",
+  async (_, update, open, closed) => {
+    const { call, become } = await startWeb();
+    await become("healthy");
+    const added = { port: update.ports[0]?.port, at: 9_001 };
+    await call("PUT /api/v1/deployments/:name", { ...update, front: [...update.front, added] });
+    const { body } = await call("POST /api/v1/deployments/:name/rollback");
+    expect(body.spec.front).toEqual(open.map((at) => ({ port: 80, at })));
+    expect(body.closedFronts).toEqual(closed.map((at) => ({ port: 81, at })));
+    const events = JSON.stringify((await call("GET /api/v1/deployments/:name/events")).body);
+    expect(events.match(/(?<=closed the front )\d+/g)?.map(Number) ?? []).toEqual(closed);
+  },
+);
 
-test("a front is refused on members without FRONT_PORTS", async () => {
+test("a front (load balancer) is refused on members without FRONT_PORTS", async () => {
   const { status, body } = await createFleet().call("POST /deploy", specWithFront(80));
   expect([status, body.detail]).toEqual([409, expect.stringContaining("FRONT_PORTS=9000-9009")]);
 });

@@ -63,7 +63,7 @@ test("an at-most-once replica moves off a departing member only after it has sto
   expect(replicas()).toMatchObject([{ state: "pending" }]);
 });
 
-test("an at-most-once replica is waited for if its member was removed before reporting it stopped", async () => {
+test("an at-most-once replica is not replaced immediately if its member was removed before reporting it as stopped", async () => {
   const { first, replicas, beRemoved, miss } = await startDeployment({
     policy: { atMostOnce: true },
   });

@@ -27,7 +27,7 @@ test("many waiting deployments do not keep lost replicas from being replaced", a
   expect(body.waiting).toContain("nobody has 1000000 MB");
 });
 
-test("changes that do not fit into one log entry follow in the next ones", async () => {
+test("deployment changes that do not fit into one log entry are written in the following entries", async () => {
   const fleet = createFleet();
   const { members, replicas } = fleet;
   const [member = ""] = members;

@@ -34,7 +34,7 @@ test.each([
   ["taken over", deployEvent, true],
   ["removed", removeEvent, true],
 ])(
-  "a user's change to a deployment that was %s survives the chain reverting that event",
+  "a user's change to a deployment that was %s survives when the chain reverts that contract event",
   async (_, order, isThere) => {
     const fleet = createFleet();
     await fleet.say();

@@ -8,7 +8,7 @@ function createObservedFleet() {
   return { ...fleet, shown: async () => (await fleet.call("GET /api/v1/deployments/:name")).body };
 }
 
-test("a deployment reports that no member can resolve its tag, until one has an engine", async () => {
+test("a deployment reports that no member can resolve its tag, until a member has a Docker engine", async () => {
   const { call, say, members, shown } = createObservedFleet();
   await call("POST /deploy", { image: "web:1" });
   const reason = "it has no container engine (DOCKER_SOCKET)";
@@ -29,7 +29,7 @@ test("a deployment without room reports what it needs and what is free at each m
   );
 });
 
-test("a unique replica at a silent member is shown as silent, and loses its URL when it must have stopped", async () => {
+test("an at-most-once replica on a silent member is shown as silent, and loses its URL once it must have stopped", async () => {
   const { call, say, miss, replicas, shown } = createObservedFleet();
   await say();
   await call("POST /deploy", { image, policy: { atMostOnce: true } });
@@ -53,7 +53,7 @@ test.each([
   ["binpack", "binpack: ", 1],
   ["pareto", "pareto: ", 2],
 ])(
-  "replicas are placed by the operator's strategy %s, and each names it",
+  "replicas are placed by the operator's strategy %s, and each replica reports that strategy",
   async (strategy, expectedPrefix, memberCount) => {
     const { call, say, replicas } = createObservedFleet();
     await say();
@@ -67,7 +67,7 @@ test.each([
   },
 );
 
-test("a deployment that uses nothing new is stored with exactly the fields that e48c7c7e reads", async () => {
+test("a deployment that uses no new feature is stored with exactly the fields that release e48c7c7e reads", async () => {
   const { call, cluster, members } = createObservedFleet();
   await call("POST /deploy", { image });
   const at = cluster.at(deployments, members[0] ?? "", async () => null);

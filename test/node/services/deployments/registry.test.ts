@@ -15,7 +15,7 @@ test.each([
   expect(parseRegistry(image)).toBe(registry);
 });
 
-test("a login is sent only to the registry that it was sealed for", async () => {
+test("registry credentials are sent only to the registry that they were sealed for", async () => {
   const chain = { chainId: 31_337, contract: `0x${"c".repeat(40)}`, confirmations: 1 };
   const at = { chain, secret: async () => "11".repeat(32), sign: () => "" };
   const { publicKey } = (await (await serveEnvKey(at, "deployments")).json()) as {

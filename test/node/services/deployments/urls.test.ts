@@ -16,7 +16,7 @@ test.each([
     `https://${instance}-32768.gateway.example:8443`,
   ],
   [`https://${instance}.gateway.example`, `https://${instance}-32768.gateway.example`],
-])("a port of the member at %s is found at %s", (endpoint, url) => {
+])("a port published by the member at %s has the URL %s", (endpoint, url) => {
   expect(publishedUrl(endpoint, 32_768)).toBe(url);
 });
 

@@ -31,7 +31,7 @@ async function deployVersions(healthyCount: number) {
   };
 }
 
-test("after the rollback of a broken version, the next one goes further back", async () => {
+test("after the rollback of a broken version, the next rollback goes further back", async () => {
   const { call, deploy, versions } = await deployVersions(2);
   await deploy(3, "exited");
   expect(await versions()).toMatchObject([
@@ -49,7 +49,7 @@ test("after the rollback of a broken version, the next one goes further back", a
   });
 });
 
-test("a rollback to any listed version keeps its number, and replaces the running one once healthy", async () => {
+test("a rollback to any listed version keeps that version's number, and replaces the running version once it is healthy", async () => {
   const { cluster, replicas, settle, versions, rollBackTo } = await deployVersions(3);
   expect(rollBackTo("1").body.image).toBe(imageWithDigest(1));
   await cluster.advance(0);
@@ -63,7 +63,7 @@ test("a rollback to any listed version keeps its number, and replaces the runnin
   ]);
 });
 
-test("a version has the settings with which it ran last", async () => {
+test("a version keeps the settings that it last ran with", async () => {
   const { call, deploy, rollBackTo } = await deployVersions(2);
   rollBackTo("1");
   await call("POST /deploy", { image: imageWithDigest(1), spread: "require" });
@@ -71,7 +71,7 @@ test("a version has the settings with which it ran last", async () => {
   expect(rollBackTo("1").body.spec.spread).toBe("require");
 });
 
-test("ten versions are kept, and an unknown number is refused with the valid ones", async () => {
+test("ten versions are kept, and an unknown version number is refused with a list of the valid numbers", async () => {
   const { versions, rollBackTo } = await deployVersions(12);
   expect((await versions()).map(({ number }) => number)).toEqual([12, 11, 10, 9, 8, 7, 6, 5, 4, 3]);
   expect(rollBackTo("2")).toMatchObject({

@@ -68,7 +68,7 @@ test("an update stops one replica at a time", async () => {
   ).toEqual(["healthy", "healthy", "stopping"]);
 });
 
-test("an update proceeds beside the replicas of other deployments", async () => {
+test("an update of a deployment with volumes proceeds alongside the replicas of other deployments", async () => {
   const { call, deploy, settle, replicas, shown } = await startDeployment(1);
   await call("POST /deploy", { name: "shop", image, replicas: 3 });
   await deploy({ env: { VERSION: "2" } });
@@ -76,7 +76,7 @@ test("an update proceeds beside the replicas of other deployments", async () => 
   expect(replicas()).toMatchObject([{ generation: (await shown()).generation }]);
 });
 
-test("a replica stays with a silent member, and no update stops another one meanwhile", async () => {
+test("a replica with a volume stays on a silent member, and no update stops another replica meanwhile", async () => {
   const { deploy, miss, say, replicas, shown } = await startDeployment(2);
   const before = replicas();
   await miss(before[0]?.member ?? "", 3_600_000);
@@ -110,7 +110,7 @@ test("a replica starts elsewhere with an empty volume only if the volume's remov
   expect(listed()).toEqual([other]);
 });
 
-test("volumes outlast their deployment, and the next one of that name gets them", async () => {
+test("volumes outlive their deployment, and the next deployment of the same name gets them", async () => {
   const { call, say, members, deploy, settle, listed, used } = await startDeployment(2);
   const before = used().toSorted();
   const gone = listed().map(({ replica }) => `web/${replica}`);

@@ -27,7 +27,7 @@ function shorten(calls: readonly `0x${string}`[], name: string, text: string) {
   return AbiParameters.decode(types, short as `0x${string}`);
 }
 
-test("a long text is truncated, and the other arguments are kept", () => {
+test("a long string argument of an event is truncated, and the other arguments are kept", () => {
   expect(shorten(["0x12"], "one", "x".repeat(260_000))).toEqual([
     ...[by, ["0x12"], [{ name: "one", hash }], "x".repeat(4_096)],
   ]);
@@ -48,7 +48,7 @@ test("truncating data that does not match the event returns empty data", () => {
   ).toBe("0x");
 });
 
-test("data with overlapping offsets is treated as a mismatch", () => {
+test("event data with overlapping offsets is treated as not matching the ABI", () => {
   const event = "event Said(bytes[] parts)";
   const [topic = ""] = Object.keys(eventsByTopic([event]));
   const word = (value: number) => value.toString(16).padStart(64, "0");

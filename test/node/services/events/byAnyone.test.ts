@@ -112,7 +112,7 @@ test("events are kept for a disabled service until it has handled them", async (
   expect(kept.map(({ nth }) => nth)).toEqual([10_002, 10_001, 2, 1]);
 });
 
-test("a source is read again from the start if the chain reverts more events than are stored", async () => {
+test("an event source is read again from the start if the chain reverts more events than are stored", async () => {
   const { chain, cluster, look, get } = setUp();
   chain.mine([1]);
   chain.mine([2]);

@@ -33,7 +33,7 @@ test("cluster events are found by name, unless a followed contract has an event 
   expect([listed({ name: "JobAssigned" }), listed({ source: "cluster" })]).toEqual([[], [1]]);
 });
 
-test("the last 10,000 cluster events are stored, newest first", () => {
+test("the last 10,000 cluster events are stored, and listed newest first", () => {
   const { cluster, listed } = setUp();
   cluster.call("POST /note", { body: 9_999 });
   expect(listed({ source: "cluster" })).toEqual([10_000, 1]);

@@ -16,7 +16,7 @@ function read(items: readonly unknown[], topics: readonly string[], data: string
   return createLogDecoder(events)({ topics: [...Object.keys(events), ...topics], data });
 }
 
-test("topics match the ABI specification", () => {
+test("event topics match the ABI specification", () => {
   const events = membershipAbi.filter((item) => item.type === "event");
   expect(Object.keys(eventsByTopic(membershipAbi))).toEqual(events.map(toEventSelector));
   expect(Object.keys(eventsByTopic(["E(uint a, (int b, bytes32[2] c)[] indexed d)"]))).toEqual([
@@ -25,7 +25,7 @@ test("topics match the ABI specification", () => {
 });
 
 test.each(["error", "of", "in", "match", "default", "final", "static", "reference", "été"])(
-  "an argument may be called %s, also in a tuple",
+  "an event argument may be named %s, even inside a tuple",
   (name) => {
     const plain = { name, type: "uint8" };
     const inputs = [plain, { name: "inner", type: "tuple", components: [plain] }];
@@ -41,7 +41,7 @@ test.each([
   "event Paid(address indexed to, uint256 amount);",
   "Paid(address indexed to, uint amount)",
   "  event Paid (\r\n  address payable indexed to, // who\r\n  uint256 /* wei */ amount\r\n);\r\n",
-])("a declaration is accepted as written in a source file: %j", (text) => {
+])("an event declaration is accepted as it is written in Solidity source: %j", (text) => {
   expect(listDeclarations(eventsByTopic([text]))).toEqual([
     "event Paid(address indexed to, uint256 amount)",
   ]);
@@ -54,7 +54,7 @@ test.each([
   ["function pay()", 'expected "(", got "pay"'],
   ["event Paid() anonymous", "expected one with a topic of its own"],
   [`event Paid${"(".repeat(5_000)}`, "expected at most 32 tuples"],
-])("an invalid declaration is refused: %#", (text, problem) => {
+])("an invalid event declaration is refused: %#", (text, problem) => {
   expect(() => eventsByTopic([text])).toThrow(problem);
 });
 
@@ -66,7 +66,7 @@ test.each([
   expect(read([text], [word(2), word(4)], data).args).toEqual(args);
 });
 
-test("texts arrive whole, numbers keep their sign, and indexed texts and tuples are hashes", () => {
+test("decoding keeps strings whole and numbers signed, and returns indexed strings and tuples as hashes", () => {
   const text =
     "event E(string indexed a, (bool x) indexed b, int16 indexed c, (string, int)[] d, string e)";
   const types = parseAbiParameters("(string, int256)[], string");
@@ -83,7 +83,7 @@ test("texts arrive whole, numbers keep their sign, and indexed texts and tuples 
 const fungible = "event Transfer(address indexed from, address indexed to, uint256 value)";
 const unique = "event Transfer(address indexed from, address indexed to, uint256 indexed id)";
 
-test("events of one signature are told apart by their topics, or refused", () => {
+test("events with the same signature are distinguished by their number of topics, or refused", () => {
   const both = [fungible, unique];
   const parties = [word(10), word(11)];
   expect(listDeclarations(eventsByTopic([...both, fungible]))).toEqual(both);

@@ -81,7 +81,7 @@ function setUp(chain: PlainChain) {
   };
 }
 
-test("an event counts once two of three members saw it, and not before", async () => {
+test("an event is confirmed once two of three members have seen it, and not before", async () => {
   const chain = plainChain();
   const { look, confirmed, get } = setUp(chain);
   chain.mine([7]);
@@ -96,7 +96,7 @@ test("an event counts once two of three members saw it, and not before", async (
 test.each([
   ["two of three members after the first told of the block", 0, [1, 2]],
   ["all members, and a report is due", 500, [0, 1, 2]],
-])("an event is not lost if its logs come late for %s", async (_, blocksBefore, late) => {
+])("an event is not lost if its logs arrive late for %s", async (_, blocksBefore, late) => {
   const chain = plainChain();
   const { look, confirmed } = setUp(chain);
   for (let mined = 0; mined < blocksBefore; mined += 1) chain.mine();
@@ -110,7 +110,7 @@ test.each([
 });
 
 test.each(["events", "blocks"] as const)(
-  "an alarm names a member whose endpoint lies about %s",
+  "an alarm names a member whose RPC endpoint lies about %s",
   async (lies) => {
     const chain = plainChain();
     const { look, confirmed, get, cluster } = setUp(chain);
@@ -187,7 +187,7 @@ test("a reorganisation reverts the events of the replaced blocks, and no older o
   expect(get("/api/v1/events", { state: "reverted" })).toMatchObject([{ nth: 4 }, { nth: 3 }]);
 });
 
-test("a block with more events than a response or report holds is reported in parts", async () => {
+test("a block with more events than fit in one response or report is reported in parts", async () => {
   const chain = plainChain();
   const { look, get, confirmed } = setUp(chain);
   const many = Array.from({ length: 1_200 }, (_, at) => 10 + at);
@@ -215,7 +215,7 @@ test("a block with more events than a response or report holds is reported in pa
   expect(confirmed()).toEqual(chain.events().slice(-1_000));
 });
 
-test("an event that is too long for a report is truncated by its ABI", async () => {
+test("an event that is too long for a report is truncated according to its ABI", async () => {
   const chain = plainChain();
   const { look, get } = setUp(chain);
   chain.mine([tooLong, 1]);
@@ -226,7 +226,7 @@ test("an event that is too long for a report is truncated by its ABI", async () 
   ]);
 });
 
-test("a contract is followed until it is deleted, and from the start when it is added again", async () => {
+test("a contract is followed until its event source is deleted, and is read from the start when it is added again", async () => {
   const chain = plainChain();
   const { look, confirmed, cluster } = setUp(chain);
   const callSource = (method: "PUT" | "DELETE", name: string, body?: object) =>
@@ -250,7 +250,7 @@ test("a contract is followed until it is deleted, and from the start when it is 
   expect(confirmed()).toEqual(chain.events());
 });
 
-test("a source accepts a whole artifact, and more events of its contract later", async () => {
+test("an event source accepts a whole compiler artifact, and more events of the same contract can be added later", async () => {
   const chain = plainChain();
   const { cluster, look } = setUp(chain);
   const put = (events: unknown) =>
@@ -290,7 +290,7 @@ const step = fc.oneof(
 );
 const lie = fc.constantFrom<(Falsification | undefined)[]>("events", "blocks", undefined);
 
-test("the event table equals a fresh index after any sequence of faults", async () => {
+test("the event table equals a fresh read of the chain after any sequence of faults", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { size: "max", maxLength: 50 }), lie, async (steps, lies) => {
       const chain = plainChain();

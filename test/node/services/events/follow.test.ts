@@ -39,7 +39,7 @@ test("blocks from before a contract was deployed are not read for its events", a
   expect(methods).not.toContain("eth_getLogs");
 });
 
-test("all blocks are read if the endpoint has no old state", async () => {
+test("all blocks are read if the RPC endpoint has no historical state", async () => {
   const { rpc, asked: methods } = endpoint(23_000_000);
   const found = await readSource(rpc, { head, confirmations: 1 }, followed);
   expect(found).toMatchObject({ logReport: { blocks: [{ block: 100_000 }] } });
@@ -54,7 +54,7 @@ test("an endpoint that lacks a confirmed block causes an error, not a reorganisa
   await expect(found).rejects.toThrow("the RPC endpoint has newer blocks, but not block 7");
 });
 
-test("a block that is reported in many parts is not fetched again for each", async () => {
+test("a block that is reported in many parts is not fetched again for each part", async () => {
   const chain = plainChain();
   const amounts = Array.from({ length: 200 }, (_, at) => 7 + (at % 3));
   chain.mine(amounts);

@@ -54,14 +54,14 @@ test.each([3, 10, 13])(
   },
 );
 
-test("ranges settle at the endpoint's block limit", async () => {
+test("the size of log queries converges to the RPC endpoint's block limit", async () => {
   const ranges = await read((_, blocks) =>
     blocks > 10 ? refusal(-32_600, "up to a 10 block range") : null,
   );
   expect(ranges.length).toBeLessThan(to / 10 + 60);
 });
 
-test("ranges grow again after a stretch with many events", async () => {
+test("the size of log queries grows again after a stretch of blocks with many events", async () => {
   let isCrowded = true;
   const ranges = await read((_, blocks) => {
     if (blocks > 4 && isCrowded) return refusal(-32_005, "query returned more than 10000 results");

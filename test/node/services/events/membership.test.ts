@@ -3,7 +3,7 @@ import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts"
 import { createLogDecoder, eventsByTopic } from "../../../../node/src/services/events/abi.ts";
 import { membershipEvents } from "../../../../node/src/services/events/membership.ts";
 
-test("the events that are followed are those of the contract, and six that only version 1 had", () => {
+test("the followed events are the contract's current events plus six that only version 1 had", () => {
   const followed = eventsByTopic(membershipEvents);
   const current = eventsByTopic(membershipAbi);
   expect(followed).toMatchObject(current);

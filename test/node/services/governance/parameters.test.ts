@@ -25,7 +25,7 @@ function createGoverned() {
   };
 }
 
-test("a silent worker loses the reputation that governance had set before it fell silent", async () => {
+test("a worker that abandons a job loses the amount of reputation that governance had set before it went silent", async () => {
   const market = createGoverned();
   const vanish = async () => {
     market.register(ann);

@@ -122,7 +122,7 @@ test("queue and execute transactions contain the whole proposal", () => {
   }
 });
 
-test("a transaction that can only fail is refused, and one that is merely early is returned", () => {
+test("a governance transaction that can only fail is refused, and one that is merely too early is returned", () => {
   const refused = (step: string, proposal: string) => {
     const fields = step === "vote" ? { proposal, side: "for" } : { proposal };
     const { status, body } = prepare(step, fields) as { status: number; body: { detail?: string } };

@@ -30,9 +30,12 @@ test.each([
   ["every hour", "Europe/Berlin", "2026-10-25T00:00", "2026-10-25T01:00"],
   ["every 2 hours", "Europe/Berlin", "2026-03-28T23:00", "2026-03-29T01:00"],
   ["every 2 hours", "Europe/Berlin", "2026-10-25T00:00", "2026-10-25T03:00"],
-])("%s in %s, after %s, is due at %s", (when, zone, after, expected) => {
-  expect(next(when, zone, after)).toBe(expected);
-});
+])(
+  "the schedule %s in time zone %s, after %s, is next due at %s",
+  (when, zone, after, expected) => {
+    expect(next(when, zone, after)).toBe(expected);
+  },
+);
 
 test.each([
   "",
@@ -47,4 +50,4 @@ test.each([
   "2027-01-01T00:00:00",
   "@reboot",
   "0 0 1 * +mon#5",
-])("%j is not understood", (text) => expect(parseCalendar(text)).toBeNull());
+])("the invalid schedule %j is rejected", (text) => expect(parseCalendar(text)).toBeNull());

@@ -91,7 +91,7 @@ test("sealed variables copied into another creator's job cannot be opened", asyn
   expect(await requestEnv(market, signed(market, ann, { fence, publicKey }))).toBe("env.foreign");
 });
 
-test("a member that has not yet applied the claim waits for it", async () => {
+test("a member that has not yet applied a worker's claim waits for it before returning the job's variables", async () => {
   const market = createMarket();
   market.register(ann);
   market.create({ env: await sealedBy(market, creator) });
@@ -106,7 +106,7 @@ test("a member that has not yet applied the claim waits for it", async () => {
   expect(await requestEnv(market, call, { at: { ...at, read } })).toMatch(/^[0-9a-f]+$/);
 });
 
-test("the sealing key is the same at all members, and signed by the one that returns it", async () => {
+test("the sealing key is the same at all members, and is signed by the member that returns it", async () => {
   const market = createMarket();
   const { publicKey: known, signature } = await fetchEnvKey(market);
   const statement = memberWord(
@@ -118,7 +118,7 @@ test("the sealing key is the same at all members, and signed by the one that ret
   expect(await (await serveEnvKey(other, "jobs")).json()).toMatchObject({ publicKey: known });
 });
 
-test("unsealed variables are refused with what was expected", () => {
+test("unsealed variables are refused with an error that says what was expected", () => {
   const market = createMarket();
   const body = { kind: "wasm", module: `bafkrei${"a".repeat(52)}`, deadline: 2_000 };
   const requirements = { cpu: 1, memoryMb: 1 };

@@ -67,7 +67,7 @@ test("a job is offered to a worker automatically, and is confirmed and counted o
   ]);
 });
 
-test("one plan covers at most a hundred jobs, and the rest follow", async () => {
+test("one scheduling round assigns at most a hundred jobs, and the rest are assigned in the next round", async () => {
   const market = createMarket();
   const ids = Array.from({ length: 110 }, () => market.create());
   market.register(ann, { cpu: 4_096, memoryMb: 4_000_000 });
@@ -132,7 +132,7 @@ test("a worker's latency is the time that it takes to claim offers", async () =>
   }
 });
 
-test("a worker that vanishes loses the job to another, and its old fence is refused", async () => {
+test("a worker that disappears loses the job to another worker, and its old fencing token is refused", async () => {
   const market = createMarket();
   const { say, get, cluster } = market;
   market.register(ann);
@@ -158,7 +158,7 @@ test("a worker that vanishes loses the job to another, and its old fence is refu
   expect(get(`/api/v1/workers/${annsAddress}/jobs`)).toMatchObject([{ id }]);
 });
 
-test("a worker that restarts may claim its job once more, and gets no offer of it", async () => {
+test("a worker that restarts may claim its job once more, but is not offered the job", async () => {
   const market = createMarket();
   market.register(ann);
   const id = market.create();
@@ -175,7 +175,7 @@ test("a worker that restarts may claim its job once more, and gets no offer of i
   expect(third.body).toMatchObject({ code: "job.unfit" });
 });
 
-test("a worker is not blamed for time without a leader", async () => {
+test("a worker loses neither its job nor reputation for time in which the cluster had no leader", async () => {
   const market = createMarket();
   market.register(ann);
   const id = market.create();
@@ -229,7 +229,7 @@ test.each([
   expect(getReputation(market, annsAddress)).toBe(score);
 });
 
-test("an arbiter decides a dispute either way", () => {
+test("an arbiter can decide a dispute for the worker or for the creator", () => {
   for (const [ruling, status, score] of [
     [{ outcome: "confirmed", quality: 80 }, "confirmed", 510],
     [{ outcome: "refunded", reason: "an empty file" }, "failed", 485],
@@ -251,7 +251,7 @@ test("an arbiter decides a dispute either way", () => {
   }
 });
 
-test("a job expires at its deadline, and anyone can trigger that", () => {
+test("a job expires at its deadline, and anyone can trigger the expiry", () => {
   const market = createMarket();
   market.register(ann);
   const id = market.create();
@@ -315,7 +315,7 @@ test("a creator cannot lower a worker's reputation by pausing a job or rating it
   expect(getReputation(market, annsAddress)).toBe(500);
 });
 
-test("unproven workers cannot make a job fail for good, and get one job at a time", async () => {
+test("workers without a track record cannot make a job fail permanently, and get one job at a time", async () => {
   const market = createMarket();
   const [id, other] = [market.create(), market.create()];
   for (const key of ["d1", "d2", "d3", "d4"].map(createKey)) {

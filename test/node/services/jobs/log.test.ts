@@ -14,7 +14,7 @@ function startJob(overrides: object = {}) {
   return { market, claim, tell: claim(ann), read };
 }
 
-test("output is read from any position, and a piece that is sent twice counts once", () => {
+test("a job's output can be read from any offset, and a chunk that is sent twice is stored once", () => {
   const { market, tell, read } = startJob();
   // The pair of surrogates lies on two pages.
   const text = `${"a".repeat(4_095)}😀\n`;
@@ -54,7 +54,7 @@ test("a new attempt begins a new log, which only its worker writes", () => {
   expect(read({ attempt: "1", from: "9" })).toMatchObject({ attempt: 2, from: 0, text: "again" });
 });
 
-test("a log is deleted ten minutes after the attempt", async () => {
+test("a job's log is deleted ten minutes after the attempt ends", async () => {
   const { market, tell, read } = startJob();
   tell("log", { offset: 0, text: "done" });
   tell("complete", { result: [], exitCode: 0 });

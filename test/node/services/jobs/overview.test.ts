@@ -18,7 +18,7 @@ function setUp() {
   return { ...market, overview, claim };
 }
 
-test("a tier's promise counts as kept if a worker starts in time, and as broken otherwise", async () => {
+test("a tier's start time guarantee counts as met if a worker starts in time, and as missed otherwise", async () => {
   const { cluster, create, register, say, overview, claim } = setUp();
   const [fast, cancelled, batch] = [create({ tier: "fast" }), create(), create({ tier: "batch" })];
   await cluster.advance(50_000);
@@ -37,7 +37,7 @@ test("a tier's promise counts as kept if a worker starts in time, and as broken 
   });
 });
 
-test("time during which a job is paused breaks no promise", async () => {
+test("time during which a job is paused does not count against its tier's start time guarantee", async () => {
   const { cluster, create, register, say, overview, claim } = setUp();
   const id = create({ tier: "fast" });
   say(creator, `PATCH /api/v1/jobs/${id}`, { paused: true });
@@ -48,7 +48,7 @@ test("time during which a job is paused breaks no promise", async () => {
   expect(overview().promises).toMatchObject({ fast: { kept: 1, broken: 0 } });
 });
 
-test("the queue has a length and an age", async () => {
+test("the overview reports the queue's length and the age of its oldest job", async () => {
   const { cluster, create, overview } = setUp();
   expect(overview().queue).toEqual({ length: 0, postponed: 0, oldestMs: null });
   create();
@@ -57,7 +57,7 @@ test("the queue has a length and an age", async () => {
   expect(overview().queue).toEqual({ length: 2, postponed: 0, oldestMs: 7_000 });
 });
 
-test("a postponed job joins the queue when its turn comes", async () => {
+test("a postponed job joins the queue when it becomes ready to run", async () => {
   const { cluster, create, get, register, say, overview, claim } = setUp();
   register(ann);
   const first = create();
@@ -92,7 +92,7 @@ test("the overview counts the used share of the workers' capacity over time", as
   expect(overview().capacity.usedShare).toBeCloseTo(1 / 6);
 });
 
-test("a job between two heartbeats counts as use for the time that it ran", async () => {
+test("a job that runs between two heartbeats counts as used capacity for the time that it ran", async () => {
   const { register, create, say, cluster, get } = createMarket();
   register(ann);
   const id = create();

@@ -74,7 +74,7 @@ test("a job with afterState submitted does not wait for the review", async () =>
   expect(getJob(market, id)).toMatchObject({ status: "assigned", inputs: [first] });
 });
 
-test("all jobs after one that ends without a result are cancelled, with the reason", async () => {
+test("all jobs that depend on a job that ends without a result are cancelled, with the reason", async () => {
   const market = marketWithAnn();
   const id = market.create({ after: [market.create({ after: [market.create()] })] });
   market.say(creator, "POST /api/v1/jobs/j1/cancel");
@@ -91,7 +91,7 @@ test("a job that would get too many input files is cancelled", async () => {
   expect(getJob(market, id)).toMatchObject({ lastError: expect.stringContaining("257 inputs") });
 });
 
-test("only earlier jobs of the same creator can be waited for", () => {
+test("a job can depend only on earlier jobs of the same creator", () => {
   const market = marketWithAnn();
   const post = (key: string, overrides: object) =>
     market.say(key, "POST /api/v1/jobs", { ...jobDescription, ...overrides }).body.code;
@@ -111,7 +111,7 @@ test("a job starts at notBefore, and no earlier", async () => {
   expect(getJob(market, id)).toMatchObject({ status: "assigned" });
 });
 
-test("members of earlier releases see no description too soon, and none with a new field", async () => {
+test("members of earlier releases see no job description before the job may start, and none with a new field", async () => {
   const market = marketWithAnn();
   const stored = () => market.cluster.call("GET /descriptions").body as Record<string, object>;
   const id = market.create({ after: [market.create()] });
@@ -137,7 +137,7 @@ async function fund(market: Market, id: string, description: object, funding = i
   return market.call(`POST /api/v1/jobs/c${id}/description`, description);
 }
 
-test("a funded job is refunded if the chain replaces the job that it waits for", async () => {
+test("a funded job is refunded if the chain replaces the job that it depends on", async () => {
   const market = marketWithAnn();
   await fund(market, "1", jobDescription);
   expect((await fund(market, "2", { ...jobDescription, after: ["c1"] })).status).toBe(200);
@@ -165,11 +165,14 @@ test.each([
 test.each([
   [["a"], ["a"]],
   [["b"], null],
-])("file names count under replication only if they agree too: %j", (names, resultNames) => {
-  const market = marketWithAnn();
-  market.register(bob);
-  const id = market.create({ replication: 2 });
-  submit(market, id, { result: [first], names: ["a"] });
-  const { body } = submit(market, id, { result: [first], names }, bob);
-  expect(body).toMatchObject({ status: "submitted", resultNames });
-});
+])(
+  "with replication, result file names are kept only if the workers agree on them too: %j",
+  (names, resultNames) => {
+    const market = marketWithAnn();
+    market.register(bob);
+    const id = market.create({ replication: 2 });
+    submit(market, id, { result: [first], names: ["a"] });
+    const { body } = submit(market, id, { result: [first], names }, bob);
+    expect(body).toMatchObject({ status: "submitted", resultNames });
+  },
+);

@@ -110,7 +110,7 @@ function submit({ say }: Market, key: string, id: string, letter: string) {
   return say(key, `POST /api/v1/jobs/${id}/complete`, submission).body;
 }
 
-test("one agreeing worker is paid, all of them gain reputation, and dissenters lose it", async () => {
+test("one of the agreeing workers is paid, all of them gain reputation, and workers that disagree lose reputation", async () => {
   const market = createMarket();
   for (const key of [ann, bob, carl]) market.register(key);
   const id = market.create({ replication: 2 });

@@ -38,7 +38,7 @@ test("a schedule posts its job once per due time, across leader changes, until i
   expect(get(path)).toMatchObject({ code: "schedule.unknown" });
 });
 
-test("a run is skipped while the previous one has no result", async () => {
+test("a scheduled run is skipped while the previous run has no result", async () => {
   const { put, get, untilNext } = setUp();
   put({ when: "every minute" });
   await untilNext();

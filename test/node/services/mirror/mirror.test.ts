@@ -66,7 +66,7 @@ test("the mirror matches the cluster's jobs, job history, workers and reputation
   ]);
 });
 
-test("a cluster that has read no event yet has empty tables, and notices a lost database", async () => {
+test("the mirror of a cluster that has read no event yet has empty tables, and still detects a lost database connection", async () => {
   market = createMarket();
   await Promise.all(clients.map((client) => copyAll(client)));
   expect(await select("id FROM dstack_cluster.jobs")).toEqual([]);
@@ -78,7 +78,7 @@ test("a cluster that has read no event yet has empty tables, and notices a lost 
   expect(await select("id FROM dstack_cluster.jobs")).toEqual([{ id }]);
 });
 
-test("texts and times that PostgreSQL cannot represent do not block the mirror", async () => {
+test("strings and timestamps that PostgreSQL cannot represent do not block the mirror", async () => {
   market.register(ann);
   market.say(ann, "POST /api/v1/workers/register", {
     capabilities: { cpu: 1, memoryMb: 1, docker: false, wasm: true },
@@ -143,7 +143,7 @@ test("the mirror is rebuilt if the changes since its position are compacted", as
   expect(kept.map(({ id }) => id)).toEqual(["j1", "j2"]);
 });
 
-test("another cluster's tables are left as they are", async () => {
+test("the mirror does not touch another cluster's tables", async () => {
   await copyAll();
   await server.query("UPDATE dstack_cluster.mirror SET cluster = '0x01'");
   await expect(copyAll()).rejects.toThrow(

@@ -50,7 +50,7 @@ test("a streamed request decodes the same, with a chunked body and trailers", ()
   expect(() => readRequest(tinyChunks)).toThrow("at most 10000 parts, each a piece of the body");
 });
 
-test("a request's head length is checked for both framings", () => {
+test("a request's header size is checked for both known-length and indeterminate-length framing", () => {
   const fieldsLength = 0x6c;
   const lineLength = 3 + 5 + 10;
   expect(isHeadWithin(example, lineLength + fieldsLength)).toBe(true);
@@ -73,7 +73,7 @@ test("interim responses and trailing zeros are skipped", () => {
   expect(readResponse(padded)).toEqual(message);
 });
 
-test("malformed messages are refused with what was expected", () => {
+test("malformed messages are refused with an error that says what was expected", () => {
   const expected = [
     [Uint8Array.of(), "a framing indicator, got the end"],
     [Uint8Array.of(3), "a request (framing indicator 0 or 2), got 3"],

@@ -33,7 +33,7 @@ const vector = {
   ),
 };
 
-test("the RFC's key configuration is read, and its request opened", async () => {
+test("the RFC's example key configuration is read, and its example request is decrypted", async () => {
   const { id, publicKey } = readKeyConfig(vector.config);
   expect(id).toBe(1);
   expect(publicKey).toEqual(await derivePublicKey(vector.privateKey));
@@ -43,7 +43,7 @@ test("the RFC's key configuration is read, and its request opened", async () => 
   expect(readRequest(request)).toEqual({ ...read, fields: [], body: new Uint8Array() });
 });
 
-test("the RFC's response is decrypted", async () => {
+test("the RFC's example response is decrypted", async () => {
   const ephemeral = vector.sealedRequest.subarray(7, 39);
   const context = await setupRecipient(vector.privateKey, ephemeral, vector.info);
   const response = await openResponse({ ephemeral, context }, vector.sealedResponse);
@@ -51,7 +51,7 @@ test("the RFC's response is decrypted", async () => {
   expect(readResponse(response)).toEqual({ status: 200, fields: [], body: new Uint8Array() });
 });
 
-test("a request and its response can be decrypted only by their own parties", async () => {
+test("a request can be decrypted only by its gateway, and the response only by its client", async () => {
   const { privateKey, publicKey } = await generateKeyPair();
   const key = { id: 7, publicKey };
   const [sent, other] = await Promise.all([

@@ -61,7 +61,7 @@ async function sendOblivious(relay: Member, gateway: Member, overrides: Partial<
   return { status: result.status, body: JSON.parse(Buffer.from(result.body).toString("utf8")) };
 }
 
-test("one member relays a request, and another responds using only the sealed content", async () => {
+test("one member relays a request, and another member responds using only the encrypted content", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const fields = [["authorization", "token"]] as const;
   const body = new Uint8Array(Buffer.from("hello"));
@@ -133,7 +133,7 @@ test("a member with relaying turned off still acts as a gateway", async () => {
   expect(a.tell(nobody)).toMatchObject({ status: 404, body: { code: "privacy.unknown" } });
 });
 
-test("members sign their keys and attach a quote", async () => {
+test("members sign their gateway keys and attach a quote", async () => {
   const [a] = startMembers() as [Member];
   const { relay, keys } = await fetchKeys(a);
   expect(relay).toBe(a.wallet);
@@ -211,7 +211,7 @@ test("a replayed request is refused, and a wrong key returns the RFC's problem t
   expect(await misled.json()).toMatchObject({ type, code: "privacy.key" });
 });
 
-test("a gateway's errors are sealed, so only the client reads them", async () => {
+test("a gateway's errors are encrypted, so only the client can read them", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const refused = async (overrides: Partial<BinaryRequest>) => {
     const { status, body } = await sendOblivious(a, b, overrides);
@@ -228,7 +228,7 @@ test("a gateway's errors are sealed, so only the client reads them", async () =>
   expect((await sendOblivious(a, b, { path: "/", authority: "node2.test" })).status).toBe(200);
 });
 
-test("sealed requests have the same header size limit as plain HTTP", async () => {
+test("encrypted requests have the same header size limit as plain HTTP", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const half = "a&".repeat(httpLimits.headerBytesMax / 4);
   const tooLarge = { status: 431, body: { code: "request.headersTooLarge" } };

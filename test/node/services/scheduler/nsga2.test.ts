@@ -44,7 +44,7 @@ test("the search respects its evaluation limit, but always evaluates the seeds",
   expect(schaffer(0).judged).toEqual([-100, 90]);
 });
 
-test("fewer violations dominate, and the first kind of violation counts most", () => {
+test("a solution with fewer violations dominates, and the first kind of violation has the highest priority", () => {
   const failing = (...failings: readonly number[]): Fitness => ({
     violations: failings,
     merits: [0],
@@ -60,7 +60,7 @@ const point = fc.record({
 });
 const points = fc.array(point, { minLength: 1, maxLength: 30 });
 
-test("the front without a search consists of the non-dominated seeds", () => {
+test("with no generations, the Pareto front consists of the non-dominated seeds", () => {
   fc.assert(
     fc.property(points, (points) => {
       const front = evolve<Fitness>({

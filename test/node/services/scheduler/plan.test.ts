@@ -96,11 +96,11 @@ test("each strategy prefers a different worker", () => {
   expect(favourite({ weights: { load: 0, trust: 0, cost: 5 } })).toBe("cheap");
 });
 
-test("ties go to the lowest address", () => {
+test("placement ties go to the worker with the lowest address", () => {
   expect(placed(plan([worker("b"), worker("a"), worker("c")], [job("j")]))).toEqual({ j: "a" });
 });
 
-test("spread goes to another machine first, binpack fills one", () => {
+test("the spread strategy uses another machine first, and binpack fills one machine", () => {
   const workers = ["a1", "a2", "b1", "b2"].map((name) => worker(name, { group: name.slice(0, 1) }));
   const jobs = ["1", "2", "3", "4"].map((id) => job(id));
   expect(placed(plan(workers, jobs))).toEqual({ 1: "a1", 2: "b1", 3: "a2", 4: "b2" });
@@ -113,7 +113,7 @@ describe("replicas of one deployment", () => {
   const replicas = ["1", "2", "3"].map((id) => job(id, { replicaOf: "web" }));
 
   test.each<Strategy>(["spread", "binpack", "trust", "cost", "pareto"])(
-    "are kept apart by %s, however good one worker is",
+    "replicas of one deployment are placed on different workers by %s, however good one worker is",
     (strategy) => {
       const best = worker("a", { total: big, verified: true, price: 0.1, latencyMs: 1 });
       const where = placed(plan([best, worker("b"), worker("c")], replicas, { strategy }));
@@ -121,7 +121,7 @@ describe("replicas of one deployment", () => {
     },
   );
 
-  test("share a machine before they share a worker, counting those that already run", () => {
+  test("replicas of one deployment share a machine before they share a worker, counting replicas that already run", () => {
     const workers = [
       worker("a1", { group: "a", total: big, replicas: ["web"] }),
       worker("a2", { group: "a" }),
@@ -131,7 +131,7 @@ describe("replicas of one deployment", () => {
   });
 });
 
-test("ten tenths of a CPU fit into one", () => {
+test("ten jobs of 0.1 CPU fit into one CPU despite rounding", () => {
   const tenths = Array.from({ length: 11 }, (_, n) => job(`${n}`, { needs: cpu(0.1) }));
   const one = worker("a", { total: { cpu: 1, memoryMb: 65_536 } });
   expect(plan([one], tenths).assignments).toHaveLength(10);
@@ -139,7 +139,7 @@ test("ten tenths of a CPU fit into one", () => {
   expect(plan([nearlyFull], tenths).assignments).toHaveLength(1);
 });
 
-test("two jobs don't get the same VRAM", () => {
+test("two jobs are not assigned the same VRAM", () => {
   const gpu = worker("a", { gpuModel: "H100", vramMb: 80_000 });
   const jobs = ["1", "2"].map((id) => job(id, { gpuModel: "H100", vramMb: 50_000 }));
   expect(placed(plan([gpu], jobs))).toEqual({ 1: "a" });
@@ -155,7 +155,7 @@ test("a missing price is no advantage, and an extreme price does not hide other 
   expect(placed(plan(workers, [job("j")], { strategy: "cost" }))).toEqual({ j: "fair" });
 });
 
-test("pareto moves a job to make room for a later one", () => {
+test("the pareto strategy moves a job to make room for a later job", () => {
   const workers = [worker("large", { total: cpu(8) }), worker("small", { total: cpu(2) })];
   const jobs = [job("1", { needs: cpu(2) }), job("2", { needs: cpu(8) })];
   expect(placed(plan(workers, jobs))).toEqual({ 1: "large" });

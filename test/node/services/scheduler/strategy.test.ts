@@ -17,7 +17,7 @@ function tightMarket() {
   return { market, workers: () => ids.map((id) => getJob(market, id).worker) };
 }
 
-test("pareto places jobs once an operator chooses it, and their history says why", async () => {
+test("the pareto strategy places jobs once an operator chooses it, and each job's history gives the reason", async () => {
   const usual = tightMarket();
   await usual.market.cluster.advance(1_000);
   expect(usual.workers()).toEqual([annsAddress, null]);
@@ -41,7 +41,7 @@ test("workers cannot claim jobs without an offer once a strategy is chosen", () 
   expect(market.say(ann, "POST /api/v1/jobs/j1/claim").status).toBe(200);
 });
 
-test("the choices for jobs and containers are separate, and unknown ones are refused", () => {
+test("the placement strategies for jobs and containers are separate, and unknown strategies are refused", () => {
   const { call, get } = createMarket();
   call("PUT /api/v1/placement", { containers: "binpack" });
   call("PUT /api/v1/placement", { jobs: "cost" });
@@ -61,7 +61,7 @@ async function wait(market: Market, seconds: number, keys: readonly string[]): P
   }
 }
 
-test("a job that only one worker can do is offered to it again after a pause, three times in all", async () => {
+test("a job that only one worker can run is offered to that worker again after a pause, three times in all", async () => {
   const market = createMarket();
   market.register(ann);
   market.register(bob, { wasm: false });
@@ -78,7 +78,7 @@ test("a job that only one worker can do is offered to it again after a pause, th
   expect(getJob(market, id)).toMatchObject({ status: "open", attempt: 3 });
 });
 
-test("a job is not offered to the same worker again while another could do it, even a busy one", async () => {
+test("a job is not offered to the same worker again while another worker could run it, even a busy one", async () => {
   const market = createMarket();
   for (const key of [ann, bob]) market.register(key);
   const [id, other] = [market.create(), market.create()];

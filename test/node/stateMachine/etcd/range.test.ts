@@ -69,7 +69,7 @@ function countSteps(steps: Steps<unknown>): number {
   for (let count = 1; ; count += 1) if (steps.next().done === true) return count;
 }
 
-test("a sorted range with a small limit takes steps in proportion to the number of keys", () => {
+test("a sorted range with a small limit takes a number of steps proportional to the number of keys", () => {
   // The worst order: each key comes before all those found so far.
   const values = Array.from({ length: 20_000 }, (_, at) => String(99_999 - at));
   const data = makeKeyspace(values);

@@ -66,7 +66,7 @@ test("any other transaction is not mistaken for a single put", () => {
   );
 });
 
-test("a single put has the same effect as a put beside another operation", () => {
+test("a single put has the same effect as a put in a transaction with another operation", () => {
   const options = { ...storeOptions, makeSalt: () => toBytes("salt".repeat(4)) };
   const machines = [createStateMachine(options), createStateMachine(options)];
   const request_put = create(putRequest, { key, value: toBytes("value"), prev_kv: true });

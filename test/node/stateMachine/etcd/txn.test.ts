@@ -53,7 +53,7 @@ function putOnLease(rights: Rights): number {
   return visitCount;
 }
 
-test("puts on a lease do not each check all of its keys", () => {
+test("puts with a lease do not each check the permissions of all of the lease's keys", () => {
   expect(putOnLease(allRights)).toBe(0);
   const checkedKeys: string[] = [];
   const allowed = () => undefined;

@@ -65,7 +65,7 @@ test("64-bit integers survive a round trip, signed and unsigned", () => {
   );
 });
 
-test("messages share no mutable list", () => {
+test("protobuf messages do not share a mutable list", () => {
   const [first, second] = [create(txnRequest, {}), create(txnRequest, {})];
   const read = decode(
     txnRequest,

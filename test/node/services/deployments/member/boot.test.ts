@@ -8,7 +8,7 @@ const row = (overrides: Partial<Replica>) =>
   ({ atMostOnce: true, stopAfterDisconnectMs: 30_000, state: "healthy", ...overrides }) as Replica;
 const heardSince = (index: number) => ({ heardSince: index }) as Member;
 
-test("only the boot that the log names creates an at-most-once replica's container", async () => {
+test("only the member's boot that the log records creates an at-most-once replica's container", async () => {
   const boot = createBoot();
   const begins = (overrides: Partial<Replica>) => boot.mayStart(() => row(overrides), signal);
   expect(await begins({ boot: boot.id })).toBe(true);
@@ -20,7 +20,7 @@ test("only the boot that the log names creates an at-most-once replica's contain
   expect(await boot.mayStart(() => rows.shift(), signal)).toBe(false);
 });
 
-test("a replica is reported gone immediately if it ran here, and after the stop timeout if another boot started it", () => {
+test("a replica is reported as gone immediately if this process ran it, and after the stop timeout if another boot started it", () => {
   let nowMs = 0;
   const boot = createBoot(() => nowMs);
   const countGone = (overrides: Partial<Replica>, wasHere = false) => {

@@ -56,7 +56,7 @@ test.each([
     patienceMs,
   ],
 ] satisfies [string, RequestListener, RegExp, number][])(
-  "an engine that %s is unreachable",
+  "a Docker engine that %s counts as unreachable",
   async (_, handler, message, silenceMsMax) => {
     const engine = createEngineClient(await startFakeEngine(handler));
     const call = engine.json("GET", "/info", { idleTimeoutMs: silenceMsMax });
@@ -67,7 +67,7 @@ test.each([
   },
 );
 
-test("a missing socket is unreachable, and a server that is not an engine gives no capacity", async () => {
+test("a missing Docker socket counts as unreachable, and a server that is not a Docker engine provides no capacity", async () => {
   const call = createEngineClient("/nowhere/engine.sock").json("GET", "/info");
   await expect(call).rejects.toMatchObject({
     status: 0,
@@ -98,7 +98,7 @@ test.each([
   [100, 100],
   [5_000, 1_024],
 ])(
-  "a member with 1024 MB that is configured to lend %j lends %i",
+  "a member with 1024 MB and the capacity setting %j offers %i MB",
   async (configuredMb, memoryMb) => {
     const socket = await startFakeEngine(({ url = "" }, response) => {
       response.statusCode = url.startsWith("/containers/") ? 404 : 200;
@@ -136,7 +136,7 @@ test("a network is refused if the engine dropped one of its options", async () =
   expect(networks).toHaveLength(1);
 });
 
-test("a replica with uses but no egress sends packets from an address that gets no replies", async () => {
+test("a replica with `uses` but without egress sends packets from an address that gets no replies", async () => {
   const networks: object[] = [];
   const socket = await startFakeEngine(async (request, response) => {
     const body = Buffer.concat(await request.toArray()).toString();

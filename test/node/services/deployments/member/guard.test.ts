@@ -76,7 +76,7 @@ function createContainer(Id: string, extraLabels: object, commandMiB: number): C
   return { Id, Labels, Command: "a".repeat(commandMiB * 2 ** 20) };
 }
 
-test("the guard removes a disconnected member's guarded containers, even if others have very long commands", async () => {
+test("the guard process removes a disconnected member's at-most-once containers, even if other containers have very long commands", async () => {
   const { removed } = await startGuard([
     createContainer("1-0", {}, 20),
     createContainer("2-0", { [disconnectLimitLabel]: "5000" }, 15),
@@ -85,7 +85,7 @@ test("the guard removes a disconnected member's guarded containers, even if othe
   expect(removed).not.toContain("/containers/1-0");
 });
 
-test("the guard reports a container list that is too long to read", async () => {
+test("the guard process reports a container list that is too long to read", async () => {
   const { folder } = await startGuard([
     createContainer("2-0", { [disconnectLimitLabel]: "5000" }, 17),
   ]);

@@ -62,7 +62,7 @@ test.each([
   await expect(runCheck(health, createTarget())).rejects.toThrow(message);
 });
 
-test("a TCP check fails if the engine's proxy hangs up, and passes if the server speaks first", async () => {
+test("a TCP check fails if Docker's proxy closes the connection, and passes if the server sends data first", async () => {
   const greeted = async (greet: (caller: Socket) => void) => {
     const front = createTcpServer(greet);
     const address = { host: "127.0.0.1", port: await listenLocally(front) };

@@ -34,14 +34,14 @@ test("a member counts as silent 10 s after its last heartbeat", () => {
   expect(after(1, "2")).toEqual({ "0xb": { beat: "2", ms: 10_000 } });
 });
 
-test("a silence is reported again once it has grown by 5 s", () => {
+test("a silent member is reported again once its silence has grown by 5 s", () => {
   const { after } = createObserver();
   after(0, "1");
   expect(after(12_000, "1", 10_000)).toEqual({});
   expect(after(3_000, "1", 10_000)).toEqual({ "0xb": { beat: "1", ms: 15_000 } });
 });
 
-test("a member that was disconnected measures silence from when it reconnected", () => {
+test("a member that was disconnected measures other members' silence from when it reconnected", () => {
   const { silence, after } = createObserver();
   after(0, "1");
   silence.reset();

@@ -11,7 +11,7 @@ const container = (Id: string, NetworkMode: string, Env: readonly string[] = [])
   NetworkSettings: { Networks: {} },
 });
 
-test("a node that shares a network namespace finds its own container, not the holder", async () => {
+test("a node that shares a network namespace finds its own container, not the container that owns the namespace", async () => {
   const withEngine = ["DOCKER_SOCKET=/var/run/docker.sock"];
   const [holder, alone] = [container("holder", "bridge"), container("alone", "bridge", withEngine)];
   const all = [

@@ -5,7 +5,7 @@ import {
 } from "../../../../../node/src/services/deployments/member/memberApi.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 
-test("evidence states the latest desired state, not the member's stale copy", async () => {
+test("a deployment's evidence contains the latest desired state, not the member's stale copy", async () => {
   let replicas = 1;
   const image = `web@sha256:${"4f".repeat(32)}`;
   const findDeployment = (name: string) => {

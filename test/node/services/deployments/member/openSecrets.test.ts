@@ -17,7 +17,7 @@ async function sealAndDecrypt(env: Env): Promise<Env> {
   return decryptEnv(at, { name: "web", spec } as Deployment);
 }
 
-test("sealed variables win over plain ones", async () => {
+test("sealed variables override plain variables", async () => {
   expect(await sealAndDecrypt({ B: "secret" })).toEqual({ A: "1", B: "secret" });
 });
 

@@ -12,7 +12,7 @@ function encodeFrame(text: string, nth: number): Buffer {
   return Buffer.concat([Buffer.from([1, 0, 0, 0, 0, 0, 0, content.length]), content]);
 }
 
-test("a follower gets each line once, although the engine repeats the last second", async () => {
+test("a client that follows logs gets each line once, although Docker repeats the last second", async () => {
   const log = Buffer.concat(["one\n", "t w", "o\n"].map(encodeFrame));
   const host = { engine: { bytes: async () => log } as unknown as Engine };
   const after = (time: string | null) =>

@@ -6,7 +6,7 @@ const replica = (overrides: Partial<Replica>) =>
   ({ state: "healthy", reason: null, stopAfterDisconnectMs: null, ...overrides }) as Replica;
 const reason = "it has no container engine";
 
-test("a member without an engine gives up its replicas, except those that must not run twice", () => {
+test("a member without a Docker engine releases its replicas, except at-most-once replicas", () => {
   const own = new Map([
     ["web/1-0", replica({})],
     ["once/2-0", replica({ stopAfterDisconnectMs: 30_000 })],

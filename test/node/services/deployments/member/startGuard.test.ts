@@ -11,7 +11,7 @@ import {
 import { createGuardClient } from "../../../../../node/src/services/deployments/member/startGuard.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
 
-test("the guard's image is created once per machine", async () => {
+test("the image of the guard process is created once per machine", async () => {
   let images = 0;
   const respond = (path: string) => {
     if (path.startsWith("/images/") && images === 0) throw new EngineError(404, "no such image");

@@ -8,7 +8,7 @@ const samples = {
   cpu_stats: { cpu_usage: { total_usage: 7.5e9 } },
 };
 
-test("usage is CPU time per elapsed time, and memory without cached files", () => {
+test("resource usage is CPU time per elapsed time, and memory excluding the page cache", () => {
   const memory = { usage: 30 * 2 ** 20, stats: { inactive_file: 10 * 2 ** 20 } };
   expect(parseUsage({ ...samples, memory_stats: memory })).toEqual({ cpu: 0.25, memoryMb: 20 });
 });

@@ -66,7 +66,7 @@ async function sendRaw(sent: string): Promise<string> {
 const get = (path: string) => sendRaw(`GET ${path} HTTP/1.1\r\nHost: member\r\n\r\n`);
 const parseBody = (response: string) => JSON.parse(response.split("\r\n\r\n")[1] ?? "");
 
-test("the socket returns the workload's identity, and only its own deployment's secrets", async () => {
+test("the workload socket returns the workload's identity, and only its own deployment's secrets", async () => {
   for (const path of ["/", "//", "/secrets/.."]) {
     expect(parseBody(await get(path))).toMatchObject({ ...workload, member: address("a") });
   }
@@ -79,7 +79,7 @@ test.each([
   ...["/secrets/", "/secrets/../api/x", "/secrets/..%2Fapi%2Fx"],
   ...["/secrets/%2e%2e/env", "/secrets/a/b", "/secrets//env", `/secrets/${"a".repeat(65)}`],
   ...["/secrets/a%00", "/secret/a", "/quote/a", "http://member/secrets/a", "*", "\0", ""],
-])("the path %j is refused", async (path) => {
+])("the workload socket refuses the path %j", async (path) => {
   expect(await get(path)).toMatch(/^HTTP\/1\.1 (400|404) /);
   expect(requestedSecrets).toEqual([]);
 });
@@ -118,7 +118,7 @@ test("a workload gets at most two quotes at a time", async () => {
   expect(all.filter((response) => response.startsWith("HTTP/1.1 200"))).toHaveLength(2);
 });
 
-test("a workload's quote cannot pass as a member's, or be used to sign in as the members' app", async () => {
+test("a workload's quote cannot be used as a member's quote, or to sign in as the members' app", async () => {
   const { text } = parseBody(await get(`/quote?nonce=${"ab".repeat(32)}`));
   const nonce = "ab".repeat(32);
   expect(text).toBe(workloadStatement({ member: address("a"), chain }, workload, nonce));
