@@ -26,9 +26,9 @@ async function runClone() {
 }
 
 async function runPackage() {
-  const { isRecent, ownNode } = await import("../dist/scripts/lib/ownNode.js");
+  const { isSupportedNodeVersion, ownNode } = await import("../dist/scripts/lib/ownNode.js");
   const main = "../dist/scripts/main.js";
-  if (isRecent()) return import(main);
+  if (isSupportedNodeVersion()) return import(main);
   // Most commands work with older ones, too.
   const { commands } = await import("../dist/scripts/commands/table.js");
   const { runsNodes, locksFolder } = commands.get(args[0]) ?? {};

@@ -142,7 +142,7 @@ async function describeWaiting(context: Context, number: number): Promise<string
  */
 export function describeStarting(reason: string): string {
   const [, waiting] = /\bit waits for (.*)$/s.exec(reason) ?? [];
-  if (waiting !== undefined) return `is starting, and waits for ${waiting}`;
+  if (waiting !== undefined) return `is starting, and is waiting for ${waiting}`;
   return /^(does not answer|no active leader|recovering|the node is starting)/.test(reason)
     ? "is starting"
     : reason;

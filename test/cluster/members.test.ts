@@ -169,7 +169,9 @@ test("a member that is down for too long is removed, and rejoins as a new member
   await cluster.kill(2, "SIGKILL");
   await expect.poll(async () => (await slots()).length, patience).toBe(2);
   expect((await increment(getUrl(cluster, 0))).value).toBe(2);
-  await expect(cluster.leave(2)).rejects.toThrow("node3 is not a member (the contract says: left)");
+  await expect(cluster.leave(2)).rejects.toThrow(
+    "node3 is not a member (its state on the contract: left)",
+  );
 
   await cluster.restart(2);
   await cluster.waitUntilServing(60_000);
@@ -189,7 +191,7 @@ test("a leave waits until the remaining members have a quorum", async () => {
   const tooEarly = cluster.leave(2, { onProgress: onLine, timeoutMs: 3_000 });
 
   await expect(tooEarly).rejects.toThrow(/a quorum without it is live, 2 of 2; not live: node2/);
-  await expect(tooEarly).rejects.toThrow("the request stands on the chain");
+  await expect(tooEarly).rejects.toThrow("the request remains on the chain");
   expect(lines.join("\n")).toContain("departing: removal requested on the chain");
   expect((await increment(getUrl(cluster, 2))).value).toBe(1);
 
@@ -231,7 +233,7 @@ test("an unfinished leave resumes at the next start", async () => {
   expect(again.nodes[0]?.pid()).toBeNull();
   await expectSameMembers(again);
   expect((await increment(getUrl(again, 1))).value).toBe(2);
-  await expect(again.leave(1)).rejects.toThrow("node2 is the last member");
+  await expect(again.leave(1)).rejects.toThrow("node2 is the last remaining member");
 });
 
 test("stopping the cluster during a leave does not harm the other members", async () => {
@@ -262,7 +264,9 @@ test("a start does not wait for a node whose token was revoked, and can forget i
   const again = await start(dataDir, { report: (line) => lines.push(line) });
   expect(lines.join("\n")).toMatch(/node3 +revoked by the owner, .*leave 3 --forget/);
   expect((await increment(getUrl(again, 0))).value).toBe(acknowledged.length + 1);
-  await expect(again.leave(2)).rejects.toThrow("(the contract says: revoked); --forget ends");
+  await expect(again.leave(2)).rejects.toThrow(
+    "(its state on the contract: revoked); --forget stops",
+  );
 
   await again.leave(2, { forget: true });
   expect(again.positions()).toEqual([0, 1]);

@@ -50,7 +50,7 @@ const releases: readonly ReleasedData[] = [
 const options = {
   ...storeOptions,
   handlers: createHandlers([counter], loneHost),
-  formerRecordOf: createLegacyIncrementReader(loneUrl),
+  findLegacyRecord: createLegacyIncrementReader(loneUrl),
 };
 
 const readValue = ({ data }: Store, key: string) =>

@@ -73,7 +73,7 @@ test("measurements are derived from the image's name, and each can be overridden
 
 test.each([
   [["--instances", "257"], "Expected a whole number from 0 to 256"],
-  [["--instances", "0"], "serves nothing without --pccs-port"],
+  [["--instances", "0"], "has nothing to serve without --pccs-port"],
   [["--instance", "../x"], "Expected letters, digits"],
   [["--instance", "a", "--instance", "a"], "--instance a is given twice"],
   [["--tcp-port", "65535"], "leaves no ports for 3 instances"],

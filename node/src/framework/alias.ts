@@ -175,10 +175,10 @@ type FieldNames = {
 const unknownFieldsMax = 100;
 
 const noFieldNames = {
-  known: new Map(),
-  inner: new Map(),
-  others: null,
-  isOpen: false,
+  schemaNames: new Map(),
+  nested: new Map(),
+  additionalProperties: null,
+  allowsAdditionalProperties: false,
   items: null,
   itemsMax: 0,
 };
@@ -213,17 +213,20 @@ function collectFieldNames(schemas: readonly unknown[]): FieldNames {
   );
   const names = {
     // If two entries have the same key, the later entry wins.
-    known: new Map([
+    schemaNames: new Map([
       ...propertyNames.map(toIdentityEntry).map(inSnakeCase),
       ...propertyNames.map(toIdentityEntry),
     ]),
-    inner: new Map(nested),
-    others: additionalSchemas.length === 0 ? null : collectFieldNames(additionalSchemas),
-    isOpen: additionalSchemas.length > 0,
+    nested: new Map(nested),
+    additionalProperties:
+      additionalSchemas.length === 0 ? null : collectFieldNames(additionalSchemas),
+    allowsAdditionalProperties: additionalSchemas.length > 0,
     items: items.length === 0 ? null : collectFieldNames(items),
     itemsMax: Math.max(0, ...lengths),
   };
-  return propertyNames.length === 0 && names.others === null && names.items === null ? null : names;
+  return propertyNames.length === 0 && names.additionalProperties === null && names.items === null
+    ? null
+    : names;
 }
 
 const toIdentityEntry = (name: string) => [name, name] as const;

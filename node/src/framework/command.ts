@@ -150,7 +150,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
     const description = command[0] === "call" ? command[1] : `a ${command[0]}`;
     const startMs = host.nowMs();
     const { draft, write, end } = createDraft(transaction, service.name);
-    const context = createCommandContext(service, { draft, place: transaction.position }, host);
+    const context = createCommandContext(service, { draft, position: transaction.position }, host);
     try {
       const response = host.runInServiceScope(service, () =>
         executeCommand(service, findCommand, { transaction, draft, context }, command),

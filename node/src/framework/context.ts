@@ -23,18 +23,18 @@ type Host = {
 
 export function createCommandContext(
   service: AnyService,
-  { draft, place }: { readonly draft: Draft; readonly place: EntryPosition },
+  { draft, position }: { readonly draft: Draft; readonly position: EntryPosition },
   host: Host,
 ): object {
   let dutyCount = 0;
   const addDuty = (duty: Omit<Duty, "id">): string => {
     dutyCount += 1;
-    return createDuty(draft, duty, `${padDigits(place.index, 16)}-${padDigits(dutyCount, 6)}`);
+    return createDuty(draft, duty, `${padDigits(position.index, 16)}-${padDigits(dutyCount, 6)}`);
   };
   const context = {
-    now: place.timeMs,
-    index: place.index,
-    term: place.term,
+    now: position.timeMs,
+    index: position.index,
+    term: position.term,
     leader: host.leader(),
     cluster: host.cluster(),
     run: <Input>({ effect, schema }: Effect<Input>, input: Input) =>

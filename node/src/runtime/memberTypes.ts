@@ -53,7 +53,7 @@ export type MemberOptions = {
   readonly services: readonly AnyService[];
   /** Alternative names for the services' calls. */
   readonly aliases: readonly Alias[];
-  readonly formerRecordOf?: ReplicatedOptions["findLegacyRecord"];
+  readonly findLegacyRecord?: ReplicatedOptions["findLegacyRecord"];
   /** Handles a service's request from another member. */
   readonly handleMemberRequest: MemberServices["answer"];
   /** This node's own URL. */

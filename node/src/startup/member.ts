@@ -59,7 +59,7 @@ export async function createMember(
     aliases,
     handleMemberRequest: async (...args) =>
       requireMemberServices(context.nodeState).answer(...args),
-    formerRecordOf: formerIncrementAt(url),
+    findLegacyRecord: formerIncrementAt(url),
     url,
     deriveSecret: enclave.secret,
     shareWallet: (key, rpcUrls) =>

@@ -164,7 +164,7 @@ type MachineState = StateMachineOptions & {
   hasher: StateHasher;
   committed: Moment;
   /** Outcomes of the requests that were executed here, by log index. */
-  readonly made: Map<number, PendingOutcome>;
+  readonly pendingOutcomes: Map<number, PendingOutcome>;
   /** The term in which uncommitted requests were executed; null if there are none. */
   uncommittedTerm: Term | null;
   /** Set while a request or an entry is partly written or partly undone: the newest consistent moment. */
@@ -182,7 +182,7 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
     store,
     hasher: createStateHasher(options.sha256),
     committed: currentMoment(store),
-    made: new Map(),
+    pendingOutcomes: new Map(),
     uncommittedTerm: null,
     consistentMoment: null,
     terms: { last: null, before: null },
@@ -222,7 +222,7 @@ function* propose(
   request: RequestOrBytes,
   position: EntryPosition,
 ): Steps<Proposed> {
-  const { store, made: pendingOutcomes, sha256, makeSalt, leaseTimes = noLeaseTimers } = machine;
+  const { store, pendingOutcomes, sha256, makeSalt, leaseTimes = noLeaseTimers } = machine;
   if (machine.uncommittedTerm !== position.term) discardUncommitted(machine);
   if (machine.consistentMoment !== null) yield* rollBackTo(store, machine.consistentMoment);
   machine.uncommittedTerm = position.term;
@@ -267,7 +267,7 @@ function* propose(
 
 function* apply(machine: MachineState, position: CommandEntry): Steps<Outcome | null> {
   const { payload } = position;
-  const { made: pendingOutcomes, store, hasher, sha256 } = machine;
+  const { pendingOutcomes, store, hasher, sha256 } = machine;
   const { last } = machine.terms;
   if (position.term !== last) machine.terms = { last: position.term, before: last };
   const pending = pendingOutcomes.get(position.index);
@@ -375,7 +375,7 @@ function* restore(
   machine: MachineState,
   ...[{ state, index, term }, read]: Parameters<StateMachine["restoreWith"]>
 ): Steps<boolean> {
-  const { made: pendingOutcomes, sha256, values = null } = machine;
+  const { pendingOutcomes, sha256, values = null } = machine;
   function* decode(): Steps<Store | null> {
     return (yield* decodeStore(state, values)) ?? decodeLegacySnapshot(state, index, sha256);
   }

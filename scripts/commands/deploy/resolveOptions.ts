@@ -25,7 +25,7 @@ export type ResolvedOptions = {
   readonly isDeployed: boolean;
   /** The deployment that was saved in the folder before this run, or null if there was none. */
   readonly previousDeployment: Deployment | null;
-  /** Why a member's wallet could not be fetched, by member name. */
+  /** For each member whose wallet is unknown, why it could not be fetched. Keyed by member name. */
   readonly unknown: Readonly<Record<string, string>>;
 };
 

@@ -51,7 +51,9 @@ import { loadAttestationPolicy } from "../../operations/verify/verify.ts";
 import { namedMembers } from "../../target/options.ts";
 import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
 
-type CommandOutput = Pick<Result, "document" | "text" | "rest"> & { readonly exitCode?: number };
+type CommandOutput = Pick<Result, "document" | "text" | "ongoingWork"> & {
+  readonly exitCode?: number;
+};
 
 export async function main(args: readonly string[]): Promise<Result> {
   const { task, ...clusterOptions } = parseDeploymentOptions(args);

@@ -55,7 +55,7 @@ const idDigits = 12;
 /** @throws UsageError, ChangeError; Error if the requested item does not exist */
 export async function showGovernance(
   clusterOptions: JobsOptions,
-  { look: query, governance }: { readonly look: GovernanceQuery; readonly governance?: string },
+  { query, governance }: { readonly query: GovernanceQuery; readonly governance?: string },
 ): Promise<Result> {
   const { rpc, address } = await resolveGovernance(clusterOptions, governance);
   if (clusterOptions.rpc === undefined) await mine(rpc);

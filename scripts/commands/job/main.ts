@@ -106,11 +106,11 @@ async function runChainTask(context: JobContext, task: ChainTask): Promise<TaskO
       return { document: { id: task.id }, text: await cancelJob(context, task.id) };
     case "settle": {
       const settled = await settleJob(context, task.id);
-      const share =
+      const payment =
         settled.outcome === "halved"
-          ? "half of the funds, and the job's creator the rest"
-          : "the funds";
-      const text = `${task.id} is ${settled.outcome}: ${settled.paid} was paid ${share}.`;
+          ? `half of the reward to ${settled.paid}, and the rest to the job's creator`
+          : `the reward to ${settled.paid}`;
+      const text = `${task.id} is ${settled.outcome}: paid ${payment}.`;
       return { document: settled, text };
     }
     case "reputation": {

@@ -106,7 +106,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     const identities = await fetchIdentities([firstNodeUrl(cluster)]);
     const details = {
       owner,
-      ending: stopHint,
+      stopHint,
       contracts,
       identities,
       requiresToken: await requiresToken(cluster),

@@ -21,7 +21,7 @@ type ClusterControls = Pick<
 >;
 type FaultDependencies = {
   readonly faultInjection: FaultInjection | null;
-  readonly supervisor: Pick<Supervisor, "start" | "signal" | "ended" | "isRunning">;
+  readonly supervisor: Pick<Supervisor, "start" | "signal" | "waitForExit" | "isRunning">;
   readonly report: (line: string) => void;
 };
 

@@ -78,7 +78,7 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
       allowHalfOpen: true,
     });
     upstream.on("error", () => undefined);
-    const connection = { a: from, b: to, ends: [socket, upstream] };
+    const connection = { a: from, b: to, sockets: [socket, upstream] };
     connections.add(connection);
     upstream.on("close", () => connections.delete(connection));
     pipe(socket, upstream, link(from, to));

@@ -29,7 +29,7 @@ type FetchUrls = () => Promise<readonly string[]>;
 export async function forward(
   cluster: Cluster,
   { name, port: requested }: { readonly name: string; readonly port?: Port },
-): Promise<Pick<Result, "document" | "text" | "rest">> {
+): Promise<Pick<Result, "document" | "text" | "ongoingWork">> {
   const { ports } = (await fetchDeployment(cluster, name)).spec;
   const port = requested?.port ?? ports[0]?.port;
   if (port === undefined || ports.every((published) => published.port !== port)) {

@@ -86,7 +86,7 @@ test("--vs-etcd without etcd explains how to install it before anything starts",
   const { code, stdout, stderr } = await tryCli(["bench", "--vs-etcd"], { PATH: "/nowhere" });
   const output = stdout + stderr;
   expect(output).toContain("apt-get install --no-install-recommends etcd-server");
-  expect(output).not.toContain("anvil answers");
+  expect(output).not.toContain("anvil is listening");
   expect(code).toBe(1);
 });
 

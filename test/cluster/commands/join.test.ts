@@ -34,7 +34,7 @@ test("a cluster grows from one member to three, and the earliest members can lea
   await waitForOutput(second, "node2 ");
   const tooSoon = await runScript("leave", [...at, "1"]);
   expect(tooSoon).toMatchObject({ code: 1 });
-  expect(tooSoon.output).toContain("one change at a time: node2 joins now");
+  expect(tooSoon.output).toContain("one change at a time: node2 is joining now");
   expect(await second.exited).toBe(0);
   for (const step of ["guest agent at", "funded, a token minted", "started at", "pending"]) {
     expect(second.output()).toMatch(new RegExp(`node2 +(wallet 0x[0-9a-f]{40} )?${step}`));
@@ -49,7 +49,7 @@ test("a cluster grows from one member to three, and the earliest members can lea
     ["node2", "1 member now, quorum 1"],
   ] as const) {
     const { code, output } = await runScript("leave", [...at, number]);
-    expect(output).toMatch(/departing: .*\n.*removed in mandate \d+\n.*process ended; /s);
+    expect(output).toMatch(/departing: .*\n.*removed in mandate \d+\n.*process stopped; /s);
     expect(output).toContain(`left: ${left}`);
     expect(code).toBe(0);
   }
@@ -70,7 +70,7 @@ test("leave refuses a node that cannot leave, and lists those that can", async (
   expect(await refused("3")).toContain("node3 is unknown; expected one of node1, node2");
   expect((await runScript("leave", [...at, "2"])).code).toBe(0);
   expect(await refused("2")).toContain("node2 has left, or never joined; expected one of node1");
-  expect(await refused("1")).toContain("node1 is the last member that stays");
+  expect(await refused("1")).toContain("node1 is the last remaining member");
   expect(numbers(place)).toEqual([1]);
 });
 
@@ -87,7 +87,7 @@ test("a node that fails to start is abandoned, and its number is not reused", as
 
   await writeFile(createLayout(place.dataDir).nodeDir("node2"), "no directory");
   const badDataDir = await runScript("join", at);
-  expect(badDataDir.output).toContain("node2 ended with exit code 2");
+  expect(badDataDir.output).toContain("node2 exited with code 2");
   expect(badDataDir.output).toMatch(/node2 +did not join, and was removed/);
   expect(badDataDir.code).toBe(1);
   expect(numbers(place)).toEqual([1]);

@@ -93,7 +93,7 @@ test("processes left by a killed `start` command are reported by the next `start
 
   const again = await runScript("start", startArgs(place));
   expect(again).toMatchObject({ code: 1 });
-  expect(again.output).toMatch(/a cluster runs on .* already \(starter, pid \d+\)/);
+  expect(again.output).toMatch(/a cluster is already running on .* \(starter, pid \d+\)/);
 
   const starter = Number(/starter, pid (\d+)/.exec(again.output)?.[1]);
   process.kill(starter, "SIGKILL");

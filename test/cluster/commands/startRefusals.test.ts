@@ -52,7 +52,7 @@ test("every port in use is reported before anything starts", async () => {
 test("a missing anvil is reported before anything starts", async () => {
   const place = await reserveLocation();
   const { code, output } = await runScript("start", startArgs(place), { ANVIL: "/no/anvil" });
-  expect(output).toContain("/no/anvil (from ANVIL) is not a program");
+  expect(output).toContain("/no/anvil (from ANVIL) is not an executable program");
   expect(code).toBe(1);
   expect(existsSync(place.dataDir)).toBe(false);
 });

@@ -271,7 +271,7 @@ test("a command does not follow a redirect, and the error names the redirect's t
   const client = createCounterClient(cluster);
   await expect(settleWithFakeTimers(client.call("POST /increment"))).rejects.toMatchObject({
     outcome: "indefinite",
-    cause: { message: expect.stringContaining(`a redirection to ${c}/login`) },
+    cause: { message: expect.stringContaining(`a redirect to ${c}/login`) },
   });
   const reads = stubMembers({ [a]: [counterResponse] });
   await createCounterClient(reads).call("GET /counter");
@@ -318,7 +318,7 @@ test("path parameters that would change the route are rejected", async () => {
   const client = createTestClient(stubMembers({ [a]: [counterResponse] })).service<typeof flags>();
   for (const name of ["", ".", ".."]) {
     const call = client.call("DELETE /flags/:name", { params: { name } });
-    await expect(call).rejects.toThrow(/^params\.name: expected a text other than/);
+    await expect(call).rejects.toThrow(/^params\.name: expected a string other than/);
   }
   expect(() => createClient({ members: ["127.0.0.1:8081"] })).toThrow(/expected http URLs/);
   expect(() => createClient({ members: [] })).toThrow(/at least one URL/);

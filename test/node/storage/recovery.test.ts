@@ -130,7 +130,7 @@ test("a frame that is missing at the end of an earlier segment is detected", asy
 
   const { journal, lines, counted } = await openTestJournal(directory);
   expect(journal.recovered.entries).toEqual(entries.slice(0, 1));
-  const reason = `frames should reach to ${lengthBytes}`;
+  const reason = `frames should end at byte ${lengthBytes}`;
   expect(lines).toMatchObject([{ fields: { file: first, offset: 32 + 97, reason } }]);
   expect(counted).toEqual(["journal_damaged_total"]);
 });
@@ -144,7 +144,7 @@ const forgeries: { run: Run<Entry>; reason: string }[] = [
   },
   {
     run: { after: 2, entries: entriesAfter({ ...second, index: 5 }, 1) },
-    reason: "no entry 3 where it should be",
+    reason: "entry 3 is not at its expected position",
   },
   {
     run: { after: 2, entries: [{ ...third, bytes: new Uint8Array([9, 9]) }] },

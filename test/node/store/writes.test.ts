@@ -87,7 +87,7 @@ test("moving bytes between a value and its salt is detected", () => {
     moved.writeUInt32BE(salted.length - cut, sealed + 4 + cut);
     moved.write(salted.slice(cut), sealed + 8 + cut, "latin1");
     expect(valuesMatchHashes(moved, sha256Bytes)).toBe(false);
-    expect(() => decodeWrites(moved, sha256Bytes)).toThrow("not the one that its entry");
+    expect(() => decodeWrites(moved, sha256Bytes)).toThrow("does not match the hash in its entry");
   }
   expect(valuesMatchHashes(payload, sha256Bytes)).toBe(true);
 });
@@ -96,7 +96,7 @@ test("a changed value is detected by its hash", () => {
   const payload = encodeWrites([secret], sha256Bytes);
   const last = payload.length - 1;
   payload[last] = (payload[last] ?? 0) ^ 1;
-  expect(() => decodeWrites(payload, sha256Bytes)).toThrow("not the one that its entry was hashed");
+  expect(() => decodeWrites(payload, sha256Bytes)).toThrow("does not match the hash in its entry");
 });
 
 test("bytes that are not writes are refused, and never read beyond their end", () => {
@@ -107,7 +107,7 @@ test("bytes that are not writes are refused, and never read beyond their end", (
       try {
         decodeWrites(payload, sha256Bytes);
       } catch (error) {
-        expect(String(error)).toMatch(/cannot be read|was hashed with/);
+        expect(String(error)).toMatch(/cannot be read|does not match the hash/);
       }
     }),
   );

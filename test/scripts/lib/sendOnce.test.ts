@@ -64,7 +64,9 @@ test("a missing transaction is named in the error, and a rejected one stays reje
   });
   const nonce = new RpcRefusal(-32_003, "nonce too low", null);
   await Promise.all([
-    expect(sendOnce(failing(lost), "0x01")).rejects.toThrow(/transaction 0x\w{64} may be mined/),
+    expect(sendOnce(failing(lost), "0x01")).rejects.toThrow(
+      /transaction 0x\w{64} may still be mined/,
+    ),
     expect(sendOnce(failing(nonce), "0x01")).rejects.toBe(nonce),
   ]);
 });

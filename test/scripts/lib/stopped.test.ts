@@ -13,7 +13,7 @@ test.runIf(isKnown)("a process has stopped when all of its threads have", async 
   const pid = child.pid ?? 0;
   expect(isStopped(pid)).toBe(false);
   await expect(waitUntilStopped(pid)).rejects.toThrow(
-    `process ${pid} still runs, 5000 ms after SIGSTOP`,
+    `process ${pid} is still running 5000 ms after SIGSTOP`,
   );
   child.kill("SIGSTOP");
   await waitUntilStopped(pid);

@@ -43,7 +43,7 @@ test("a service that exits by itself is reported with the end of its log", async
   await start(fixture, "console.error('the disk is on fire'); process.exit(3)");
 
   expect(await pollUntil(() => fixture.lines.length > 0, patienceMs)).toBe(true);
-  expect(fixture.lines[0]).toMatch(/^part ended with exit code 3; its log is .*part\.log$/m);
+  expect(fixture.lines[0]).toMatch(/^part exited with code 3; its log is .*part\.log$/m);
   expect(fixture.lines[0]).toContain("the disk is on fire");
   expect(() => fixture.supervisor.requireRunning("part")).toThrow("the disk is on fire");
 });

@@ -93,8 +93,8 @@ test.for([
 });
 
 test.for([
-  ["pause", 3, "node3 does not run"],
-  ["start", 1, "node1 runs already"],
+  ["pause", 3, "node3 is not running"],
+  ["start", 1, "node1 is already running"],
 ] as const)("the fault %s on node %i changes nothing", async ([act, number, message]) => {
   const { faults, done } = createFixture();
   expect(await faults.execute({ kind: "node-fault", act, number })).toBe(message);
@@ -133,7 +133,7 @@ test.for([
   async (request) => {
     const { faults } = createFixture();
     await expect(faults.execute(request)).rejects.toThrow(
-      "start it by `npx dstack-cluster start --faults`",
+      "start it with `npx dstack-cluster start --faults`",
     );
     await faults.execute({ kind: "part-fault", act: "let-go" });
   },
@@ -144,9 +144,9 @@ test("a clone is started only once, listed with its node, and stopped", async ()
   const clone = { kind: "node-fault", act: "clone", number: 1 } as const;
   await faults.execute(clone);
   expect(faults.listLabels()).toContainEqual({ number: 1, ...clonedLabel });
-  await expect(faults.execute(clone)).rejects.toThrow("node1-clone runs already");
+  await expect(faults.execute(clone)).rejects.toThrow("node1-clone is already running");
   const end = { ...clone, act: "end-clone" } as const;
   expect(await faults.execute(end)).toBe("node1-clone ended");
-  expect(await faults.execute(end)).toBe("node1-clone has ended by itself");
+  expect(await faults.execute(end)).toBe("node1-clone has already exited");
   expect(done).toEqual(["start node1-clone", "SIGKILL node1-clone"]);
 });

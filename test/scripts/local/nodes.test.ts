@@ -32,8 +32,8 @@ test("the start times out once no node makes progress with its snapshot", async 
 test.each([
   ["does not answer (connect ECONNREFUSED 127.0.0.1:8081)", "is starting"],
   ["no active leader is known", "is starting"],
-  [leaderless, "is starting, and waits for members in slot 1"],
-  ["the node is starting: it waits for its chain", "is starting, and waits for its chain"],
+  [leaderless, "is starting, and is waiting for members in slot 1"],
+  ["the node is starting: it waits for its chain", "is starting, and is waiting for its chain"],
   ["the disk is full", "the disk is full"],
 ])("a slow start reports the reason %j as %j", (reason, expected) => {
   expect(describeStarting(reason)).toBe(expected);

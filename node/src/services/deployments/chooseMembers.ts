@@ -73,7 +73,7 @@ function placeWithVolumes(
     const freeMembers = remainingMembers.filter(
       (member) => !homes.includes(member) && !occupiedMembers.includes(member),
     );
-    const noFreeMember = { starts: [], waiting: onePerMemberReason, toAsk: [] };
+    const noFreeMember = { starts: [], waiting: onePerMemberReason, capacityQuestions: [] };
     attempts.push(
       freeMembers.length === 0
         ? noFreeMember
@@ -81,7 +81,7 @@ function placeWithVolumes(
     );
   }
   const starts = attempts.flatMap((each) => each.starts).slice(0, count);
-  if (starts.length === count) return { starts, waiting: null, toAsk: [] };
+  if (starts.length === count) return { starts, waiting: null, capacityQuestions: [] };
   const reasons = [
     ...homes.flatMap((member) => explainUnreachableHome(context, member) ?? []),
     ...attempts.flatMap(({ waiting }) => waiting ?? []),
@@ -90,7 +90,7 @@ function placeWithVolumes(
   return {
     starts,
     waiting,
-    toAsk: attempts.flatMap(({ capacityQuestions }) => capacityQuestions),
+    capacityQuestions: attempts.flatMap(({ capacityQuestions }) => capacityQuestions),
   };
 }
 

@@ -183,11 +183,11 @@ function toRows<Row>(entries: readonly [string, Row][]): Rows<Row> {
 /** Explains why no more replicas can start; null if nothing prevents it. */
 export function explainBlockedStart(
   context: Pick<PlacementContext, "members">,
-  { possiblyRunning: mayRun }: Pick<RolloutStep, "mayRun">,
+  { possiblyRunning }: Pick<RolloutStep, "possiblyRunning">,
 ) {
-  if (mayRun === null) return null;
-  const memberLabel = memberName(context, mayRun.member);
-  return `replica ${mayRun.id} may still run at ${memberLabel}, where nothing ends it: this starts when that member is back, or, if its machine is gone for good, when the contract has removed it`;
+  if (possiblyRunning === null) return null;
+  const memberLabel = memberName(context, possiblyRunning.member);
+  return `replica ${possiblyRunning.id} may still run at ${memberLabel}, where nothing ends it: this starts when that member is back, or, if its machine is gone for good, when the contract has removed it`;
 }
 
 /**

@@ -320,10 +320,10 @@ function startBatch(
     : Math.max(0, (lastBatch?.singleEventBatchesLeft ?? 0) - 1);
   const timeoutCount = isRetry ? lastBatch.timeoutCount + (lastBatch.isFinished ? 0 : 1) : 0;
   const batch = {
-    place: position,
-    alone: singleEventBatchesLeft,
-    ended: timeoutCount,
-    isOver: false,
+    position,
+    singleEventBatchesLeft,
+    timeoutCount,
+    isFinished: false,
   };
   lastBatchByHandler.set(id, batch);
   return batch;

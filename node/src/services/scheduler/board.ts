@@ -47,7 +47,7 @@ export function createBoard(workers: readonly Worker[], jobs: readonly Job[]): B
     .map((job) => ({ job, needs: toAmounts(job), hosts: findEligibleHosts(job, hosts) }));
   return {
     tasks,
-    rooms: [...new Set(hosts.flatMap(({ workerRoom, groupRoom: group }) => [workerRoom, group]))],
+    rooms: [...new Set(hosts.flatMap(({ workerRoom, groupRoom }) => [workerRoom, groupRoom]))],
   };
 }
 

@@ -335,5 +335,5 @@ function skip(input: Span, wireType: number): void {
   else if (wireType === wireTypes.fixed64 || wireType === wireTypes.fixed32) {
     input.at += wireType === wireTypes.fixed64 ? 8 : 4;
     if (input.at > input.end) throw new MalformedError("a field ends after its message");
-  } else throw new MalformedError(`unknown wire type ${wireType}`);
+  } else throw new MalformedError(`there is no wire type ${wireType}`);
 }

@@ -27,7 +27,7 @@ export type SnapshotWriterOptions = {
   readonly disk: Disk;
   readonly sealKey: Uint8Array;
   readonly values: Pick<ValueFiles, "find" | "appender">;
-  readonly retention: Pick<Retention, "hold" | "keep" | "expect">;
+  readonly retention: Pick<Retention, "hold" | "keep" | "keepForSnapshot">;
   /** Called with the outcome of writing: null if all writes succeeded. */
   readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
 };

@@ -172,13 +172,13 @@ function createComponents(
   {
     onRelease,
     waitForRemovals: removed,
-  }: { readonly onRelease: () => void } & Pick<TransferOptions, "removed">,
+  }: { readonly onRelease: () => void } & Pick<TransferOptions, "waitForRemovals">,
 ) {
   const { directory, retrier, log, count } = options;
   const retention = createRetention(options.durableFiles, onRelease);
   const unavailable = new Set<StoredVersion>();
-  const onFound = (): void => maintenance.requestCheck();
-  const repair = createValueRepair({ ...options, unavailable, onDamageFound: onFound });
+  const onDamageFound = (): void => maintenance.requestCheck();
+  const repair = createValueRepair({ ...options, unavailable, onDamageFound });
   const values = createValueFiles({ ...options, retention, repair });
   const shared = { ...options, values, retention };
   const writer = createSnapshotWriter({ ...shared, onWritten: retrier.createReporter() });

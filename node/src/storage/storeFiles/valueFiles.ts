@@ -35,7 +35,9 @@ export type ValueFiles = {
 };
 
 export type ValueFilesOptions = Omit<ValueAppenderOptions, "createFile"> &
-  Pick<ValueReaderOptions, "repair"> & { readonly retention: Pick<Retention, "use" | "hold"> };
+  Pick<ValueReaderOptions, "repair"> & {
+    readonly retention: Pick<Retention, "markInUse" | "hold">;
+  };
 
 /** More than twice the largest value. */
 const cacheBytes = 16_777_216;

@@ -151,8 +151,8 @@ export function matchesValueHash(version: StoredVersion, bytes: Uint8Array): boo
   return hash("sha256", bytes, "binary") === version.valueHash;
 }
 
-export function sizeOnDisk({ bytes, bytesAtOpen: foundBytes }: OpenValueFile): number {
-  return Math.max(bytes, foundBytes);
+export function sizeOnDisk({ bytes, bytesAtOpen }: OpenValueFile): number {
+  return Math.max(bytes, bytesAtOpen);
 }
 
 /** The cast is safe, because only the code in this folder creates value files. */

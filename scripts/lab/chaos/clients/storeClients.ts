@@ -17,7 +17,7 @@ import { callEtcd, type Method, streamEtcd } from "./etcd.ts";
 import { drawTransaction, prefix, toTransactionResult, toTxnRequest } from "./transaction.ts";
 
 export type StoreEvidence = StoreHistory &
-  Pick<Changes, "wrong"> & {
+  Pick<Changes, "violations"> & {
     readonly leases: readonly Lease[];
     /** Why the watches may have missed something; `null`: they saw everything. */
     readonly watchGap: string | null;

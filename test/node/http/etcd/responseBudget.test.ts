@@ -62,10 +62,10 @@ test("a response is refused with the reason if its wait for memory is aborted, o
   const aborted = budget.acquire(stubConsumer().consumer, 1, gone.signal);
   const waits = budget.acquire(staying.consumer, 10, never);
   await expect(budget.acquire(stubConsumer().consumer, 1, never)).rejects.toThrow(
-    "large answers to others",
+    "other large responses",
   );
   gone.abort();
-  await expect(aborted).rejects.toThrow("large answers to others");
+  await expect(aborted).rejects.toThrow("other large responses");
   first.leave();
   await waits;
 });

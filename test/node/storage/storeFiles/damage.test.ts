@@ -54,7 +54,7 @@ test("damage found by a read triggers a check of the other values", async () => 
   const { path } = member.placeOf("a");
   const intact = readFileSync(path);
   truncateSync(path, 0);
-  Object.assign(member.find("a") ?? {}, { cachedAt: notCached });
+  Object.assign(member.find("a") ?? {}, { cachePosition: notCached });
   expect(await member.read("a")).toBe(makeValue("a"));
   member.files.maintain(member.machine.store());
   await expect.poll(() => readFileSync(path).equals(intact)).toBe(true);

@@ -14,7 +14,7 @@ test("a torn state is set aside and replaced by its last intact copy", async () 
   await copyChainState(state);
   await writeFile(state, torn);
 
-  expect(repairChainState(state)).toContain("went back to the last copy");
+  expect(repairChainState(state)).toContain("restored the last backup");
 
   expect(await readFile(state, "utf8")).toBe(whole);
   expect(await readFile(`${state}.torn`, "utf8")).toBe(torn);
@@ -36,7 +36,7 @@ test("a torn state without a copy is set aside, and the loss is reported", async
   const state = join(temporaryFolder(), "state.json");
   await writeFile(state, torn);
 
-  expect(repairChainState(state)).toContain("there is no copy");
+  expect(repairChainState(state)).toContain("there is no backup");
   expect(existsSync(state)).toBe(false);
 });
 

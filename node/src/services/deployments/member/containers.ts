@@ -108,7 +108,7 @@ export async function listContainers(
         image: ImageID,
         template,
         isRunning,
-        aloneMsMax: stopAfterDisconnectMs,
+        stopAfterDisconnectMs,
       };
       return [Labels[replicaKeyLabel] ?? "", container];
     }),
@@ -257,7 +257,7 @@ export async function stopContainer(
   seconds: number,
 ) {
   const query = { t: String(seconds) };
-  const options = { query, silenceMsMax: (seconds + 10) * 1_000 };
+  const options = { query, idleTimeoutMs: (seconds + 10) * 1_000 };
   await engine.bytes("POST", `/containers/${id}/stop`, options).catch(ignoreMissing);
 }
 

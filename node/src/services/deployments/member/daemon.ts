@@ -67,7 +67,7 @@ export async function runWorkloads(
   const guard = createGuardClient({
     socket: machine.socket ?? "",
     folder: context.folder,
-    lastHeartbeatMs: heartbeats.heardAtMs,
+    lastHeartbeatMs: heartbeats.lastHeartbeatMs,
   });
   const runGuardUpdate = oneAtATime(
     context,
@@ -77,7 +77,7 @@ export async function runWorkloads(
   for (;;) {
     const view = readView(context);
     const { ownReplicas, otherMembers, deployments, self, isBusy } = view;
-    const disconnectedMs = nowMs() - heartbeats.heardAtMs();
+    const disconnectedMs = nowMs() - heartbeats.lastHeartbeatMs();
     const isCurrent = heartbeats.isViewCurrent(self);
     boot.observe(self);
     // Do not count other members as silent while this member is itself cut off.
@@ -88,7 +88,7 @@ export async function runWorkloads(
       const { workloadHost } = engineState;
       const supervision = {
         workloadHost,
-        at: context,
+        memberContext: context,
         addresses: context.addresses,
         folder: context.folder,
         guard,
@@ -167,7 +167,7 @@ function createHeartbeatSender(context: MemberContext, report: HeartbeatReport, 
    */
   let lastAccepted = { nth: 0, atMs: Number.NEGATIVE_INFINITY };
   return {
-    heardAtMs: () => lastAccepted.atMs,
+    lastHeartbeatMs: () => lastAccepted.atMs,
     /** Whether this member's view of the cluster is at least as new as its own last report. */
     isViewCurrent(self: Member | undefined): boolean {
       const [beatBoot, nth] = self?.beat.split("/") ?? [];

@@ -99,7 +99,7 @@ async function removeDisconnectedContainers(
 ): Promise<number> {
   const guarded = [...(await listContainers(workloadHost, disconnectLimitLabel)).values()];
   const expired = guarded.filter(
-    ({ stopAfterDisconnectMs: aloneMsMax }) => disconnectedMs >= (aloneMsMax ?? 0),
+    ({ stopAfterDisconnectMs }) => disconnectedMs >= (stopAfterDisconnectMs ?? 0),
   );
   await Promise.all(expired.map(({ id }) => removeContainer(workloadHost, id, 0)));
   return guarded.length;

@@ -55,7 +55,7 @@ export async function ensureImage(
   if (image.startsWith("sha256:")) throw new Error(`this member's machine has no image ${image}`);
   const headers = await onPulling();
   const query = { fromImage: image };
-  const options = { query, headers, silenceMsMax: pullIdleTimeoutMs };
+  const options = { query, headers, idleTimeoutMs: pullIdleTimeoutMs };
   const progress = (await engine.bytes("POST", "/images/create", options)).toString("utf8");
   // The engine responds with 200 before it knows the outcome, so errors appear only in the progress stream.
   const errors = progress.split("\n").flatMap((line) => {

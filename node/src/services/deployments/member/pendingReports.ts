@@ -6,7 +6,10 @@ import type { ReplicaReport } from "./watch.ts";
 
 /** @param assignedReplicas this member's replicas, keyed by `NAME/ID` like `supervisors` */
 export function pendingReports(
-  supervisors: ReadonlyMap<string, Pick<ReplicaSupervisor, "report" | "isGone" | "wasHere">>,
+  supervisors: ReadonlyMap<
+    string,
+    Pick<ReplicaSupervisor, "report" | "isRemoved" | "isClaimedHere">
+  >,
   assignedReplicas: ReadonlyMap<string, Replica>,
   boot: Pick<Boot, "mayRunElsewhere">,
 ): Pick<Heartbeat, "replicas" | "gone"> {

@@ -38,7 +38,7 @@ export type SupervisorDependencies = {
   /** The headers that authenticate the engine at a registry. */
   readonly loadRegistryAuth: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
   readonly guard: Pick<GuardClient, "waitUntilSafeToStart">;
-  readonly boot: Pick<Boot, "begins">;
+  readonly boot: Pick<Boot, "mayStart">;
   /** Returns the replica's current row. */
   readonly readReplica: (replicaKey: string) => Replica | undefined;
   /** Returns the current rows of the replica's volumes. */

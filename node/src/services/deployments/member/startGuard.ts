@@ -57,17 +57,13 @@ type GuardOptions = {
   readonly lastHeartbeatMs: () => number;
 };
 
-export function createGuardClient({
-  socket,
-  folder,
-  lastHeartbeatMs: heardAtMs,
-}: GuardOptions): GuardClient {
+export function createGuardClient({ socket, folder, lastHeartbeatMs }: GuardOptions): GuardClient {
   let respondedAtMs = Number.NEGATIVE_INFINITY;
   const isGuardAlive = () => nowMs() - respondedAtMs < guardIdleMs / 2;
 
   async function pingGuard(): Promise<boolean> {
     const sentAtMs = nowMs();
-    const response = await sendToGuard(join(folder, guardSocket), String(heardAtMs()));
+    const response = await sendToGuard(join(folder, guardSocket), String(lastHeartbeatMs()));
     if (response === null) return false;
     if (response !== guardRole) throw new Error(`its guard: ${response}`);
     respondedAtMs = sentAtMs;
@@ -81,7 +77,7 @@ export function createGuardClient({
       await startGuardContainer(workloadHost, {
         socket: resolve(socket),
         folder: resolve(folder),
-        lastHeartbeatMs: heardAtMs,
+        lastHeartbeatMs,
       });
       for (const startedMs = nowMs(); !(await pingGuard()); await pause(pollIntervalMs)) {
         if (nowMs() - startedMs > startMsMax)
@@ -93,7 +89,7 @@ export function createGuardClient({
       for (const waitStartMs = nowMs(); !isGuardAlive(); await pause(pollIntervalMs)) {
         if (nowMs() - waitStartMs > startMsMax) throw new Error("its guard did not start");
       }
-      if (nowMs() - heardAtMs() < stopAfterDisconnectMs) return;
+      if (nowMs() - lastHeartbeatMs() < stopAfterDisconnectMs) return;
       throw new Error("this member is disconnected from the cluster");
     },
   };
@@ -118,7 +114,7 @@ async function startGuardContainer(
   { engine, machine, label }: WorkloadHost,
   guardOptions: GuardOptions,
 ): Promise<void> {
-  const { socket, folder, lastHeartbeatMs: heardAtMs } = guardOptions;
+  const { socket, folder, lastHeartbeatMs } = guardOptions;
   const { ownContainer, toEnginePath } = machine;
   const { image, user, capabilities, groups } = ownContainer ?? (await describeThisProcess(engine));
   const body = {
@@ -126,7 +122,7 @@ async function startGuardContainer(
     User: user,
     Entrypoint: [process.execPath],
     WorkingDir: folder,
-    Cmd: [...guardNodeFlags, guardProgramPath, guardRole, socket, label, String(heardAtMs())],
+    Cmd: [...guardNodeFlags, guardProgramPath, guardRole, socket, label, String(lastHeartbeatMs())],
     Labels: { ...emptyComposeLabels, [guardLabel]: label },
     Healthcheck: { Test: ["NONE"] },
     HostConfig: {

@@ -23,10 +23,12 @@ test("only the member's boot that the log records creates an at-most-once replic
 test("a replica is reported as gone immediately if this process ran it, and after the stop timeout if another boot started it", () => {
   let nowMs = 0;
   const boot = createBoot(() => nowMs);
-  const countGone = (overrides: Partial<Replica>, wasHere = false) => {
+  const countGone = (overrides: Partial<Replica>, isClaimedHere = false) => {
     const report = () =>
       ({ state: "stopping", reason: null, exitCode: null, restarts: 0 }) as never;
-    const keepers = new Map([["web/1-0", { report, isGone: () => true, wasHere: () => wasHere }]]);
+    const keepers = new Map([
+      ["web/1-0", { report, isRemoved: () => true, isClaimedHere: () => isClaimedHere }],
+    ]);
     return pendingReports(keepers, new Map([["web/1-0", row(overrides)]]), boot).gone.length;
   };
   boot.observe(heardSince(1));

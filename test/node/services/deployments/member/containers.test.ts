@@ -31,15 +31,15 @@ function createFakeHost(taken?: string): WorkloadHost & { nameOf: () => string |
   };
   return {
     engine: { json },
-    machine: { toEnginePath: (folder: string) => folder, publishedAt: [] },
+    machine: { toEnginePath: (folder: string) => folder, publishAddresses: [] },
     label: "cluster=0123456789abcdef",
     nameOf: () => name,
   } as unknown as ReturnType<typeof createFakeHost>;
 }
 
 const containerOptions = {
-  place: "web/9-0",
-  aloneMsMax: null,
+  replicaKey: "web/9-0",
+  stopAfterDisconnectMs: null,
   volumes: [],
   mounts: [],
   env: {},

@@ -23,7 +23,7 @@ test("a tag is resolved immediately for a deployment that was removed and recrea
     const current = createDeployments(generation);
     images.update(workloadHost, current);
     await expect
-      .poll(() => images.found({ deployments: current, waiting: new Map() }))
+      .poll(() => images.unreported({ deployments: current, waiting: new Map() }))
       .toEqual({ web: { generation, image: `web@${digest}`, reason: null } });
   }
 });

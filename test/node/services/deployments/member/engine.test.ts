@@ -57,9 +57,9 @@ test.each([
   ],
 ] satisfies [string, RequestListener, RegExp, number][])(
   "a Docker engine that %s counts as unreachable",
-  async (_, handler, message, silenceMsMax) => {
+  async (_, handler, message, idleTimeoutMs) => {
     const engine = createEngineClient(await startFakeEngine(handler));
-    const call = engine.json("GET", "/info", { idleTimeoutMs: silenceMsMax });
+    const call = engine.json("GET", "/info", { idleTimeoutMs });
     await expect(call).rejects.toMatchObject({
       status: 0,
       message: expect.stringMatching(message),
@@ -128,10 +128,12 @@ test("a network is refused if the engine dropped one of its options", async () =
     if (method === "POST") networks.push({ Name: "dstack-cluster-a-closed", Options: {} });
     response.end(JSON.stringify(method === "POST" ? { Id: "1" } : networks));
   });
-  const { ensureNetwork: forWorkload } = createNetworks(createEngineClient(socket), "a", "node=a");
+  const { ensureNetwork } = createNetworks(createEngineClient(socket), "a", "node=a");
   // The second time the network is there already.
   for (const _ of [1, 2]) {
-    await expect(forWorkload({ egress: false })).rejects.toThrow("enable_icc=false; expected that");
+    await expect(ensureNetwork({ egress: false })).rejects.toThrow(
+      "enable_icc=false; that option is required",
+    );
   }
   expect(networks).toHaveLength(1);
 });
@@ -143,9 +145,9 @@ test("a replica with `uses` but without egress sends packets from an address tha
     if (request.method === "POST") networks.push(JSON.parse(body));
     response.end(JSON.stringify(networks));
   });
-  const { ensureNetwork: forWorkload } = createNetworks(createEngineClient(socket), "a", "node=a");
-  expect(await forWorkload({ egress: false, uses: ["api"] })).toBe("dstack-cluster-a-linked");
-  expect(await forWorkload({ egress: true, uses: ["api"] })).toBe("dstack-cluster-a-open");
+  const { ensureNetwork } = createNetworks(createEngineClient(socket), "a", "node=a");
+  expect(await ensureNetwork({ egress: false, uses: ["api"] })).toBe("dstack-cluster-a-linked");
+  expect(await ensureNetwork({ egress: true, uses: ["api"] })).toBe("dstack-cluster-a-open");
   const source = { "com.docker.network.host_ipv4": "192.0.0.8" };
   expect(networks[0]).toMatchObject({ Options: source });
   expect(networks[1]).not.toMatchObject({ Options: source });

@@ -37,7 +37,7 @@ function createTarget(exitCode = 0) {
   return {
     engine: { json: async <Result>() => execResult as Result, bytes: async () => output },
     container: "web",
-    addressOf: (target: number) => ({ host: "127.0.0.1", port: target === port ? published : 1 }),
+    findAddress: (target: number) => ({ host: "127.0.0.1", port: target === port ? published : 1 }),
   };
 }
 

@@ -28,7 +28,7 @@ test("the image of the guard process is created once per machine", async () => {
         if (path === "/containers/1/start") guard.listen(join(folder, guardSocket));
       },
     };
-    const machine = { own: null, toEnginePath: (path: string) => path };
+    const machine = { ownContainer: null, toEnginePath: (path: string) => path };
     const workloadHost = { engine, machine, label: "a=b" } as unknown as WorkloadHost;
     await createGuardClient({ socket: "/engine.sock", folder, lastHeartbeatMs: nowMs }).update(
       workloadHost,
