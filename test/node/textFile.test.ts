@@ -54,7 +54,7 @@ test.each(encodings)(
 test.each([
   [Buffer.from("a\ngrüß", "latin1"), "it has another encoding at line 2, column 3"],
   [Buffer.from("{}", "utf16le"), "it has zero bytes"],
-])("another encoding is refused with the file's name: %#", (bytes, problem) => {
+])("a file in an unsupported encoding is refused with the file's name: %#", (bytes, problem) => {
   const file = writeTempFile(bytes);
   expect(() => readTextIfExists(file)).toThrow(`${file}: ${problem}; expected UTF-8, or UTF-16`);
   expect(readTextIfExists(`${file}.absent`)).toBeNull();
@@ -83,7 +83,7 @@ test.each([
   expect(readCertificate(text)).toBe(pem);
 });
 
-test("a certificate as DER becomes PEM, and a chain stays whole", () => {
+test("a DER certificate is converted to PEM, and a certificate chain stays complete", () => {
   expect(extractPem(certificate.raw)).toBe(pem);
   expect(extractPem(Buffer.from(`${pem}issuer:\n${pem}`))).toBe(pem + pem);
   expect(readCertificate(pem + pem)).toBeUndefined();

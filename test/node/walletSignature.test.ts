@@ -13,7 +13,7 @@ import { normalizeSignature, recoverHashSigner } from "../../node/src/walletSign
 const account = privateKeyToAccount(`0x${"17".repeat(32)}`);
 const order = 0xfffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141n;
 
-test("every form of a signature has the same signer, and becomes the form that contracts accept", async () => {
+test("every encoding of a signature has the same signer, and is normalized to the encoding that contracts accept", async () => {
   const parities = new Set<number>();
   for (let nth = 0; nth < 8; nth += 1) {
     const hash = keccak256(toHex(nth));
@@ -47,6 +47,6 @@ test.each([
   `0x${"11".repeat(64)}1f`,
   `0x${"00".repeat(64)}1b`,
   `0x${"ff".repeat(64)}1b`,
-])("%j is not a signature", (text) => {
+])("%j is not a valid signature", (text) => {
   expect(normalizeSignature(text)).toBeNull();
 });

@@ -32,14 +32,20 @@ async function runWithJson(
   return { code, document: JSON.parse(output) };
 }
 
-test.each([...commands.keys()])("%s", async (name) => {
-  expect(await runWithJson(name, "--no-such-option")).toEqual({
-    code: 2,
-    document: { error: expect.stringMatching(/^unknown option|^required option/) },
-  });
-  const [args, document] = quick[name] ?? [["--help"], { help: expect.stringContaining("--json") }];
-  expect((await runWithJson(name, ...args)).document).toMatchObject(document);
-});
+test.each([...commands.keys()])(
+  "%s --json prints one JSON document, on success and on error",
+  async (name) => {
+    expect(await runWithJson(name, "--no-such-option")).toEqual({
+      code: 2,
+      document: { error: expect.stringMatching(/^unknown option|^required option/) },
+    });
+    const [args, document] = quick[name] ?? [
+      ["--help"],
+      { help: expect.stringContaining("--json") },
+    ];
+    expect((await runWithJson(name, ...args)).document).toMatchObject(document);
+  },
+);
 
 test("an unknown command gives a JSON error", async () => {
   const error = expect.stringContaining("there is no command nothing");

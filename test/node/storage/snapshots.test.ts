@@ -16,7 +16,7 @@ import {
   writeJournal,
 } from "./sample.ts";
 
-test("a damaged snapshot means a lost log, and the promise stays", async () => {
+test("a damaged snapshot loses the log, but the promised term is kept", async () => {
   const entries = firstEntries(20);
   const directory = await writeJournal(entries);
   const { journal } = await openTestJournal(directory);
@@ -63,7 +63,7 @@ test("segments that a snapshot has replaced are deleted whole", async () => {
   });
 });
 
-test("a snapshot keeps the beginnings that its log has superseded", async () => {
+test("a snapshot stores the superseded beginnings of its log", async () => {
   const directory = temporaryFolder();
   const { journal } = await openTestJournal(directory);
   const plain = snapshotAt(firstEntries(3)[2] ?? expect.fail());
@@ -106,7 +106,7 @@ test.for([
   { its: "a subtree short", tree: { size: 10, roots: [root] } },
   { its: "a subtree too long", tree: { size: 10, roots: [root, root, root] } },
   { its: "not one of hashes", tree: { size: 10, roots: [root, "0".repeat(32)] } },
-])("a snapshot whose tree is $its is damaged", async ({ tree }) => {
+])("a snapshot whose Merkle tree is $its counts as damaged", async ({ tree }) => {
   const directory = temporaryFolder();
   const { journal } = await openTestJournal(directory);
   await journal.write([{ kind: "install", snapshot: snapshotAt(at) }]);

@@ -8,7 +8,7 @@ import { faultyDisk } from "./faultyDisk.ts";
 
 const sizeBytes = 1_048_576 + 5;
 
-test("a spare segment is written in two pieces while entries wait, and in small ones otherwise", async () => {
+test("a spare segment is preallocated in two writes while entries wait for it, and in small writes otherwise", async () => {
   const disk = faultyDisk(realDisk("none"));
   const path = join(temporaryFolder(), "spare");
   const spare = createSpareSegment(disk, path, sizeBytes);

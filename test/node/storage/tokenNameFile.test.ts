@@ -21,7 +21,7 @@ async function lookUp(directory: string, tokenIds: readonly bigint[], contract =
   return { asked, names };
 }
 
-test("only new names are fetched from the chain after a restart", async () => {
+test("only new token names are fetched from the chain after a restart", async () => {
   const directory = temporaryFolder();
   await lookUp(directory, [1n, 2n]);
   expect(await lookUp(directory, [1n, 2n, 3n])).toEqual({
@@ -30,7 +30,7 @@ test("only new names are fetched from the chain after a restart", async () => {
   });
 });
 
-test("the names of another contract, and a damaged file, are ignored", async () => {
+test("the token name file is ignored if it belongs to another contract or is damaged", async () => {
   const directory = temporaryFolder();
   await lookUp(directory, [1n]);
   expect((await lookUp(directory, [1n], "0xc1")).asked).toEqual([1n]);
@@ -38,7 +38,7 @@ test("the names of another contract, and a damaged file, are ignored", async () 
   expect((await lookUp(directory, [1n], "0xc1")).asked).toEqual([1n]);
 });
 
-test("names are found even if the file cannot be written", async () => {
+test("token names are found even if the name file cannot be written", async () => {
   const missing = join(temporaryFolder(), "missing");
   expect((await lookUp(missing, [1n])).names).toEqual(["node1"]);
 });

@@ -28,18 +28,18 @@ test.for([0, 500])(
   },
 );
 
-test("a write that stops at any byte is torn", () => {
+test("a write that stops at any byte is recognised as torn", () => {
   const isTorn = (offset: number) =>
     mayBeTorn(segmentWith(500).fill(0, offset), at, marker) &&
     mayBeTorn(segmentWith(0).subarray(0, offset), at, marker);
   expect(offsets.filter((offset) => !isTorn(offset))).toEqual([]);
 });
 
-test("a write of which only the end arrived is torn", () => {
+test("a write of which only the end reached the disk is recognised as torn", () => {
   expect(mayBeTorn(segmentWith(500).fill(0, at, at + 64), at, marker)).toBe(true);
 });
 
-test("a write that lacks only a last byte with a single bit is torn", () => {
+test("a write that lacks only its last byte, which has a single bit set, is recognised as torn", () => {
   const bytes = segmentWith(0);
   bytes.writeUInt8(1, bytes.length - 1);
   sealFrame(bytes.subarray(at), marker);

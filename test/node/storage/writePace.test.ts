@@ -42,7 +42,7 @@ test("a disk that stalls every few seconds blocks the event loop only once", () 
   expect(blockedMs.filter((ms) => ms > 0)).toEqual([2_000]);
 });
 
-test("writes return to the event loop after a pause, once one in the thread pool was quick", () => {
+test("writes return to the event loop after a pause, once a write in the thread pool was fast", () => {
   const disk = pacedDisk();
   disk.write(2_000);
   disk.wait(60_000);

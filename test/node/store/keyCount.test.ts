@@ -49,7 +49,7 @@ function countByWalk(space: Keyspace, interval: Interval, revision: number): num
   return count;
 }
 
-test("the count at each kept revision equals a walk's, after writes, undos and compactions", () => {
+test("the key count at each uncompacted revision equals a full scan's, after writes, undos and compactions", () => {
   const steps = fc.array(fc.tuple(operation, place, place), { minLength: 10, maxLength: 20 });
   fc.assert(
     fc.property(steps, (all) => {

@@ -91,7 +91,7 @@ test("every uncompacted revision reads as it was, after later writes and undos",
   );
 });
 
-test("versions count as in etcd, and restart after a deletion", () => {
+test("key versions increase as in etcd, and restart after a deletion", () => {
   const space = emptyKeyspace();
   const write = (revision: number) =>
     put(space, { key: toBytes("a"), value: noBytes, lease: noBytes, salt: noBytes }, revision);

@@ -32,7 +32,7 @@ test("each step encodes or decodes only a few large records", () => {
   expect(countSteps(decodeStore(finish(encodeStore(store, currentMoment(store)))))).toBe(5);
 });
 
-test("keys that had no value at the revision are skipped a few at a time", () => {
+test("keys that had no value at the snapshot's revision are skipped a few per step", () => {
   const store = emptyStore();
   const before = currentMoment(store).data;
   for (let at = 0; at < 1_000; at += 1) put(store, `k${at}`, "x");

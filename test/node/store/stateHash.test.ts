@@ -44,7 +44,7 @@ test("the state hash proves each key's value, and the absence of other keys", ()
   }
 });
 
-test("leaves follow the documented layout", () => {
+test("Merkle leaves follow the documented layout", () => {
   const beside = Array.from({ length: 99 }, (_, at) => getProof(`none ${at}`).neighbour);
   const leaves = Array.from({ length: 50 }, (_, at) => computeLeaf(`key ${at}`));
   for (const neighbour of beside) {
@@ -54,7 +54,7 @@ test("leaves follow the documented layout", () => {
   expect(beside.some((neighbour) => neighbour !== null)).toBe(true);
 });
 
-test("a proof reveals nothing about the cluster's own keys", () => {
+test("a proof reveals nothing about the cluster's internal keys", () => {
   expect(getProof("secret").held).toBeNull();
   expect(hashFromProof(getProof("secret"))).toBe(stateHash);
 });
@@ -68,7 +68,7 @@ test("every key is proven absent in an empty state", () => {
   expect(hashFromProof(proof)).toBe(hash);
 });
 
-test("a proof refers to the last hash until the next one is being computed", () => {
+test("a proof refers to the last state hash until the computation of the next hash starts", () => {
   const changing = createFilledState(300);
   expect(changing.prove("key 1")).toBeNull();
   const before = changing.hash();
@@ -113,7 +113,7 @@ test.each<readonly [forgery: string, proof: StateProof]>([
   ["a path that goes on", { ...present, siblings: [...present.siblings, "\0".repeat(32)] }],
   ["an absent key's path that is cut", { ...absent, siblings: absent.siblings.slice(0, -1) }],
   ["a neighbour's leaf in place of nothing", { ...absent, neighbour: computeLeaf("key 8") }],
-])("a proof shows no %s", (_forgery, proof) => {
+])("a forged proof is rejected: %s", (_forgery, proof) => {
   expect(hashFromProof(proof)).not.toBe(stateHash);
 });
 

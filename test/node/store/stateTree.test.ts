@@ -66,7 +66,7 @@ const batches = fc.array(
 const toFinalState = (changes: readonly LeafChange[][]) =>
   new Map(changes.flat().map((change) => [change.keyHash, change.recordHash]));
 
-test("the root depends only on the keys and their values", () => {
+test("the Merkle root depends only on the keys and their values", () => {
   fc.assert(
     fc.property(batches, (changes) => {
       const tree = createTree(sha256Bytes);
@@ -93,7 +93,7 @@ test("a proof leads to the root, and shows the key's value or its absence", () =
   );
 });
 
-test("no proof of a key can be passed off as another's absence", () => {
+test("a key's proof cannot be passed off as proof of another key's absence", () => {
   const tree = createTree(sha256Bytes);
   const keys = ["\0", "\x40", "\x80", "\xc0"].map((first) => first.padEnd(32, "x"));
   tree.update(keys.map((key) => ({ keyHash: key, recordHash: key })));

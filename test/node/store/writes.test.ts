@@ -33,7 +33,7 @@ const write: fc.Arbitrary<Write> = fc.oneof(
   }),
 );
 
-test("writes are read as they were written", () => {
+test("encoded writes decode to the same writes", () => {
   fc.assert(
     fc.property(fc.array(write), (writes) => {
       expect(decodeWrites(encodeWrites(writes, sha256Bytes), sha256Bytes)).toMatchObject(writes);
@@ -50,7 +50,7 @@ const secret: Write = {
   salt: makeSalt(),
 };
 
-test("the open part shows which keys were written, but nothing about their values", () => {
+test("the public part of an entry shows which keys were written, but nothing about their values", () => {
   const [payload, again] = [secret, { ...secret, salt: makeSalt() }].map((each) =>
     encodeWrites([each], sha256Bytes),
   );
@@ -64,7 +64,7 @@ test("the open part shows which keys were written, but nothing about their value
   expect(openPartOf(again)).not.toEqual(open);
 });
 
-test("values can be left out individually, and the rest can still be checked", () => {
+test("values can be redacted individually, and the remaining values can still be verified", () => {
   const writes = [secret, { ...secret, key: toBytes("name"), value: toBytes("ada") }];
   const payload = encodeWrites(writes, sha256Bytes);
   const redacted = withoutValues(payload, (each) => each.kind === "put" && each.key === "name");
@@ -99,7 +99,7 @@ test("a changed value is detected by its hash", () => {
   expect(() => decodeWrites(payload, sha256Bytes)).toThrow("does not match the hash in its entry");
 });
 
-test("bytes that are not writes are refused, and never read beyond their end", () => {
+test("bytes that are not encoded writes are refused, and never read beyond their end", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
       const payload = Uint8Array.of(2, ...garbage);

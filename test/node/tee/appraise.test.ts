@@ -35,11 +35,11 @@ const withKeyProof = (change: Parameters<typeof createKeyProof>[0]): Evidence =>
   proof: { ...goodEvidence.proof, keyProof: createKeyProof(change) },
 });
 
-test("good evidence passes every check", () => {
+test("valid attestation evidence passes every check", () => {
   expect(failedChecks(goodEvidence)).toEqual([]);
 });
 
-test("the checks are listed in the same order, whichever fails", () => {
+test("the attestation checks are listed in the same order, whichever check fails", () => {
   const names = (evidence: Evidence) => platformChecks(evidence).map(({ name }) => name);
   expect(names(withQuote({ qeVendorId: "00".repeat(16) }))).toEqual(names(goodEvidence));
   expect(new Set(names(goodEvidence)).size).toBe(names(goodEvidence).length);
@@ -76,7 +76,7 @@ test.each(platformCases)("%s is the only platform check that fails", (name, evid
 });
 
 test.each([0, 1, 2, 3])(
-  "an event log that does not replay to register %i fails that register's check",
+  "an event log whose replay does not match register %i fails that register's check",
   (register) => {
     const rtmrs = [...goodEvidence.quote.rtmrs] as [string, string, string, string];
     rtmrs[register] = other;
@@ -152,7 +152,7 @@ test("a TCB status that the policy allows may still be too old for the contract"
   expect(failedChecks(goodEvidence, { ...relaxed, trust })).toEqual([]);
 });
 
-test("a machine that measured no OS image is refused where images are restricted, and only there", () => {
+test("a machine without an OS image measurement is refused only if the contract restricts OS images", () => {
   const without = withBootFacts({ osImageHash: null });
   expect(failedChecks(without)).toMatchObject([{ name: "OS image", actual: "none" }]);
   expect(failedChecks(without, withAdmission({ osImagesRestricted: false }))).toEqual([]);
@@ -186,7 +186,7 @@ test.each(["mrTd", "rtmr0", "rtmr1", "rtmr2"] as const)(
   },
 );
 
-test("a key that dstack gave to another instance, app or wallet fails the check of that link", () => {
+test("a key that dstack gave to another instance, app or wallet fails the corresponding check of the signature chain", () => {
   const elsewhere = withKeyProof({ purpose: `cluster-node:${"ee".repeat(20)}` });
   expect(failedChecks(elsewhere)).toMatchObject([{ name: "app key" }]);
   expect(failedChecks(withKeyProof({ purpose: "disk" }))).toMatchObject([{ name: "app key" }]);

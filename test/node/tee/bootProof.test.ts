@@ -65,7 +65,7 @@ function verifier(limits: { graceMs?: number; ageMsMax?: number } = {}): VerifyB
     .verify;
 }
 
-test("a proof vouches for the boot that made it", async () => {
+test("an attestation proof is accepted for the boot that made it", async () => {
   const proof = await prover()();
 
   const { address: wallet } = enclave.wallet;
@@ -81,7 +81,7 @@ test("a proof vouches for the boot that made it", async () => {
   });
 });
 
-test("a genuine quote does not vouch for another key, wallet, cluster or block", async () => {
+test("a genuine quote is not accepted for another key, wallet, cluster or block", async () => {
   const proof = await prover()();
   const forged: Partial<BootProof>[] = [
     { bootKey: bootKey("b3".repeat(32)) },
@@ -102,7 +102,7 @@ test("a genuine quote does not vouch for another key, wallet, cluster or block",
   }
 });
 
-test("a proof with another boot's quote is refused before its signature is recovered", async () => {
+test("a proof with another boot's quote is refused before its signer is recovered", async () => {
   const proof = await prover()();
   const stranger = { ...proof, bootKey: bootKey("b3".repeat(32)) };
   Object.defineProperty(stranger, "signature", { get: () => expect.unreachable("it was read") });
@@ -127,7 +127,7 @@ test("a proof whose block is not on the chain is refused", async () => {
   expect(fault).toMatchObject({ code: "quote.blockUnknown", blockNumber: "7" });
 });
 
-test("a proof is stale once the chain has advanced for longer than allowed", async () => {
+test("a proof is stale once the chain has advanced past its block by more than the allowed age", async () => {
   const proof = await prover()();
   // From block 10 on a boot would have named block 8.
   chain.extend(301);
@@ -201,13 +201,13 @@ test("a pruned block does not count as an unreachable chain", async () => {
   await expect(verify(old)).rejects.toThrow("pruned history unavailable");
 });
 
-test("a verifier that has never reached the chain accepts nothing while it is unreachable", async () => {
+test("a verifier that has never reached the chain accepts no proof while the chain is unreachable", async () => {
   const proof = await prover()();
   chain.state.away = true;
   expect(await catchFault(verifier()(proof))).toMatchObject({ code: "chain.unreachable" });
 });
 
-test("garbage in any field is a malformed proof, whatever the field", async () => {
+test("garbage in any field makes a proof malformed", async () => {
   const proof = await prover()();
   const garbage: unknown[] = ["", "0x", "zz", "-1", "1e9", "0x1", 7, null, [], {}, "f".repeat(99)];
   for (const field of Object.keys(proof).filter((name) => name !== "eventLog")) {
@@ -218,7 +218,7 @@ test("garbage in any field is a malformed proof, whatever the field", async () =
   }
 });
 
-test("one quote serves all peers, and calls at the same time share it", async () => {
+test("one quote is reused for all peers, and concurrent calls share it", async () => {
   const prove = prover();
   const [first, second] = await Promise.all([prove(), prove()]);
   nowMs = 299_999;
@@ -240,7 +240,7 @@ test("a proof is renewed when it is five minutes old", async () => {
   expect(second.quote).not.toBe(first.quote);
 });
 
-test("a refused proof is renewed at once, but not for every refusal", async () => {
+test("a proof that a peer refused is renewed immediately, but not again for every refusal", async () => {
   const prove = prover();
   const first = await prove();
   nowMs = 1;

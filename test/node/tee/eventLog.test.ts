@@ -58,7 +58,7 @@ test("a run-time event's own digest is not used, and is reported if it is wrong"
   expect(wrongDigest).toEqual({ event: "app-id", expected: right, actual: lie });
 });
 
-test("boot events extend their own registers by the digests given, zeros on the right", () => {
+test("boot events extend their own registers by the given digests, padded with zeros on the right", () => {
   const short = "ab".repeat(32);
   const { rtmrs } = read([boot(0, short), boot(1, "cd".repeat(48))]);
   expect(rtmrs[0]).toBe(extendRegister(Buffer.from(short.padEnd(96, "0"), "hex")));
@@ -66,13 +66,13 @@ test("boot events extend their own registers by the digests given, zeros on the 
   expect(rtmrs[3]).toBe("00".repeat(48));
 });
 
-test("version 2 events are hashed as JSON with sorted members", () => {
+test("version 2 events are hashed as JSON with sorted keys", () => {
   const event = { ...runtime("app-id", appId), version: 2 };
   const text = `{"name":"app-id","payload":"${appId}","type":134217729}`;
   expect(read([event]).rtmrs[3]).toBe(extendRegister(sha384(text)));
 });
 
-test("the first event of a name counts", () => {
+test("only the first event of each name is used", () => {
   const { facts } = read([
     runtime("compose-hash", composeHash),
     runtime("compose-hash", "ff".repeat(32)),
@@ -91,7 +91,7 @@ test("events after system-ready do not identify the application", () => {
   expect(facts).toMatchObject({ appId: null, composeHash: null, osImageHash: null });
 });
 
-test("a renamed event does not replay to the same register", () => {
+test("an event log with a renamed event does not replay to the same register value", () => {
   const guests = [runtime("compose-hash", "0d".repeat(32)), runtime("system-ready")];
   // The application itself calls EmitEvent.
   const emitted = runtime("compose-hash", composeHash);
@@ -104,7 +104,7 @@ test("a renamed event does not replay to the same register", () => {
   expect(log.wrongDigest).not.toBeNull();
 });
 
-test("events of boot registers, or of other types, name no application", () => {
+test("events in boot registers, or of other types, do not identify the application", () => {
   const inBoot = { ...runtime("app-id", appId), imr: 2 };
   const otherType = { ...runtime("app-id", appId, "ab".repeat(48)), event_type: 5 };
   expect(read([inBoot, otherType]).facts.appId).toBeNull();
@@ -115,7 +115,7 @@ test("a payload of the wrong length is ignored, and hides later events of its na
   expect(facts.appId).toBeNull();
 });
 
-test("all facts of a boot are read", () => {
+test("all identity fields of a boot are read from the event log", () => {
   const instanceId = "1d".repeat(20);
   const keyProvider = '{"name":"kms","id":"30"}';
   expect(

@@ -72,7 +72,7 @@ test.each([
   ["wrong-event-log", rejectedFor("event log, RTMR3")],
   ["foreign-root", rejectedFor("chain of trust")],
   ["bad-signature", rejectedFor("chain of trust")],
-] as const)("%s is reported by its name", async (fault, expected) => {
+] as const)("the quote fault %s is reported with the matching error", async (fault, expected) => {
   expect(await verifyFaultySimulator({ faults: [fault] })).toMatchObject(expected);
 });
 
@@ -83,15 +83,18 @@ test.each([
   ["expired-collateral", { code: "quote.unverifiable" }],
   ["not-found", { code: "quote.unverifiable" }],
   ["unavailable", { code: "quote.unverifiable" }],
-] as const)("collateral that is %s is reported by its name", async (fault, expected) => {
-  await simulator.setFaults([fault]);
-  try {
-    const { proof, verify } = await proofAndVerifier();
-    expect(await catchFault(verify(proof))).toMatchObject(expected);
-  } finally {
-    await simulator.setFaults([]);
-  }
-});
+] as const)(
+  "the collateral fault %s is reported with the matching error",
+  async (fault, expected) => {
+    await simulator.setFaults([fault]);
+    try {
+      const { proof, verify } = await proofAndVerifier();
+      expect(await catchFault(verify(proof))).toMatchObject(expected);
+    } finally {
+      await simulator.setFaults([]);
+    }
+  },
+);
 
 test("a boot is refused once the contract stops allowing it, and accepted when it is allowed again", async () => {
   const { proof, there: testChain, verify, reverify } = await proofAndVerifier();
@@ -113,7 +116,7 @@ test("a running boot can be verified again, however old its block is", async () 
   expect(await reverify(proof)).toMatchObject({ tcbStatus: "UpToDate" });
 });
 
-test("a clock that was turned back does not keep collateral alive: the chain's time counts", async () => {
+test("turning the clock back does not keep expired collateral valid, because the chain's time is used", async () => {
   const {
     proof,
     there: testChain,
@@ -129,7 +132,7 @@ test("a clock that was turned back does not keep collateral alive: the chain's t
   expect(await catchFault(verify(proof))).toMatchObject({ code: "quote.unverifiable" });
 });
 
-test("only listed OS measurements are accepted where some are listed", async () => {
+test("only listed OS measurements are accepted if a list is configured", async () => {
   const { mrTd, rtmr0, rtmr1, rtmr2 } = await readMeasurements(enclave);
   const file = (image: object) => {
     const path = join(temporaryFolder(), "images.json");
@@ -202,7 +205,7 @@ function withoutNames(eventLog: string): string {
   );
 }
 
-test("an unreadable event log rejects the boot that signed it", async () => {
+test("a boot with an unreadable event log is rejected", async () => {
   const { proof, verify } = await proofAndVerifier();
   expect(await catchFault(verify({ ...proof, eventLog: "{}" }))).toMatchObject({
     ...rejectedFor("evidence"),
@@ -210,7 +213,7 @@ test("an unreadable event log rejects the boot that signed it", async () => {
   });
 });
 
-test("a member whose record names another instance id is refused", async () => {
+test("a member whose contract record has another instance id is refused", async () => {
   const testChain = chain();
   const proof: BootProof = await createTestProver(enclave, testChain)();
   const { verify } = createTestVerification(simulator, testChain, { instanceId: "ee".repeat(20) });

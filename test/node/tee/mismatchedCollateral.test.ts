@@ -52,7 +52,7 @@ async function verifyWithTamper(change: PccsTamper): Promise<unknown> {
   return await catchFault(verifying);
 }
 
-test("a revoked platform is not cleared by another authority's revocation list", async () => {
+test("a revoked platform is not accepted with another authority's revocation list", async () => {
   const revoked = (query: URLSearchParams): PccsTamper => {
     return (collateralRequest, forward) => {
       const isList = collateralRequest.query.has("ca");
@@ -89,12 +89,17 @@ function tcbInfoWith(fields: object): PccsTamper {
 test.each([
   ["model", { fmspc: "00806F050000" }],
   ["provisioning enclave", { pceId: "0001" }],
-])("TCB info of another %s makes a good quote unverifiable, not refused", async (_, fields) => {
-  expect(await verifyWithTamper(tcbInfoWith({}))).toBe("accepted");
-  expect(await verifyWithTamper(tcbInfoWith(fields))).toMatchObject({ code: "quote.unverifiable" });
-});
+])(
+  "TCB info of another %s makes a valid quote unverifiable rather than rejected",
+  async (_, fields) => {
+    expect(await verifyWithTamper(tcbInfoWith({}))).toBe("accepted");
+    expect(await verifyWithTamper(tcbInfoWith(fields))).toMatchObject({
+      code: "quote.unverifiable",
+    });
+  },
+);
 
-test("a stale part of the collateral does not replace a newer one, and does not block other parts", async () => {
+test("a stale part of the collateral does not replace a newer version, and does not block updates of the other parts", async () => {
   const clock = { ms: 0 };
   const now = { identity: new Date(), others: new Date() };
   const { state, url } = await startPccs(pki, (collateralRequest, forward) =>

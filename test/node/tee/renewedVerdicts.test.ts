@@ -55,7 +55,7 @@ const misusedQuotes: readonly (readonly [string, string, () => Promise<BootProof
 ];
 
 test.each(misusedQuotes)(
-  "a quote of %s stays refused when verdicts are renewed",
+  "a quote of %s stays rejected after re-attestation",
   async (_, code, createProof) => {
     const verification = createTestVerification(simulator, chain(), victim);
     const verdicts = createVerdicts({ verification, count: () => undefined });

@@ -30,14 +30,14 @@ test("the boot hash is keccak256 over the abi.encode of domain, cluster, wallet,
   expect(`0x${Buffer.from(bootHash(statement)).toString("hex")}`).toBe(keccak256(encoded));
 });
 
-test("the report data is that hash and 32 zero bytes", () => {
+test("a boot's report data is the boot hash followed by 32 zero bytes", () => {
   const data = bootReportData(statement);
   expect(data).toHaveLength(64);
   expect(data.slice(0, 32)).toEqual(bootHash(statement));
   expect(data.slice(32)).toEqual(new Uint8Array(32));
 });
 
-test("no two statements share a hash", () => {
+test("different boot statements have different boot hashes", () => {
   const changes = [
     { chainId: 1 },
     { contract: statement.wallet },

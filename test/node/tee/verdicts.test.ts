@@ -37,7 +37,7 @@ function setUp() {
 
 const refused = (proof: Promise<unknown>) => expect(proof).rejects;
 
-test("a boot that was verified is not verified again, whatever proof it brings now", async () => {
+test("a boot that was verified is not verified again, whatever proof it presents later", async () => {
   const { verdicts, verify } = setUp();
   await verdicts.verify(testProof(1));
   const again = await verdicts.verify({ ...testProof(1), blockNumber: "8" });
@@ -46,7 +46,7 @@ test("a boot that was verified is not verified again, whatever proof it brings n
   expect(verdicts.get(testBootKey(1))).toMatchObject({ kind: "verified", appraisal, atMs: 0 });
 });
 
-test("a verdict for one wallet does not apply to another with the same boot key", async () => {
+test("the verification result for one wallet does not apply to another wallet with the same boot key", async () => {
   const { verdicts, verify } = setUp();
   await verdicts.verify(testProof(1));
   verify.mockRejectedValueOnce(refusal);
@@ -88,7 +88,7 @@ test.each([
   ["chain.unreachable", new ClusterError({ code: "chain.unreachable" }, "away")],
   ["error", new Error("a bug")],
 ])(
-  "a proof that is unverifiable because of %s leaves no verdict, and is counted",
+  "a proof that is unverifiable because of %s leaves no cached result, and is counted",
   async (code, error) => {
     const { verdicts, verify, counted } = setUp();
     verify.mockRejectedValueOnce(error);
@@ -110,26 +110,29 @@ test.each([
     "quote.walletMismatch",
     new QuoteError({ code: "quote.walletMismatch", ...mismatch }, "nobody's signature"),
   ],
-])("an impostor that fails with %s leaves no verdict, and displaces none", async (_, fault) => {
-  const { verdicts, verify } = setUp();
-  verify.mockRejectedValueOnce(refusal);
-  await refused(verdicts.verify(testProof(9_999))).toThrow("compose hash");
-  verify.mockRejectedValue(fault);
-  for (let stranger = 0; stranger < 20; stranger += 1) {
-    await refused(verdicts.verify(testProof(stranger))).toBe(fault);
-  }
-  // Each boot in this list is logged, and may cost the member its seat.
-  expect(verdicts.refused()).toEqual([testBootKey(9_999)]);
-});
+])(
+  "an impostor that fails with %s leaves no cached result, and evicts no other result",
+  async (_, fault) => {
+    const { verdicts, verify } = setUp();
+    verify.mockRejectedValueOnce(refusal);
+    await refused(verdicts.verify(testProof(9_999))).toThrow("compose hash");
+    verify.mockRejectedValue(fault);
+    for (let stranger = 0; stranger < 20; stranger += 1) {
+      await refused(verdicts.verify(testProof(stranger))).toBe(fault);
+    }
+    // Each boot in this list is logged, and may cost the member its seat.
+    expect(verdicts.refused()).toEqual([testBootKey(9_999)]);
+  },
+);
 
-test("refusals are counted by the check that failed", async () => {
+test("rejected attestations are counted by the check that failed", async () => {
   const { verdicts, verify, counted } = setUp();
   verify.mockRejectedValueOnce(refusal);
   await refused(verdicts.verify(testProof(1))).toThrow();
   expect(counted).toEqual([["attestation_refused_total", { check: "compose hash" }]]);
 });
 
-test("a renewal verifies the kept boots by the current rules, and forgets the rest", async () => {
+test("re-attestation verifies the boots that are in use by the current rules, and forgets the other boots", async () => {
   const { verdicts, reverify, clock } = setUp();
   for (const number of [1, 2, 3]) await verdicts.verify(testProof(number));
   clock.ms = 60_000;
@@ -143,7 +146,7 @@ test("a renewal verifies the kept boots by the current rules, and forgets the re
   expect(verdicts.get(testBootKey(3))).toBeNull();
 });
 
-test("a renewal that cannot verify a boot leaves its verdict unchanged", async () => {
+test("re-attestation that cannot verify a boot leaves the boot's cached result unchanged", async () => {
   const { verdicts, reverify, clock } = setUp();
   await verdicts.verify(testProof(1));
   clock.ms = 60_000;
@@ -152,7 +155,7 @@ test("a renewal that cannot verify a boot leaves its verdict unchanged", async (
   expect(verdicts.get(testBootKey(1))).toMatchObject({ kind: "verified", atMs: 0 });
 });
 
-test("a renewal can reverse a refusal", async () => {
+test("re-attestation can accept a boot that was rejected before", async () => {
   const { verdicts, verify } = setUp();
   verify.mockRejectedValueOnce(refusal);
   await refused(verdicts.verify(testProof(1))).toThrow();
@@ -160,7 +163,7 @@ test("a renewal can reverse a refusal", async () => {
   expect(verdicts.refused()).toEqual([]);
 });
 
-test("a host's clones displace one another, but not other members' verdicts or pinned ones", async () => {
+test("the cached results of a host's clones evict one another, but not other members' results or pinned results", async () => {
   const { verdicts } = setUp();
   await verdicts.verify(testProof(1, "bb"));
   await verdicts.verify(testProof(2));

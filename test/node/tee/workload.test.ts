@@ -42,7 +42,7 @@ function verifier(change: Partial<ReturnType<typeof permissiveAdmission>> = {}):
 }
 const isUser = async (name: string) => name === user;
 
-test("a quote binds its key to the user for its app and compose hash", async () => {
+test("a workload's quote binds its public key to the user for its app and compose hash", async () => {
   const { publicKey } = statement;
   await expect(verifier()(proof, isUser)).resolves.toEqual({ user, publicKey });
 });
@@ -59,7 +59,7 @@ test("a genuine quote is refused for another key, nonce or cluster", async () =>
   expect(await catchFault(verify(foreign, isUser))).toMatchObject({ check: "report data" });
 });
 
-test("a member's quote is refused as a workload's, even with the caller's nonce", async () => {
+test("a member's quote is refused as a workload's quote, even with the caller's nonce", async () => {
   const { quote, eventLog } = await createTestProver(
     enclave,
     createTestChain(10, permissiveAdmission(simulator)),

@@ -16,7 +16,7 @@ function setUp() {
   return collectionsAfter;
 }
 
-test("the heap is collected once, when neither the node nor its machine is busy", () => {
+test("the heap is garbage-collected once after start-up, when neither the node nor its machine is busy", () => {
   const collectionsAfter = setUp();
   expect(collectionsAfter({ cpuMs: 9_000 })).toBe(0);
   expect(collectionsAfter({ loopDelayMs: 400 })).toBe(0);
@@ -24,7 +24,7 @@ test("the heap is collected once, when neither the node nor its machine is busy"
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("a large heap is left alone", () => {
+test("a large heap is not garbage-collected after start-up", () => {
   expect(setUp()({ heapBytes: 500e6 })).toBe(0);
   expect(vi.getTimerCount()).toBe(0);
 });

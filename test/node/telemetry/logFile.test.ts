@@ -24,7 +24,7 @@ test("the log file has the redacted output lines, and only the node's user can r
   expect(statSync(file).mode & 0o777).toBe(0o600);
 });
 
-test("two files of bounded size keep the newest lines, also over restarts", () => {
+test("two log files of bounded size keep the newest lines, even across restarts", () => {
   const folder = temporaryFolder();
   for (const line of ["één\n", "two\n", "six\n", "ten\n", "end\n"])
     createLogFileWriter(folder, 8)(line);

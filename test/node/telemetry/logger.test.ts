@@ -12,7 +12,7 @@ function logger(level: LoggerOptions["level"] = "info") {
   return { log, lines, parsed };
 }
 
-test("a line is one JSON object with its level, time, message and fields", () => {
+test("a log line is one JSON object with its level, time, message and fields", () => {
   const { log, parsed } = logger();
   log.warn({ term: 3 }, "the leader is silent");
   expect(parsed()).toEqual([
@@ -21,7 +21,7 @@ test("a line is one JSON object with its level, time, message and fields", () =>
   expect(parsed()[0]?.time).toMatch(/^\d{4}-\d\d-\d\dT.*Z$/);
 });
 
-test("an error comes with its type, message and stack", () => {
+test("an error is logged with its type, message and stack", () => {
   const { log, parsed } = logger();
   log.error({ err: new TypeError("no such thing") }, "failed");
   expect(parsed()[0]?.err).toMatchObject({

@@ -72,7 +72,7 @@ test("histogram buckets are cumulative", () => {
   ]);
 });
 
-test("metric names and labels are valid for Prometheus, and only etcd's names lack our prefix", () => {
+test("metric names and labels are valid for Prometheus, and only etcd's metric names lack the dstack_cluster prefix", () => {
   const names = [counters, gauges, histograms].flatMap((table) => Object.keys(table));
   expect(names.filter((name) => !/^[a-z][a-z_]*$/.test(name))).toEqual([]);
   const falling = Object.entries(counters).filter(([name]) => !name.endsWith("_total"));

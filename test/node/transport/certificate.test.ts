@@ -54,7 +54,7 @@ test.each([
   ["[2001:db8::8:800:200c:417a]", "IP Address:2001:DB8:0:0:8:800:200C:417A"],
   ["[1:2:3:4:5:6:7:8]", "IP Address:1:2:3:4:5:6:7:8"],
   ["[::]", "IP Address:0:0:0:0:0:0:0:0"],
-])("a certificate for %s names it as %s", async (host, expected) => {
+])("a certificate for %s has the subject alternative name %s", async (host, expected) => {
   const { certificate } = await createTlsIdentity(host);
   expect(new X509Certificate(certificate).subjectAltName).toBe(expected);
 });

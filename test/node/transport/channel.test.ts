@@ -99,7 +99,7 @@ test("an event is emitted when a peer stops responding, and when it responds aga
   expect(a.answering).toEqual([false, true]);
 });
 
-test("an idle channel stays open beyond the silence and hello timeouts", async () => {
+test("an idle peer connection stays open beyond the silence and handshake timeouts", async () => {
   holdTimeouts();
   // Silence is counted in sweeps, which a slow machine delays together with the pings.
   const limits = { silenceMs: 50, helloMs: patienceMs };

@@ -37,7 +37,7 @@ test("requests and responses survive a round trip", () => {
   );
 });
 
-test("a hello survives a round trip", async () => {
+test("a hello (handshake) frame survives a round trip", async () => {
   const proof = makeProof(alice, await createBootIdentity());
   const hello = { kind: "hello", ...cluster, proof } as const;
   expect(roundTrip(hello)).toEqual(hello);
@@ -52,7 +52,7 @@ test("arbitrary bytes decode to a frame or a rejection", () => {
   );
 });
 
-test("a message with any of its bytes changed, lost or added gives a frame or a rejection", () => {
+test("a message with any of its bytes changed, removed or added decodes to a frame or is rejected", () => {
   const kinds = new Set(["message", "rejection"]);
   fc.assert(
     fc.property(messages, fc.nat(), fc.nat(255), fc.nat(), (message, at, value, cut) => {
@@ -66,7 +66,7 @@ test("a message with any of its bytes changed, lost or added gives a frame or a 
   );
 });
 
-test("headers of any JSON give a frame or a rejection", () => {
+test("a frame whose header is arbitrary JSON is rejected without an exception", () => {
   fc.assert(
     fc.property(fc.json(), (text) => {
       expect(decode(writeFrame(text, [])).kind).toBe("rejection");
@@ -89,7 +89,7 @@ const appendHeader = {
   active: true,
 } as const;
 
-test("entries are chained again from the preceding position", () => {
+test("the hashes of received entries are recomputed from the preceding log position", () => {
   const first = makeEntry(draft(1), command, noHash, digest);
   const second = makeEntry(draft(2), command, first.hash, digest);
   // The sender's hashes are not sent, so a false one cannot arrive.
@@ -144,7 +144,7 @@ test("header fields must have the exact type, range and length, and unknown fiel
   }
 });
 
-test("bytes after the last attachment are garbage", () => {
+test("bytes after the last attachment are rejected as garbage", () => {
   const extra = Uint8Array.of(1);
   expect(header({ kind: "ping" }, [extra])).toMatchObject({ reason: "garbage" });
   expect(header({ kind: "request-command", id: 1 }, [extra, extra])).toMatchObject({
@@ -175,14 +175,14 @@ const attached = (membership: object) => [
   Uint8Array.of(1, 2),
 ];
 
-test("a snapshot chunk ends within its total", () => {
+test("a snapshot chunk that ends beyond the snapshot's total size is rejected", () => {
   expect(header(chunk, attached(noMembership)).kind).toBe("message");
   expect(header({ ...chunk, totalBytes: 9 }, attached(noMembership))).toMatchObject({
     detail: "snapshot-chunk: it ends beyond the total",
   });
 });
 
-test("a snapshot chunk's tree must cover its entries, with a root for each set bit of its size", () => {
+test("a snapshot chunk's Merkle tree must cover its entries, with a root for each set bit of its size", () => {
   const ten = { ...chunk, at: { ...origin, index: 10 } };
   const withTree = (size: number, roots: readonly string[]) =>
     header({ ...ten, tree: { size, roots } }, attached(noMembership));
@@ -230,7 +230,7 @@ test("a checkpoint signature message must have the exact format", () => {
   }
 });
 
-test("a membership that names a member twice is rejected", () => {
+test("a membership that lists a member twice is rejected", () => {
   const twice = [
     [alice, noHash],
     [alice, noHash],

@@ -21,7 +21,7 @@ test("frames with a compact header are decoded as they were sent", () => {
   );
 });
 
-test("members of revision 1 get JSON, without the confirmed term", () => {
+test("members of protocol revision 1 get JSON headers, without the confirmed term", () => {
   fc.assert(
     fc.property(compactFrames, (frame) => {
       expect(splitFrame(encodeBody(frame, 1))).toHaveProperty("isCompact", false);
@@ -68,11 +68,11 @@ const examples: readonly (readonly [Frame, string])[] = [
   ],
 ];
 
-test("the bytes of revision 2 do not change", () => {
+test("the encoding of protocol revision 2 does not change", () => {
   for (const [frame, hex] of examples) expect(encodeBody(frame).toString("hex")).toBe(hex);
 });
 
-test("a changed byte gives no header, or one that the schema of JSON headers accepts too", () => {
+test("a compact header with a changed byte is rejected, or decodes to a header that the JSON schema also accepts", () => {
   for (const [frame] of examples) {
     const header = encodeBody(frame).subarray(2);
     for (const at of header.keys()) {
@@ -83,7 +83,7 @@ test("a changed byte gives no header, or one that the schema of JSON headers acc
   }
 });
 
-test("a compact header of another length, or with a flag above 1, is garbage", () => {
+test("a compact header of the wrong length, or with a flag above 1, is rejected as garbage", () => {
   const wrong = [
     `003402${count(1)}${count(2)}${one}${count(3)}02`,
     `003502${count(1)}${count(2)}${one}${count(3)}0101`,

@@ -15,7 +15,7 @@ function unpack(body: Uint8Array): unknown {
   return [parts.header, found, parts.attachments.isExhausted()];
 }
 
-test("frames come out whole and in order, however the stream is cut", () => {
+test("frames are read whole and in order, however the stream is split", () => {
   fc.assert(
     fc.property(
       frames,
@@ -48,13 +48,13 @@ test("a frame that came in one piece is not copied", () => {
   expect.assertions(2);
 });
 
-test("a length beyond the limit is rejected before its bytes come", () => {
+test("a frame length beyond the limit is rejected before the frame's bytes arrive", () => {
   const reader = createFrameReader(100, () => null);
   expect(reader.push(Buffer.of(0, 0, 0))).toBeNull();
   expect(reader.push(Buffer.of(101))).toMatchObject({ reason: "oversized" });
 });
 
-test("a raised limit holds for the frames that follow", () => {
+test("a raised frame size limit applies to the frames that follow", () => {
   const reader = createFrameReader(1, () => {
     reader.setBytesMax(100);
     return null;
@@ -93,7 +93,7 @@ test("writing an oversized header throws", () => {
   expect(() => writeFrame("x".repeat(65_536), [])).toThrow("65536 bytes, at most 65535");
 });
 
-test("a malformed body is garbage", () => {
+test("a malformed frame body is rejected as garbage", () => {
   const malformed = [[], [0], [0, 5, 1], [0, 1, 0x7b]];
   for (const body of malformed) {
     expect(splitFrame(Uint8Array.from(body))).toMatchObject({ reason: "garbage" });

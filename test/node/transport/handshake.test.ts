@@ -31,7 +31,7 @@ test("a member's boot is accepted, and its messages are delivered", async () => 
   expect(a.messages[0]?.from).toEqual({ member: bob, bootKey: key.bootKey });
 });
 
-test("a hello replayed under another key is refused", async () => {
+test("a hello (handshake) that is replayed under another key is refused", async () => {
   const { a, key } = await startAliceWithBobListed();
   const thief = connectAs(a, await createBootIdentity());
   thief.socket.write(encodeHello(makeProof(bob, key)));
@@ -41,7 +41,7 @@ test("a hello replayed under another key is refused", async () => {
   expect(a.verify).not.toHaveBeenCalled();
 });
 
-test("a hello for another chain or another contract is refused", async () => {
+test("a hello (handshake) for another chain or another contract is refused", async () => {
   const { a, key } = await startAliceWithBobListed();
   const others = [{ chainId: 1 }, { contract: `0x${"00".repeat(20)}` }];
   for (const other of others) {
@@ -87,7 +87,7 @@ test("an invalid proof is refused, and verified again on the next connection", a
   expect(a.verify).toHaveBeenCalledTimes(2);
 });
 
-test("the log names the check of a refused proof, what was expected and what was found", async () => {
+test("the log of a refused proof names the failed check, what was expected and what was found", async () => {
   const { a, key } = await startAliceWithBobListed();
   const found = { check: "compose hash", expected: "one that is allowed", actual: "c5" };
   const fault = { code: "quote.rejected", ...found };
@@ -146,7 +146,7 @@ test("a member that leaves the roster while this boot creates its own proof is r
   expect(heard()).toHaveLength(0);
 });
 
-test("a first frame that is garbage or not a hello is refused", async () => {
+test("a first frame that is garbage or not a hello (handshake) is refused", async () => {
   const { a, key } = await startAliceWithBobListed();
   const wrong = [Buffer.of(0, 0, 0, 3, 9, 9, 9), confidence];
   for (const bytes of wrong) {
@@ -158,7 +158,7 @@ test("a first frame that is garbage or not a hello is refused", async () => {
   expect(a.messages).toEqual([]);
 });
 
-test("a hello of another protocol version is refused as such", async () => {
+test("a hello (handshake) of another protocol version is refused with the reason protocol-version", async () => {
   const { a, key } = await startAliceWithBobListed();
   const { socket, closed } = connectAs(a, key);
   const hello = Buffer.from(encodeHello(makeProof(bob, key)));
@@ -169,7 +169,7 @@ test("a hello of another protocol version is refused as such", async () => {
   expect(a.rejected("protocol-version")).toBe(1);
 });
 
-test("an oversized hello is refused by its length alone", async () => {
+test("an oversized hello (handshake) is refused by its length alone", async () => {
   const { a, key } = await startAliceWithBobListed();
   const { socket, closed } = connectAs(a, key);
   socket.write(Buffer.of(0, 2, 0, 1));
@@ -187,7 +187,7 @@ test("an oversized frame from a verified member is refused, and the channel clos
   expect(a.rejected("oversized")).toBe(1);
 });
 
-test("a command too large for the log's own frames is refused", async () => {
+test("a forwarded command that is too large to replicate in one frame is refused", async () => {
   const { a, key } = await startAliceWithBobListed();
   const { socket, closed, heard } = connectAs(a, key);
   socket.write(encodeHello(makeProof(bob, key)));
@@ -209,7 +209,7 @@ test("garbage from a verified member is refused, and later frames are not delive
   expect(a.messages).toHaveLength(1);
 });
 
-test("messages sent before the hello's response are not delivered", async () => {
+test("messages sent before the handshake is complete are not delivered", async () => {
   const { promise, resolve } = Promise.withResolvers<Appraisal>();
   const { a, key } = await startAliceWithBobListed({ verify: () => promise });
   const { socket, closed } = connectAs(a, key);
@@ -231,7 +231,7 @@ test("connections that never start TLS or never send a hello are closed", async 
   await eventually(() => a.rejected("timeout") === 3);
 });
 
-test("half a frame and then silence ends the channel of a verified member", async () => {
+test("a verified member's connection is closed if it sends half a frame and then goes silent", async () => {
   const { a, key } = await startAliceWithBobListed({ limits: { silenceMs: 50 } });
   const { socket, closed, heard } = connectAs(a, key);
   socket.write(encodeHello(makeProof(bob, key)));
@@ -265,7 +265,7 @@ test("a flood of unverified connections does not block members", async () => {
   for (const { socket } of [...flood, ...second]) socket.destroy();
 });
 
-test("a flood of rejections fills the metrics, not the log", async () => {
+test("a flood of rejections is counted in the metrics, and does not flood the log", async () => {
   const { a, key } = await startAliceWithBobListed();
   // The log gets another line as time passes, so the clock stands still.
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());

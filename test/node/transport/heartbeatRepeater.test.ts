@@ -46,7 +46,7 @@ function getRepeatedCount({ lines }: TestPeer): number | undefined {
   return (line?.fields as { readonly heartbeats: number } | undefined)?.heartbeats;
 }
 
-test("heartbeats are repeated while the main thread is late", async () => {
+test("heartbeats are repeated by another thread while the main thread is briefly blocked", async () => {
   const [leader, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
   await connectPeers(leader, follower);
   leader.peers.send(follower.boot, makeAppend(3));
@@ -75,7 +75,7 @@ test("heartbeats are no longer repeated once the main thread hangs", async () =>
   await eventually(() => follower.messages.map(countEntries).includes(0));
 });
 
-test("heartbeats are repeated only for as long as the budget lasts", async () => {
+test("heartbeats are repeated only until the time budget per minute is used up", async () => {
   const budgeted = { ...limits, repeatMsPerMinute: 300, freeStallMs: patienceMs };
   const [leader, follower] = [await startPeer(alice, { limits: budgeted }), await startPeer(bob)];
   await connectPeers(leader, follower);

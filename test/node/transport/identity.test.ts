@@ -31,7 +31,7 @@ test("a missing or non-Ed25519 certificate gives no boot key", () => {
   expect(readCertificateKey(new X509Certificate(ecdsaIdentity().certificate))).toBeNull();
 });
 
-test("the TLS key is the pinned hash of a freshly generated P-256 key", async () => {
+test("the TLS key pin is the hash of a freshly generated P-256 key", async () => {
   const { tlsKey, certificate, privateKey } = await createTlsIdentity("node.example");
   const parsed = new X509Certificate(certificate);
   const subjectKey = parsed.publicKey.export({ type: "spki", format: "der" });

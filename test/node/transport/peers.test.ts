@@ -58,7 +58,7 @@ test("a restarted member is reached under its new key, and no longer under the o
   expect(a.dropped("no-channel")).toBe(1);
 });
 
-test("a member that comes back is dialled at once, not when the back-off ends", async () => {
+test("a member that comes back is dialled immediately, without waiting for the back-off to end", async () => {
   const limits = { redialMsMin: 60_000, redialMsMax: 60_000 };
   const a = await startPeer(alice, { limits });
   const before = await startPeer(bob);
@@ -104,7 +104,7 @@ test("two boots of one member are distinguished in both directions", async () =>
   expect(clone.messages).toEqual([]);
 });
 
-test("clones of one member displace one another, not other members", async () => {
+test("the connections of one member's clones evict one another, not those of other members", async () => {
   const a = await startPeer(alice, { limits: { bootsPerMemberMax: 2 } });
   const c = await startPeer(carol);
   a.peers.setRoster([unreachableAddress(bob), c.address]);
@@ -155,7 +155,7 @@ test("a member that leaves the roster loses its channels and cannot reconnect", 
   expect(a.connected).toHaveLength(1);
 });
 
-test("a dropped boot loses its channels in both directions, and is verified again when it returns", async () => {
+test("a boot that is dropped loses its connections in both directions, and is verified again when it reconnects", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await connectPeers(a, b);
   a.verify.mockRejectedValue(new Error("the compose hash is not allowed"));
@@ -202,7 +202,7 @@ test("setting the same roster again changes nothing", async () => {
   expect(a.disconnected).toEqual([]);
 });
 
-test("a new address is dialled at once, in place of the old", async () => {
+test("a member's new address is dialled immediately, in place of the old address", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   const moved = await startPeer(bob);
   await connectPeers(a, b);
@@ -213,7 +213,7 @@ test("a new address is dialled at once, in place of the old", async () => {
   expect(a.connected[1]).toEqual(moved.boot);
 });
 
-test("another member at a member's address is refused", async () => {
+test("a different member that responds at a member's address is refused", async () => {
   const [a, c] = [await startPeer(alice), await startPeer(carol)];
   c.peers.setRoster([unreachableAddress(alice)]);
   a.peers.setRoster([
@@ -224,7 +224,7 @@ test("another member at a member's address is refused", async () => {
   expect(a.connected).toEqual([]);
 });
 
-test("an address that leads to another member does not cost that member its channel", async () => {
+test("dialling an address that leads to another member does not close that member's connection", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await connectPeers(a, b);
   a.peers.setRoster([b.address, { member: carol, peerEndpoint: b.address.peerEndpoint }]);
@@ -315,7 +315,7 @@ test("listening on an address in use fails with a clear error", async () => {
   await expect(startPeer(bob, { port: a.peers.port })).rejects.toThrow("cannot listen for peers");
 });
 
-test("a member counts as being attested until its quote is verified", async () => {
+test("a member is reported as being attested until its quote is verified", async () => {
   const verified = Promise.withResolvers<typeof appraisal>();
   const a = await startPeer(alice, { verify: () => verified.promise });
   const b = await startPeer(bob);

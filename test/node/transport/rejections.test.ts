@@ -21,7 +21,7 @@ function setUp() {
   };
 }
 
-test("repeated rejections are logged less and less often, with the number suppressed", () => {
+test("repeated rejections are logged less and less often, with the number of suppressed lines", () => {
   const { lines, rejections, counted, pass } = setUp();
   for (let second = 0; second < 60; second += 1) {
     rejections.reject("10.0.0.1", rejection("garbage", "as arranged"));
@@ -33,7 +33,7 @@ test("repeated rejections are logged less and less often, with the number suppre
   ]);
 });
 
-test("other reasons and other addresses are logged on their own", () => {
+test("rejections with other reasons or from other addresses are logged separately", () => {
   const { lines, rejections } = setUp();
   rejections.reject("10.0.0.1", rejection("garbage", "as arranged"));
   rejections.reject("10.0.0.1", rejection("replay", "as arranged"));

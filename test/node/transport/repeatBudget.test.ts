@@ -15,16 +15,16 @@ function measureSilences(stallMs: number, betweenMs: number): readonly number[] 
   });
 }
 
-test("a leader that stalls for half of the time falls silent by its fourth stall", () => {
+test("a leader that stalls for half of the time stops sending heartbeats by its fourth stall", () => {
   const silences = measureSilences(2_000, 2_000);
   expect(silences.slice(0, 2)).toEqual([0, 0]);
   expect(Math.min(...silences.slice(3))).toBeGreaterThan(1_000);
 });
 
-test("one long stall a minute is always covered, but only for three seconds", () => {
+test("repeated heartbeats cover one long stall per minute, but only for three seconds", () => {
   expect(new Set(measureSilences(3_500, 60_000))).toEqual(new Set([500]));
 });
 
-test("stalls that are too short to depose a leader do not use up the budget", () => {
+test("stalls that are too short to depose a leader do not use up the budget for repeated heartbeats", () => {
   expect(new Set(measureSilences(900, 100))).toEqual(new Set([0]));
 });

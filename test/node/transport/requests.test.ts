@@ -32,7 +32,7 @@ test("requests get their own responses, in whatever order these arrive", async (
   ]);
 });
 
-test("the responding member's fault is returned unchanged", async () => {
+test("the responding member's error is returned unchanged", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await connectPeers(a, b);
   const fault: CallFault = { code: "command.refused", reason: "Zahl zu groß" };
@@ -40,7 +40,7 @@ test("the responding member's fault is returned unchanged", async () => {
   expect(await a.peers.request(b.boot, readIndex, patienceMs)).toEqual({ kind: "failed", fault });
 });
 
-test("any other failure of the handler gives an indefinite fault", async () => {
+test("an unexpected failure of the request handler gives an error with an indefinite outcome", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await connectPeers(a, b);
   b.answers.current = () => Promise.reject(new Error("out of luck"));
@@ -50,7 +50,7 @@ test("any other failure of the handler gives an indefinite fault", async () => {
   });
 });
 
-test("a request without a channel is unreachable, which is definite", async () => {
+test("a request without a connection fails as unreachable, which is a definite outcome", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   const unreachable = { fault: { code: "peer.unreachable", member: bob } };
   await expect(a.peers.request(b.boot, readIndex, 1_000)).rejects.toMatchObject(unreachable);
@@ -74,7 +74,7 @@ test("a request without a response times out, and a late response is ignored", a
   expect(a.disconnected).toEqual([]);
 });
 
-test("a request in flight when the channel closes is lost, which is indefinite", async () => {
+test("a request in flight when the connection closes fails as lost, which is an indefinite outcome", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await connectPeers(a, b);
   b.answers.current = () => {

@@ -40,7 +40,7 @@ const messages: readonly Message[] = [
 /** The header of a hello, as revision 0 writes it. */
 const formerHeader = `{"kind":"hello","version":6,"chainId":${cluster.chainId},"contract":"${cluster.contract}"}`;
 
-test("members of this release get the damage id and the superseded beginnings", async () => {
+test("messages to members of this release include the damage id and the superseded beginnings", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await connectPeers(a, b);
   for (const message of messages) a.peers.send(b.boot, message);
@@ -49,12 +49,12 @@ test("members of this release get the damage id and the superseded beginnings", 
   expect(b.messages.map(({ message }) => message)).toEqual(messages);
 });
 
-test("a hello has no field or version that a member of revision 0 would refuse", async () => {
+test("a hello (handshake) has no field or version that a member of protocol revision 0 would refuse", async () => {
   const hello = encodeHello(makeProof(alice, await createBootIdentity()));
   expect(splitFrame(hello.subarray(4))).toHaveProperty("header", JSON.parse(formerHeader));
 });
 
-test("a member of revision 0 gets the messages without the fields that it would refuse", async () => {
+test("a member of protocol revision 0 gets messages without the fields that it would refuse", async () => {
   const identity = await createBootIdentity();
   const hello = writeFrame(formerHeader, [Buffer.from(JSON.stringify(makeProof(bob, identity)))]);
   const frames: string[] = [];

@@ -98,7 +98,7 @@ test("a refused member is shown with the reason, whichever side dialled", async 
   expect(a.peers.traffic(carol).lastHeardMs).toBeNull();
 });
 
-test("a member that sends an invalid frame is shown with the refusal", async () => {
+test("a member that sends an invalid frame is shown with the reason for the rejection", async () => {
   const a = await startPeer(alice);
   a.peers.setRoster([unreachableAddress(bob)]);
   const identity = await createBootIdentity();

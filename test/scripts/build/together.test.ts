@@ -89,7 +89,7 @@ test("failed tests, broken files and crashes are repeated at the end, each with 
 });
 
 test.runIf(existsSync("/proc/self/autogroup"))(
-  "an idle script has a session of low priority",
+  "a script marked --idle runs in a session with low priority",
   async () => {
     expect((await together(["test:a", "--idle", "test:share"])).code).toBe(0);
   },

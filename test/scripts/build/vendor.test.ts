@@ -27,7 +27,7 @@ function evaluate(module: string, expression: string): string {
   return (stdout + stderr).trim();
 }
 
-test("the build decrypts without resolving a package by name, and prints no warning", () => {
+test("the bundled build decrypts without resolving a package by name, and prints no warning", () => {
   const roundTrip = `await built.generateKeyPair().then(async ({ privateKey, publicKey }) => {
     const binding = { info: new Uint8Array(), aad: new Uint8Array() };
     const sealed = await built.seal(publicKey, Uint8Array.of(7), binding);

@@ -64,14 +64,17 @@ test.each([
   { "sec-fetch-site": "same-origin" },
   { host: "rebound.example:8000" },
   { host: "localhost.rebound.example", origin: frontend },
-])("a request with %j can use neither the key nor the token", async (headers) => {
-  const { ask: sendRequest, open, written, passedOn: forwarded } = await serve();
-  for (const route of ["POST /api/v1/jobs", "GET /api/v1/jobs/available?worker=0xab"]) {
-    expect(await sendRequest(route, headers)).toMatchObject({ status: 403 });
-  }
-  expect(String(await once(open(headers), "error"))).toContain("403");
-  expect([written, forwarded]).toEqual([[], []]);
-});
+])(
+  "a request with the headers %j can use neither the adapter's key nor its token",
+  async (headers) => {
+    const { ask: sendRequest, open, written, passedOn: forwarded } = await serve();
+    for (const route of ["POST /api/v1/jobs", "GET /api/v1/jobs/available?worker=0xab"]) {
+      expect(await sendRequest(route, headers)).toMatchObject({ status: 403 });
+    }
+    expect(String(await once(open(headers), "error"))).toContain("403");
+    expect([written, forwarded]).toEqual([[], []]);
+  },
+);
 
 test("a write keeps its idempotency key on failover, and the next write gets a new one", async () => {
   const { ask: sendRequest, keys } = await serve({ isFirstCutOff: true });
@@ -137,7 +140,7 @@ test.each([
   expect([written, forwarded]).toEqual([[], []]);
 });
 
-test("a worker that polls is present, and sees the jobs of its program", async () => {
+test("a worker that polls the adapter counts as online, and sees the jobs for its program", async () => {
   const { ask: sendRequest, written, passedOn: forwarded } = await serve();
   const path = "/api/v1/jobs/available?worker_address=0xAB";
   expect((await sendRequest(`GET ${path}`)).text).toBe('[{"image":"a"}]');
@@ -149,7 +152,7 @@ test("a WebSocket's messages get names in snake_case", async () => {
   expect(JSON.parse(String(message))).toEqual({ atMs: 1, at_ms: 1 });
 });
 
-test("rewards, gas and transactions with an unknown outcome use up the budget, also at once", async () => {
+test("rewards, gas and transactions with an unknown outcome all use up the budget, even when they are concurrent", async () => {
   let balance = 1_000n;
   const account = withBudget(
     {
@@ -201,7 +204,7 @@ const fundedAccount = {
 };
 const outgoing = { to: "0xcd", data: "0x", value: 1n } as const;
 
-test("a post is retried only if nothing was sent; otherwise the error reports its outcome", async () => {
+test("posting a job is retried only if no transaction was sent; otherwise the error reports the outcome", async () => {
   const reports: string[] = [];
   const { payOnce } = createPayments(fundedAccount, (sentence) => reports.push(sentence));
   const post = (name: string, failsAt?: "start" | "end") =>
@@ -225,7 +228,7 @@ test("a post is retried only if nothing was sent; otherwise the error reports it
   expect(reports).toEqual(["a post may have been paid: not mined yet"]);
 });
 
-test("a stop waits for a funded post, and funds no other", async () => {
+test("stopping the adapter waits for a job that is already funded, and funds no further job", async () => {
   const stopping = new AbortController();
   const { payOnce, finish } = createPayments(
     withBudget(fundedAccount, 100n, stopping.signal),
@@ -246,7 +249,7 @@ test("a stop waits for a funded post, and funds no other", async () => {
   expect(await Promise.all(posts)).toEqual([{ id: "c1" }, "funding.unsent"]);
 });
 
-test("a start names the jobs that are funded and have no description", async () => {
+test("the adapter reports at start-up the jobs that are funded but have no description", async () => {
   const reports: string[] = [];
   const jobs = [
     { id: "c1", kind: "docker" },
@@ -259,7 +262,7 @@ test("a start names the jobs that are funded and have no description", async () 
   expect(reports).toEqual([expect.stringContaining("job cancel c2")]);
 });
 
-test("a claim is renewed once in 10 s, also after an outage, until the cluster refuses", async () => {
+test("a job claim is renewed every 10 s, even after an outage, until the cluster refuses the renewal", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   let heartbeats = 0;

@@ -42,7 +42,7 @@ test("login does not sign a message from a cluster other than --contract", async
   await expect(login("--contract", contract)).rejects.toThrow("rpc 1 (127.0.0.1:1)");
 });
 
-test("nothing is sent to a node before it has shown the pinned key", async () => {
+test("nothing is sent to a node before it has presented the pinned TLS key", async () => {
   const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity("127.0.0.1");
   const requestedPaths: string[] = [];
   const key = privateKey.export({ type: "pkcs8", format: "pem" });

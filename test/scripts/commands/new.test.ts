@@ -33,7 +33,7 @@ test("an existing file or non-empty folder is left unchanged", async () => {
   expect(readFileSync(join(used, "notes"), "utf8")).toBe("mine");
 });
 
-test("a dangling symlink is reported as such", async () => {
+test("a dangling symlink is reported as a dangling symlink", async () => {
   symlinkSync(join(folder, "gone"), join(folder, "link"));
   expect(await runCommand(["new", join(folder, "link")])).toMatchObject({
     code: 2,

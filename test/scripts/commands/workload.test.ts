@@ -65,7 +65,7 @@ test("an account other than the owner cannot grant roles", async () => {
   expect((await readAllowedWorkloads()).filter((each) => each.user === user)).toEqual([]);
 });
 
-test("the default contract is the local cluster's, whose chain signs for the owner", async () => {
+test("the default contract is the local cluster's, whose owner account is unlocked on the development chain", async () => {
   const dataDir = temporaryFolder();
   const local = () => main([user, "--role", "local", "--data-dir", dataDir, "--yes"]);
   await expect(local()).rejects.toThrow(/^expected --contract and --rpc, or a local cluster: /);
@@ -91,6 +91,6 @@ test("the default contract is the local cluster's, whose chain signs for the own
 test.each([
   [[], "expected --role or --remove"],
   [["--role", "shop", "--remove"], "expected --role or --remove"],
-])("%j is refused before the chain is read", async (args, reason) => {
+])("the workload arguments %j are refused before the chain is read", async (args, reason) => {
   await expect(run(user, args)).rejects.toThrow(reason);
 });

@@ -57,25 +57,25 @@ function createFakeContract(others: Readonly<Record<number, Token>>) {
   return { seen, reader: membershipReader({ name: "made up", call }, `0x${"c0".repeat(20)}`) };
 }
 
-test("one call shows that none of thousands of tokens is spare", async () => {
+test("one RPC call finds that all of thousands of membership tokens are in use", async () => {
   const { reader, seen } = createFakeContract({});
   expect(await reader.spareTokens(holder, 1)).toEqual([]);
   expect(seen.calls).toBe(1);
 });
 
-test("the search for spare tokens stops at the needed count, and returns the newest in ascending order", async () => {
+test("the search for unused membership tokens stops at the needed count, and returns the newest ones in ascending order", async () => {
   const { reader, seen } = createFakeContract({ 7: spare, 4990: spare, 4995: spare });
   expect(await reader.spareTokens(holder, 2)).toEqual([4_990n, 4_995n]);
   expect(seen.calls).toBeLessThan(50);
 });
 
-test("the oldest of thousands of tokens is found with a bounded number of concurrent calls", async () => {
+test("the oldest of thousands of tokens is found with a bounded number of concurrent RPC calls", async () => {
   const { reader, seen } = createFakeContract({ 1: spare });
   expect(await reader.spareTokens(holder, 2)).toEqual([1n]);
   expect(seen.atOnceMax).toBeLessThanOrEqual(96);
 });
 
-test("revoked and borrowed tokens are not spare", async () => {
+test("revoked tokens and tokens of another holder do not count as unused", async () => {
   const { reader } = createFakeContract({
     10: { ...spare, revoked: true },
     11: { ...spare, holder: stranger },

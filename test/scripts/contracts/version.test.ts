@@ -71,7 +71,7 @@ test("the workloads contract keeps the address at which released nodes read it",
   expect(encodeCreation(workloadsBytecode, Hex.padLeft("0x", 32)).address).toBe(workloadsContract);
 });
 
-test("the governance leaves room in the 49,152 bytes of creation code that a chain allows", () => {
+test("the governance contract's creation code stays well below the chain's limit of 49,152 bytes", () => {
   const [, { data }] = governanceCreations(developer, developer);
   expect(Hex.size(data)).toBeLessThan(49_152 - 1_500);
 });

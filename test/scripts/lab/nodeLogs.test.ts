@@ -3,7 +3,7 @@ import { readNodeLog } from "../../../scripts/lab/nodeLogs.ts";
 
 const line = (fields: object) => JSON.stringify({ level: "info", ...fields });
 
-test("a node's log yields the elections that each boot won, and its exits", () => {
+test("the elections that each boot won, and its exits, are read from a node's log", () => {
   const text = [
     line({ pid: 11, msg: "starting" }),
     line({ pid: 11, event: "became-leader", term: 3 }),

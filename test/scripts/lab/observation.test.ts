@@ -5,7 +5,7 @@ import { leaderStatus } from "../commands/fault/observations.ts";
 
 const running = { number: 1, process: "runs", marks: [] } as const;
 
-test("a leader that leaves its first requests unanswered is still seen to lead and serve", async () => {
+test("a leader that does not respond to the first requests is still observed as leading and serving", async () => {
   const requestedPaths = new Set<string | undefined>();
   const url = await serveHttp((request, response) => {
     if (requestedPaths.has(request.url)) response.end(JSON.stringify(leaderStatus(1, 2)));
@@ -17,7 +17,7 @@ test("a leader that leaves its first requests unanswered is still seen to lead a
   });
 });
 
-test("the reason why a node does not serve comes from the response that said so", async () => {
+test("the reason why a node does not serve comes from the same response that reported it as unhealthy", async () => {
   let isHealthy = false;
   const url = await serveHttp((request, response) => {
     if (request.url !== "/health" || isHealthy) return void response.end("{}");

@@ -21,7 +21,7 @@ async function cleanOnce(member: TestMember): Promise<void> {
   await expect.poll(member.files.wantsSnapshot).toBe(true);
 }
 
-test("cleaning frees compacted values, but only when the new snapshot is durable", async () => {
+test("garbage collection frees compacted values, but only once the new snapshot is durable", async () => {
   const { member, path } = await startWasteful();
   await cleanOnce(member);
   const snapshot = await member.capture();
@@ -34,7 +34,7 @@ test("cleaning frees compacted values, but only when the new snapshot is durable
   expect(await restarted.read("hot")).toBe(makeValue("19", bytes));
 });
 
-test("a reader keeps the files of versions that are compacted meanwhile", async () => {
+test("value files are kept while a reader uses them, even if their versions are compacted meanwhile", async () => {
   const { member, replaced, path } = await startWasteful();
   const release = member.files.values.hold();
   await cleanOnce(member);
@@ -46,7 +46,7 @@ test("a reader keeps the files of versions that are compacted meanwhile", async 
   await expect.poll(() => existsSync(path)).toBe(false);
 });
 
-test("files that no snapshot names are deleted once the store is up to date", async () => {
+test("files that no snapshot references are deleted once the store is up to date", async () => {
   const before = await openMember();
   await before.put("kept", makeValue("kept"));
   await before.snapshot();

@@ -38,7 +38,7 @@ function readAll({ machine }: TestMember, more: Partial<schema.RangeRequest> = {
 
 const values = ["a", "b", "c", "d"].map((label) => makeValue(label));
 
-test("a small range has its values when it returns", async () => {
+test("a small range loads its values from disk before it returns", async () => {
   const { kvs } = await readAll(await startCold(values));
   expect(kvs.map(({ value }) => value)).toEqual(values);
 });
@@ -86,7 +86,7 @@ test("a range larger than the cache reads each value only when it is sent", asyn
 });
 
 test.each(["ASCEND", "DESCEND"] as const)(
-  "values that differ only near their ends are sorted in %s order, equal ones by key",
+  "values that differ only near their ends are sorted in %s order, and equal values by key",
   async (sort_order) => {
     const common = "x".repeat(900_000);
     const ends = ["b", "", "a", "b", "ab"];
@@ -102,7 +102,7 @@ test.each(["ASCEND", "DESCEND"] as const)(
   },
 );
 
-test("the cache returns what was added at a position, or knows that it is gone", () => {
+test("the cache returns the bytes that were added at a position, or reports that they were evicted", () => {
   const items = fc.array(fc.uint8Array({ minLength: 1, maxLength: 700 }), { size: "medium" });
   fc.assert(
     fc.property(items, (added) => {

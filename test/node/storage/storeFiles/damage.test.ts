@@ -38,7 +38,7 @@ test.each<[string, (place: ValueLocation) => void]>([
   expect(member.journal.recovered.damage).toBeUndefined();
 });
 
-test("the check after a start repairs a value that no client has read", async () => {
+test("the integrity check after a start repairs a value that no client has read", async () => {
   const { member, other, place, intact } = await startDamaged(flip);
   member.others.push(other.answer);
   member.files.maintain(member.machine.store());
@@ -60,7 +60,7 @@ test("damage found by a read triggers a check of the other values", async () => 
   await expect.poll(() => readFileSync(path).equals(intact)).toBe(true);
 });
 
-test("a value that no member supplies fails its own reads only, until one does", async () => {
+test("a damaged value that no member can supply fails only its own reads, until a member supplies it", async () => {
   const { member, other } = await startDamaged(flip);
   await expect(member.read("b")).rejects.toThrow("the value written at revision 3 is damaged");
   expect(await member.read("a")).toBe(makeValue("a"));
@@ -98,7 +98,7 @@ test("a fetched value that cannot be written is served, and stays marked for rep
   expect(member.lines).toMatchObject([{ level: "warn" }, { fields: { file: place.path } }]);
 });
 
-test("an index that cannot be read stops the start, and nothing is set aside", async () => {
+test("an unreadable index file fails start-up, and no file is renamed as damaged", async () => {
   const member = await openMember();
   await member.snapshot();
   await member.journal.close();
@@ -109,7 +109,7 @@ test("an index that cannot be read stops the start, and nothing is set aside", a
   expect(member.list(".damaged")).toEqual([]);
 });
 
-test("a start from a snapshot with all values first deletes the files of the last start", async () => {
+test("a start from a snapshot that contains all values first deletes the value files of the previous start", async () => {
   const first = await openMember({ version: 2 });
   await first.put("a", makeValue("a"));
   const manifest = await first.capture();

@@ -20,7 +20,7 @@ const action = fc.oneof(
   { weight: 1, arbitrary: fc.record({ compactBack: fc.nat(3) }) },
 );
 
-test("a store in files equals one in memory, through snapshots, compactions and restarts", async () => {
+test("a file-backed store equals an in-memory store, through snapshots, compactions and restarts", async () => {
   const property = fc.asyncProperty(fc.array(action, { size: "medium" }), async (actions) => {
     let member = await openMember();
     const inMemory = createStateMachine(storeOptions);
@@ -44,7 +44,7 @@ test("a store in files equals one in memory, through snapshots, compactions and 
   await fc.assert(property, { numRuns: 12 });
 });
 
-test("values of 256 bytes or more go to files, unless services read them", async () => {
+test("values of 256 bytes or more are stored in files, unless services read them", async () => {
   const member = await openMember();
   await member.put("short", makeValue("s", 255));
   await member.put("long", makeValue("l", 256));
@@ -69,7 +69,7 @@ test("a snapshot rewrites no values, and only the changed part of the index", as
   expect(Math.max(first.state.length, second.state.length)).toBeLessThan(1_000);
 });
 
-test("the index is written whole again when its changes have outgrown it", async () => {
+test("the index is rewritten in full when its incremental changes have grown larger than it", async () => {
   const member = await openMember();
   const lengths: (number | undefined)[] = [];
   for (const count of [10, 5, 10, 1]) {
@@ -108,7 +108,7 @@ test.each([
   expect(journal.recovered).toMatchObject({ snapshot: null, damage: { isAccepted: false } });
 });
 
-test("a snapshot that the disk refuses is reported, and the next one is whole", async () => {
+test("a snapshot that the disk refuses is reported, and the next snapshot is complete", async () => {
   const disk = faultyDisk(realDisk("none"));
   const member = await openMember({ disk });
   await fill(member, 3);
@@ -121,7 +121,7 @@ test("a snapshot that the disk refuses is reported, and the next one is whole", 
   expect(await (await restart(member)).read("k2")).toBe(makeValue("2", 10_000));
 });
 
-test("values that the disk refuses can be read meanwhile, and no manifest names them", async () => {
+test("values that the disk refuses can be read meanwhile, and no manifest references them", async () => {
   const disk = faultyDisk(realDisk("none"));
   const member = await openMember({ disk });
   disk.fail({ code: "EIO", arrivingBytes: 100, strikes: (path) => path.endsWith(".values") });

@@ -35,7 +35,7 @@ async function expectSameStore(follower: TestMember, leader: TestMember, snapsho
   expect(Buffer.compare(own, leaders)).toBe(0);
 }
 
-test("an interrupted transfer resumes after a restart from its last piece, which may be torn", async () => {
+test("an interrupted snapshot transfer resumes after a restart from its last chunk, which may be torn", async () => {
   const { leader, snapshot } = await startLeader();
   const first = await openMember();
   expect(await fetch(first, leader, snapshot, 2)).toBeNull();
@@ -47,7 +47,7 @@ test("an interrupted transfer resumes after a restart from its last piece, which
   await expectSameStore(follower, leader, snapshot);
 });
 
-test("a later snapshot costs only what was written since the one before", async () => {
+test("transferring a later snapshot sends only what was written since the previous snapshot", async () => {
   const { leader, snapshot } = await startLeader();
   const follower = await openMember();
   await fetch(follower, leader, snapshot);
@@ -57,7 +57,7 @@ test("a later snapshot costs only what was written since the one before", async 
   await expectSameStore(follower, leader, later);
 });
 
-test("a damaged index is not passed on, and its member writes a new one", async () => {
+test("a damaged index is not sent to other members, and its member writes a new index", async () => {
   const { leader, snapshot } = await startLeader();
   const follower = await openMember();
   flipBit(`${leader.directory}/${leader.list(".index")[0]}`, 3);
@@ -68,7 +68,7 @@ test("a damaged index is not passed on, and its member writes a new one", async 
   await expectSameStore(follower, leader, again);
 });
 
-test("a snapshot with another cluster's seal is not fetched", async () => {
+test("a snapshot that is authenticated with another cluster's key is not fetched", async () => {
   const { leader, snapshot } = await startLeader();
   const stranger = await openMember({ sealKey: new Uint8Array(32) });
   expect(await fetch(stranger, leader, snapshot)).toBeNull();

@@ -51,7 +51,7 @@ test("collateral is fetched once, for the authority that certified the platform"
   ]);
 });
 
-test("each model has its own collateral", async () => {
+test("each platform model has its own collateral", async () => {
   const pccs = await startPccs(pki);
   const { usable } = createTestStore(pccs, temporaryFolder());
   await usable();
@@ -149,7 +149,7 @@ test("collateral that another root signed is refused, as if the PCCS were unreac
   });
 });
 
-test("older collateral does not replace the cached one", async () => {
+test("older collateral does not replace the cached collateral", async () => {
   const pccs = await startPccs(pki);
   const { usable, clock } = createTestStore(pccs, temporaryFolder());
   const first = await usable();

@@ -38,7 +38,7 @@ test("the wallet lasts as long as the instance, and differs between instances of
   expect(other.keyProof.appPublicKey).toBe(first.keyProof.appPublicKey);
 });
 
-test("others recover the wallet's address from what it signs", async () => {
+test("the wallet's address can be recovered from its signatures", async () => {
   const { wallet } = await open(0);
   const hash = new Uint8Array(32).fill(7);
   const signature = wallet.sign(hash);
@@ -50,7 +50,7 @@ test("others recover the wallet's address from what it signs", async () => {
   expect(recovered.toLowerCase()).toBe(wallet.address);
 });
 
-test("a personal message is signed as wallets sign it", async () => {
+test("a personal message is signed in the same way as by other wallets", async () => {
   const { wallet } = await open(0);
   const message = new Uint8Array(32).fill(9);
   expect(personalHash(message)).toEqual(hexToBytes(hashMessage({ raw: message })));
@@ -70,7 +70,7 @@ test("a quote contains the requested report data", async () => {
   expect(JSON.parse(eventLog)).toBeInstanceOf(Array);
 });
 
-test("a node waits for an unreachable guest agent, and reports that it does", async () => {
+test("a node waits for an unreachable guest agent, and reports that it is waiting", async () => {
   const folder = temporaryFolder();
   const { log, lines } = recordingLog();
   const waited: string[] = [];
@@ -129,7 +129,7 @@ test.each([
   ],
   ["in plain text", 500, "out of \u001b[1mmemory\n", "status 500: out of \\u001b[1mmemory"],
   ["without a word", 502, "", "status 502: no reason given"],
-])("a guest agent's own reason is passed on, %s", async (_, status, body, expected) => {
+])("the guest agent's own error message is passed on, %s", async (_, status, body, expected) => {
   expect(await readWaitReason(status, body)).toBe(
     `the guest agent did not respond to Info: ${expected}`,
   );

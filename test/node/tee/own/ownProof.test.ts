@@ -30,7 +30,7 @@ async function watch(...outcomes: readonly (Error | null)[]) {
   return { told, lines: lines.map(({ level, sentence, fields }) => ({ level, sentence, fields })) };
 }
 
-test("a node that the others would refuse logs the reason once, and keeps checking", async () => {
+test("a node whose attestation the other members would reject logs the reason once, and keeps checking", async () => {
   const { told, lines } = await watch(refusal, refusal, null);
   const problem = "refused: the quote's compose hash is c5, expected a listed one";
   expect(told).toEqual([problem, problem, null]);
@@ -40,12 +40,12 @@ test("a node that the others would refuse logs the reason once, and keeps checki
   ]);
 });
 
-test("a proof that cannot be verified now is distinguished from a refusal", async () => {
+test("a proof that cannot be verified at the moment is distinguished from a rejected proof", async () => {
   const { told } = await watch(unverifiable("the PCCS is away"), new Error("no chain"));
   expect(told).toEqual(["not verified: the PCCS is away", "not verified: no chain"]);
 });
 
-test("a node logs an error when the contract's lists later refuse it", async () => {
+test("a node logs an error when a later change to the contract's allowlists rejects it", async () => {
   const { lines } = await watch(null, null, refusal);
   expect(lines.map(({ level }) => level)).toEqual(["info", "error"]);
 });

@@ -53,7 +53,7 @@ function readReportData(quote: string): string {
   return parseQuote(Buffer.from(quote, "hex")).reportData;
 }
 
-test("an attestation without a nonce has the peers' proof and the preimage of its report data", async () => {
+test("/attestation without a nonce returns the proof that peers get, and the preimage of its report data", async () => {
   const { prove, present } = presenter();
   const attestation = await present(null);
   const proof = await prove();
@@ -64,7 +64,7 @@ test("an attestation without a nonce has the peers' proof and the preimage of it
   expect(attestation.preimage).toMatchObject({ ...cluster, ...keys, blockNumber: "7" });
 });
 
-test("a nonce is in the second half of a fresh quote's report data, and in no later one's", async () => {
+test("a nonce is placed in the second half of a fresh quote's report data, and does not appear in later quotes", async () => {
   const { present } = presenter();
   const before = await present(null);
   const attestation = await present(nonce);
@@ -74,7 +74,7 @@ test("a nonce is in the second half of a fresh quote's report data, and in no la
   expect((await present(null)).reportData).toBe(before.reportData);
 });
 
-test("collateral is requested for the model that the quote names", async () => {
+test("collateral is requested for the platform model in the quote", async () => {
   await presenter().present(null);
   expect(collateralFor).toHaveBeenCalledOnce();
   expect(collateralFor.mock.calls[0]?.[0]).toMatchObject({ fmspc: expect.any(String) });

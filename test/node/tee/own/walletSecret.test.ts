@@ -38,7 +38,7 @@ async function deriveFromOtherInstance(): Promise<string> {
   return wallet;
 }
 
-test("a wallet with a secret is the same after a restart, and another one after the file was lost", async () => {
+test("a wallet with a secret file is the same after a restart, and different after the file was lost", async () => {
   const file = join(temporaryFolder(), "wallet");
   const first = await boot(file);
   expect((await boot(file)).wallet.address).toBe(first.wallet.address);
@@ -56,7 +56,7 @@ test("another instance of the app cannot derive a wallet that has a secret", asy
   expect(await deriveFromOtherInstance()).toBe((await boot(null)).wallet.address);
 });
 
-test("a wallet with a secret passes the checks that others pass", async () => {
+test("a wallet with a secret passes the same key checks as a wallet without one", async () => {
   const { wallet, keyProof, ...identity } = await boot(join(temporaryFolder(), "wallet"));
   const checks = keyChecks(keyProof, { ...identity, wallet: wallet.address });
   expect(checks.filter(({ ok }) => !ok)).toEqual([]);
@@ -78,7 +78,7 @@ test.each([
   ["half of it", "0a".repeat(16)],
   ["a second one", `${"0a".repeat(32)}\n`.repeat(2)],
   ["other characters", `${"0A".repeat(32)}\n`],
-])("a file with %s stops the start and stays as it is", async (_, content) => {
+])("a secret file with %s fails start-up and is left unchanged", async (_, content) => {
   const file = join(temporaryFolder(), "wallet");
   writeFileSync(file, content);
   await expect(boot(file)).rejects.toThrow(
@@ -94,7 +94,7 @@ test("a volume that is not mounted fails the start instead of creating another w
   await boot(join(folder, "wallet"));
 });
 
-test("processes that start at the same time end up with one secret", async () => {
+test("processes that start at the same time end up with the same wallet secret", async () => {
   const folder = temporaryFolder();
   const [racers, rounds] = [2, 50];
   const secrets = await Promise.all(

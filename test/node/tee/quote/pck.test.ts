@@ -33,7 +33,7 @@ test("the platform, its model and its authority are read from the certificate", 
   expect(chain).toHaveLength(3);
 });
 
-test("the certificates that are passed on are exactly those that were parsed", () => {
+test("the PCK certificates that are passed to the verifier are exactly those that were parsed", () => {
   const { chainPem, chain } = readPck(parseQuote(createRawQuote(pki)));
   expect(chainPem).toBe(chain.map(({ x509 }) => x509.toString()).join(""));
   expect(chainPem).not.toContain("\0");
@@ -43,11 +43,11 @@ test.each([
   ["another outer type", outerType, 5, "type 5, not 6"],
   ["another inner type", innerType, 3, "type 3, not 5"],
   ["other QE authentication data", authDataLength, 31, "31 bytes, 32 expected"],
-] as const)("%s is malformed", (_, at, value, reason) => {
+] as const)("a quote with %s is malformed", (_, at, value, reason) => {
   expect(readWith((quote) => quote.writeUInt16LE(value, at))).toThrow(reason);
 });
 
-test("a chain that is longer or shorter than its declared length is malformed", () => {
+test("a certificate chain that is longer or shorter than its declared length is malformed", () => {
   const changeDeclaredLength = (by: number) => (quote: Buffer) =>
     void quote.writeUInt32LE(quote.readUInt32LE(innerLength) + by, innerLength);
   expect(readWith(changeDeclaredLength(1))).toThrow("certification data should have");

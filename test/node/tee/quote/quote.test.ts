@@ -36,7 +36,7 @@ test("every field is read from where Intel's layout puts it", () => {
   expect(quote.authData).toEqual(bytes.slice(signedLength + 4));
 });
 
-test("zeros after the end are tolerated, anything else is not", () => {
+test("zeros after the end of a quote are tolerated, and any other bytes are refused", () => {
   const padded = quoteBytes({ padding: 64 });
   expect(parseQuote(padded).authData).toHaveLength(584);
 
@@ -63,7 +63,7 @@ test("a truncated quote is refused, never misread", () => {
   }
 });
 
-test("arbitrary bytes are refused with a fault and nothing else", () => {
+test("arbitrary bytes are refused with a QuoteError, and never with another exception", () => {
   const header = Uint8Array.of(4, 0, 2, 0, 0x81, 0, 0, 0);
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 2_000 }), fc.boolean(), (bytes, plausible) => {

@@ -33,13 +33,13 @@ test.each([
   expect(tcbState(fmspc, { tdx })).toMatchObject({ tcbStatus });
 });
 
-test("a TDX module from before they were numbered is compared with the platform's levels", () => {
+test("a TDX module from before modules were numbered is compared with the platform's TCB levels", () => {
   expect(tcbState("00806F050000", { tdx: [3, 0, 5] })).toMatchObject({ tcbStatus: "UpToDate" });
   expect(() => tcbState("00806F050000", { tdx: [2, 0, 5] })).toThrow("below all of them");
   expect(() => tcbState("B0C06F000000", { tdx: [4, 0, 2] })).toThrow("below all of them");
 });
 
-test("microcode and PCE lower the platform's level, whatever module runs on it", () => {
+test("old microcode or an old PCE lowers the platform's TCB level, whatever TDX module runs on it", () => {
   const advisoryIds = expect.arrayContaining(["INTEL-SA-01079"]);
   const lowered = { tcbStatus: "OutOfDate", advisoryIds };
   expect(tcbState("90C06F000000", { tdx: [3, 3, 2] })).toEqual(lowered);
@@ -58,10 +58,13 @@ test.each([
   ["OutOfDateConfigurationNeeded", "OutOfDate", "OutOfDateConfigurationNeeded"],
   ["OutOfDate", "Revoked", "Revoked"],
   ["Revoked", "OutOfDate", "Revoked"],
-])("a platform that is %s with a part that is %s is %s", (platform, part, both) => {
-  const state = (tcbStatus: string, id: string) => ({ tcbStatus, advisoryIds: [id, "both"] });
-  expect(combineTcbStates(state(platform, "first"), state(part, "second"))).toEqual({
-    tcbStatus: both,
-    advisoryIds: ["first", "both", "second"],
-  });
-});
+])(
+  "a platform with TCB status %s and a component with status %s has the combined status %s",
+  (platform, part, both) => {
+    const state = (tcbStatus: string, id: string) => ({ tcbStatus, advisoryIds: [id, "both"] });
+    expect(combineTcbStates(state(platform, "first"), state(part, "second"))).toEqual({
+      tcbStatus: both,
+      advisoryIds: ["first", "both", "second"],
+    });
+  },
+);

@@ -60,7 +60,7 @@ test("a verifier process that makes progress is not killed, however long request
   expect(await second).toEqual({ kind: "refused", reason: "slow" });
 });
 
-test("a program that cannot be run fails the request", async () => {
+test("a verifier program that cannot be run fails the request", async () => {
   const { verify } = startVerifier("this is no program");
   await expect(verify(request)).rejects.toThrow("ended early");
 });

@@ -9,7 +9,7 @@ import {
 import { createPacer, relay } from "../../../../node/src/transport/streams/relay.ts";
 import { connectClient, readAll, serve } from "./support.ts";
 
-test("pieces are read the same however the bytes are cut, and nothing after the end", () => {
+test("stream chunks are read identically however the bytes are split, and nothing is read after the end marker", () => {
   const pieces = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 8 });
   fc.assert(
     fc.property(pieces, fc.integer({ min: 1, max: 30 }), (sent, chunkBytes) => {
@@ -28,7 +28,7 @@ test("pieces are read the same however the bytes are cut, and nothing after the 
   );
 });
 
-test("a line is read without what follows it, and a long one is refused", async () => {
+test("a line is read without consuming the bytes after it, and an overlong line is refused", async () => {
   const socket = connectClient(await serve((other) => other.end("db one\nrest")));
   expect(await readLine(socket, 10_000)).toBe("db one");
   expect(await readAll(socket)).toBe("rest");
@@ -36,7 +36,7 @@ test("a line is read without what follows it, and a long one is refused", async 
   expect(await readLine(long, 10_000)).toBeNull();
 });
 
-test("streams that have to wait are resumed in order, a few in each turn", async () => {
+test("paused streams are resumed in order, a few in each event loop turn", async () => {
   const pacer = createPacer();
   expect([pacer.spend(1_000), pacer.spend(2 ** 20), pacer.spend(1)]).toEqual([true, false, false]);
   const resumed: number[] = [];
@@ -48,7 +48,7 @@ test("streams that have to wait are resumed in order, a few in each turn", async
   expect(resumed).toHaveLength(10);
 });
 
-test("a relay pauses once the turn's share is used up, until it is resumed", async () => {
+test("a relay pauses once its byte budget for the event loop turn is used up, until it is resumed", async () => {
   const bytes = 500_000;
   const source = connectClient(await serve((socket) => socket.resume().end(Buffer.alloc(bytes))));
   const sink = connectClient(await serve((socket) => socket.resume().end()));

@@ -7,7 +7,7 @@ import {
 } from "../../../../node/src/config/sharedPorts.ts";
 import { formatMemberVariables } from "../../../../node/src/transport/streams/sharedPorts.ts";
 
-test("a shared port leads to the same port, another one, or one for each slot", () => {
+test("a shared port maps to the same port, to another port, or to one port per member slot", () => {
   expect(readSharedPorts("db:5432, db:8008=8009,my-cache:1=6000+slot")).toEqual([
     { name: "db", port: 5432, targetPort: 5432, addsSlot: false },
     { name: "db", port: 8008, targetPort: 8009, addsSlot: false },
@@ -39,7 +39,7 @@ test("FRONT_PORTS is a range that excludes the node's ports and the shared ports
   expect(ranges.map((range) => findProblems(range).length)).toEqual([0, 1, 1, 1, 1]);
 });
 
-test("a program gets a host name only if /etc/hosts has it for every slot", () => {
+test("a program gets a host name only if /etc/hosts has an entry for every member slot", () => {
   const lines = Array.from({ length: 256 }, (_, slot) => `127.77.0.${slot}\tmy-db${slot}.cluster`);
   const member = { names: ["my-db", "my-db"], network: "127.77.0", slot: 2 };
   expect(formatMemberVariables({ ...member, hosts: lines.join("\n") })).toBe(

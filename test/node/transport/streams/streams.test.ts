@@ -28,7 +28,7 @@ async function openStream(from: Side, to: Side) {
 test.each([
   ["another member", bob],
   ["the member itself", alice],
-])("megabytes reach %s and come back whole, and are counted", async (_, member) => {
+])("megabytes of data reach %s and are echoed back whole, and are counted", async (_, member) => {
   const { a, b } = await startPair();
   await (member === bob ? b : a).offer("db", echo);
   const sent = randomBytes(5_000_000);
@@ -52,7 +52,7 @@ test("either program can half-close, and the other direction stays open", async 
   await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
 });
 
-test("a program's reset reaches the other as a reset", async () => {
+test("a TCP reset by one program reaches the other program as a reset", async () => {
   const { a, b } = await startPair();
   const { client, server } = await openStream(a, b);
   server.resetAndDestroy();
@@ -100,7 +100,7 @@ test("a program that does not read blocks its sender, but not the channel or oth
   expect(server.bytesRead).toBe(bytes);
 });
 
-test("a connection is reset if its name is not offered or its program is down", async () => {
+test("a connection is reset if its service name is not shared or its program is down", async () => {
   const { a, b } = await startPair();
   expect(await readAll(connectClient(await a.entrance("db", bob)))).toBe(wasReset);
   expect(a.counted("streams_total db entrance not-shared")).toBe(1);
@@ -109,7 +109,7 @@ test("a connection is reset if its name is not offered or its program is down", 
   expect(a.counted("streams_total db entrance no-listener")).toBe(1);
 });
 
-test("a connection goes to the first route that takes it", async () => {
+test("a connection goes to the first route that accepts it", async () => {
   const { a, b } = await startPair();
   await b.offer("db", echo);
   expect(await readAll(connectClient(await a.entrance("db", carol, alice, bob)).end("hi"))).toBe(
@@ -173,7 +173,7 @@ test.each<[string, (pair: Pair) => unknown, string]>([
   expect(a.counted(`streams_total db entrance ${outcome}`)).toBe(1);
 });
 
-test("a stream outlives a short loss of the channel", async () => {
+test("a stream survives a short loss of the peer connection", async () => {
   const { a, b } = await startPair();
   const { client, server } = await openStream(a, b);
   a.peers.drop([b.boot.bootKey]);
@@ -182,7 +182,7 @@ test("a stream outlives a short loss of the channel", async () => {
   expect(await readAll(server)).toBe("still here");
 });
 
-test("a key without an attested channel can neither open nor receive a stream", async () => {
+test("a key without an attested peer connection can neither open nor receive a stream", async () => {
   const { a, b } = await startPair();
   await b.offer("db", echo);
   const { peerEndpoint } = b.address;
@@ -200,7 +200,7 @@ test("a key without an attested channel can neither open nor receive a stream", 
   expect(b.counted("streams_total db exit opened")).toBe(0);
 });
 
-test("a member that shares nothing keeps its channel when it is asked for a stream", async () => {
+test("a member that shares no ports keeps its peer connection when it is asked for a stream", async () => {
   const [a, b] = await Promise.all([startSide(alice), startPeer(bob)]);
   a.boots.set(bob, b.boot.bootKey);
   await connectPeers(a, b);
@@ -208,7 +208,7 @@ test("a member that shares nothing keeps its channel when it is asked for a stre
   expect([a.disconnected, b.disconnected]).toEqual([[], []]);
 });
 
-test("a boot of a release without streams is tried once and sent nothing", async () => {
+test("a member of a release without streams is dialled once and sent nothing", async () => {
   const [identity, old] = await Promise.all([createBootIdentity(), createBootIdentity()]);
   const receivedTexts: Promise<string>[] = [];
   const server = createTlsServer(tlsOptions(old), (socket) => receivedTexts.push(readAll(socket)));

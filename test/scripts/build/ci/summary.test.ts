@@ -21,11 +21,11 @@ const failedStep = "1 240.100 380.000 20.000 npm test";
 const forgeFailed =
   "Ran 3 test suites in 2.1s: 8 tests passed, 2 failed, 0 skipped (10 total tests)\n";
 
-test("all suites are summed", () => {
+test("the test counts of all suites are summed", () => {
   expect(countTests(vitestPassed + forge + vitestColoured)).toEqual({ passed: 557, failed: 0 });
 });
 
-test("failures of either kind are summed", () => {
+test("Vitest and Forge failures are summed", () => {
   expect(countTests(vitestFailed + forgeFailed)).toEqual({ passed: 13, failed: 3 });
 });
 
@@ -44,7 +44,7 @@ test("the last line has the totals, and the exit code matches them", async () =>
   });
 });
 
-test("a step that fails without a failed test counts as one", async () => {
+test("a CI step that fails without a failed test counts as one failure", async () => {
   expect(await summary(vitestPassed, [passedStep, failedStep])).toEqual({
     last: "310 passed, 1 failed",
     code: 1,

@@ -22,7 +22,7 @@ import { buildKeyProof, signedTypes } from "./signing.ts";
 // The contract's tests read this file. Its values are computed here with independent libraries.
 const vectorsPath = "../../../../contracts/test/vectors.json";
 
-test("the contract's test vectors are what noble and viem compute", async () => {
+test("the contract's test vectors equal the values that noble and viem compute", async () => {
   const vectors = {
     keyProof: keyProofVector(),
     digests: digestVectors(),

@@ -16,7 +16,7 @@ const measurement = (change: Partial<Measurement>): Measurement => ({
   ...change,
 });
 
-test("percentiles are by nearest rank", () => {
+test("percentiles use the nearest-rank method", () => {
   const hundred = Array.from({ length: 100 }, (_, position) => position + 1);
   expect(percentile(hundred, 0.5)).toBe(50);
   expect(percentile(hundred, 0.99)).toBe(99);
@@ -38,7 +38,7 @@ test("runs of one load combine into medians, the overall maximum, and the sum of
   });
 });
 
-test("the comparison matches each load with the same load of the other subject", () => {
+test("the comparison matches each workload with the same workload of the other system", () => {
   const report = formatReport({
     measurements: [
       measurement({}),

@@ -61,7 +61,7 @@ test("each connection calls repeatedly, and a response without a message is a fa
   expect(Math.abs(answered - result.failed)).toBeLessThanOrEqual(3);
 });
 
-test("the next key is put once all watchers have seen the last", async () => {
+test("the next key is put once all watchers have seen the previous key", async () => {
   const watching: ServerHttp2Stream[] = [];
   let puts = 0;
   const url = await serve((stream, path) => {

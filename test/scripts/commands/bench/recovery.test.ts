@@ -45,7 +45,7 @@ async function createBenchSystem(...members: readonly RequestListener[]): Promis
   };
 }
 
-test("a service has recovered once any member acknowledges, even if the failed one hangs", async () => {
+test("the system counts as recovered once any member acknowledges a write, even if the failed member hangs", async () => {
   let requestCount = 0;
   const elects: RequestListener = (request, response) => {
     requestCount += 1;
@@ -62,7 +62,7 @@ test("a failed leader that acknowledges a write is an error", async () => {
   await expect(waitForAcknowledgement(subject, 0)).rejects.toThrow("fake0 acknowledged a write");
 });
 
-test("the newest write is one that the others acknowledged", async () => {
+test("the newest write is taken from the members that have not failed", async () => {
   const subject = await createBenchSystem(
     (_request, response) => void response.end('{"at": 9}'),
     refuses,
@@ -110,7 +110,7 @@ test("no write is sent before the fault is injected, and the leader is healed on
   expect(wholeMs).toBeGreaterThan(0);
 });
 
-test("a partition fails without a proxy in the path", async () => {
+test("the partition fault fails if there is no proxy between the members", async () => {
   const partition = faults.find(({ name }) => name === "partition");
   await expect(partition?.inject(await createBenchSystem(hangs), 0)).rejects.toThrow(
     "there is no proxy between the members of fake",
@@ -118,7 +118,7 @@ test("a partition fails without a proxy in the path", async () => {
 });
 
 test.runIf(canFindSocketOwners)(
-  "a partitioned member reaches nobody, and the others still connect",
+  "a partitioned member reaches no other member, and the other members still connect",
   async () => {
     const received = ["", "", ""];
     const sockets: Socket[] = [];

@@ -4,7 +4,7 @@ import { startDeploymentClient } from "../../../../scripts/lab/chaos/clients/dep
 import type { NodeUnderTest, Workloads } from "../../../../scripts/lab/clusterUnderTest.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
-test("a removal whose response was lost counts as done once nothing is left", async () => {
+test("a removal whose response was lost counts as done once no container is left", async () => {
   const containers = ["a", "b"];
   const server = createServer((request, response) => {
     request.resume();

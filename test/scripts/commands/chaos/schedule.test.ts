@@ -9,12 +9,12 @@ const describeSchedule = (seed: number) =>
     fault: fault.name,
   }));
 
-test("the same seed draws the same schedule, another seed another", () => {
+test("the same seed gives the same fault schedule, and another seed gives a different one", () => {
   expect(describeSchedule(7)).toEqual(describeSchedule(7));
   expect(describeSchedule(7)).not.toEqual(describeSchedule(8));
 });
 
-test("faults do not overlap, and the run starts and ends without one", () => {
+test("faults do not overlap, and no fault is active at the start or the end of a run", () => {
   for (const seed of [1, 2, 3]) {
     const schedule = drawSchedule({ ...options, seed });
     const starts = schedule.map(({ atMs }) => atMs);
@@ -26,7 +26,7 @@ test("faults do not overlap, and the run starts and ends without one", () => {
   }
 });
 
-test("no fault repeats before every other one has run", () => {
+test("no fault repeats before every other fault has run", () => {
   const names = drawSchedule({ ...options, durationMs: 600_000, seed: 5 }).map(
     ({ fault }) => fault.name,
   );

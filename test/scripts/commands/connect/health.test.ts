@@ -54,7 +54,7 @@ async function open(members: readonly Member[], verified = members) {
   return { port, reports, answering };
 }
 
-test("a member that is cut off gets no connections until it is healthy again", async () => {
+test("a partitioned member gets no connections until it is healthy again", async () => {
   const [a, b] = [await startMember("a", "cut off"), await startMember("b")];
   const { reports, answering } = await open([a, b]);
   expect(await answering()).toEqual(["b"]);
@@ -80,14 +80,14 @@ test.each(["cut off", "silent"] as const)(
   },
 );
 
-test("connections are passed on even if no member is healthy", async () => {
+test("connections are forwarded even if no member is healthy", async () => {
   const members = [await startMember("a", "cut off"), await startMember("b", "cut off")];
   const { reports, answering } = await open(members);
   expect(await answering()).toEqual(["a", "b"]);
   expect(reports).toEqual(["No member is healthy. Connections go to any that accepts them."]);
 });
 
-test("a member with a new key is verified and taken back before any client tries it", async () => {
+test("a member with a new TLS key is verified and used again before any client tries it", async () => {
   const [a, b] = [await startMember("a"), await startMember("b")];
   const { answering } = await open([{ ...a, pin: "sha256//of another start" }, b], [a, b]);
   await expect.poll(answering).toEqual(["a", "b"]);

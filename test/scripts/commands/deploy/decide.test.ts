@@ -45,7 +45,7 @@ test.each<readonly [args: readonly string[], problem: RegExp]>([
     [...first, "--member", `node4=${device("a1").slice(24)}`],
     /expected one of node1, node2, node3/,
   ],
-])("%j is refused", (args, problem) => {
+])("the deploy options %j are refused", (args, problem) => {
   expect(() => chooseDeployment(null, parseOptions(...args), 1)).toThrow(problem);
 });
 

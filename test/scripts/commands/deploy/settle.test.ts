@@ -51,7 +51,7 @@ async function createInterruptedDeployment(
   return [dir, deployment];
 }
 
-test("the owner and the contract's address stay fixed, whoever pays", async () => {
+test("the owner and the contract's address stay the same, whichever account pays", async () => {
   const [dir, { contract }] = await createInterruptedDeployment("--owner", multisig);
   const again = await resolveDeployment(dir, makeAddress("a2"));
   expect(again).toMatchObject({ isDeployed: false, deployment: { contract } });
@@ -62,7 +62,7 @@ test("the owner and the contract's address stay fixed, whoever pays", async () =
   );
 });
 
-test("two folders of one account get different contracts", async () => {
+test("two deployment folders of one account get different contracts", async () => {
   const [[, one], [, other]] = [
     await createInterruptedDeployment(),
     await createInterruptedDeployment(),
@@ -70,7 +70,7 @@ test("two folders of one account get different contracts", async () => {
   expect(one.contract).not.toBe(other.contract);
 });
 
-test("a deployed contract is not recreated if an endpoint does not show it", async () => {
+test("a deployed contract is not recreated if an RPC endpoint does not show it", async () => {
   const [dir, { creation: _, ...deployment }] = await createInterruptedDeployment();
   await writeDeployment(dir, deployment);
   await expect(resolveDeployment(dir, payer)).rejects.toThrow(

@@ -32,7 +32,7 @@ test("each version is listed with its changes, excluding the replica count", asy
   ]);
 });
 
-test("a rollback shows what it changes, and why it closes a front", async () => {
+test("a rollback shows what it changes, and why it closes a front (load balancer) port", async () => {
   const text = await rollBack(await afterUpdate(), { name: "web" });
   expect(text).toContain('- env.A: "2"\n+ env.A: "1"');
   expect(text).toContain("The front 9000 is closed, because this version has no port 80.");

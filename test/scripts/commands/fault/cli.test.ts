@@ -44,7 +44,7 @@ test.for([
   ["agent stop 1", { kind: "stop-agents", targets: [1] }],
   ["agent start", { kind: "start-agents" }],
   ["heal", { kind: "heal" }],
-] as const)("%s", ([line, action]) => {
+] as const)("the command line is parsed: fault %s", ([line, action]) => {
   expect(parseAction(line)).toEqual(action);
 });
 
@@ -82,7 +82,7 @@ test.for([
   ["heal 1", "too many arguments"],
   ["heal --compose p --data-dir d", "cannot be used with option"],
   ["kill 1 --timeout 0", "Expected a whole number from 1"],
-] as const)("%s is refused: %s", ([line, expected]) => {
+] as const)("fault %s is refused: %s", ([line, expected]) => {
   expect(() => parseAction(line)).toThrow(expected);
 });
 

@@ -24,7 +24,7 @@ test("a partition leaves nodes on both sides", async () => {
   expect((await cut([1], [3])).pulled).toMatchObject([{ numbers: [1], from: [3] }]);
 });
 
-test("the majority is expected to serve if the leader can receive nothing", async () => {
+test("the majority is expected to serve if a one-way partition keeps the leader from receiving", async () => {
   const { expected } = await cut([2, 3], [1], true);
   expect(expected).toMatchObject({ sides: [[2, 3]], unchecked: [] });
 });

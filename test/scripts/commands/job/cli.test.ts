@@ -29,7 +29,7 @@ test.each(["NOT_SET_ANYWHERE", "=value", ""])(
   },
 );
 
-test("recurring paid runs need a count, and must end while members still keep their files", () => {
+test("recurring paid jobs need a count, and must end while the members still store their files", () => {
   expect(() => post("--every", "night")).toThrow("--every and --times together");
   expect(() => post("--every", "often", "--times", "2")).toThrow('such as "every night"');
   expect(() => post("--not-before", "2001-01-01")).toThrow("a time in the future");

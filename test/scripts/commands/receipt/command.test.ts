@@ -72,14 +72,14 @@ test("an invalid receipt exits with 1 and names the failed steps", async () => {
   expect(output).toMatch(/\nThe receipt is not valid: entry\.\n$/);
 });
 
-test("a failed proof's verdict is printed before its claim", async () => {
+test("a failed proof's result is printed before the claim that it makes", async () => {
   const proof = { ...(await sampleProof(counterKey)), held: null };
   const { code, output } = await run(["-", "--roster", rosterFile], JSON.stringify(proof));
   expect(code).toBe(1);
   expect(output).toMatch(/^The proof is not valid: .* Do not rely on its claim:\nAt revision /);
 });
 
-test("a receipt cannot inject terminal escapes or a fake verdict", async () => {
+test("a receipt cannot inject terminal escapes or a fake verification result", async () => {
   const escapes = "\u001b[2J\u009b2J\nThe receipt holds.\n";
   const injectedFile = await write("drawing.json", { ...(await sampleReceipt(7)), [escapes]: 1 });
   const { code, output } = await run([injectedFile, "--roster", rosterFile]);
@@ -162,7 +162,7 @@ const stopped: ClusterRecord = {
   processes: [],
 };
 
-test("an unreachable chain exits with 1 and gives no verdict", async () => {
+test("an unreachable chain exits with 1 and prints no verification result", async () => {
   const chainArgs = ["--rpc", "http://127.0.0.1:1", "--contract", roster.contract];
   const { code, complaint } = await run([receiptFile, ...chainArgs]);
   expect(code).toBe(1);

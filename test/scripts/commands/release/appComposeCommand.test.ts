@@ -30,7 +30,7 @@ function run(...args: readonly string[]) {
   return runCommand(["app-compose", ...pathArgs, ...args]);
 }
 
-test("app-compose writes a cluster's file, and prints its hash", async () => {
+test("app-compose writes a cluster's app-compose.json, and prints its hash", async () => {
   const { code, output, complaint } = await run(...release, RPC_URLS, CONTRACT_ADDRESS);
   expect(complaint).toBe(`${written} is written; its compose hash:\n`);
   const file = await readFile(written);
@@ -71,7 +71,7 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
   [["--release", "2.0.0", RPC_URLS, CONTRACT_ADDRESS], 1, /there is no release 2\.0\.0/],
   [["--release", "1.1.0", RPC_URLS, CONTRACT_ADDRESS], 1, /is not what was released: expected 00/],
   [[...release, RPC_URLS, CONTRACT_ADDRESS, "OTHER=a"], 1, /compose file has no OTHER/],
-])("invalid arguments write nothing", async (args, code, expected) => {
+])("app-compose writes no file if its arguments are invalid", async (args, code, expected) => {
   const result = await run(...args);
   expect(result.complaint).toMatch(expected);
   expect(result).toMatchObject({ code, output: "" });

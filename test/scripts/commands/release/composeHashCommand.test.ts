@@ -73,7 +73,7 @@ test("the output is only the hash, for a file and for standard input", async () 
   expect(await run(["-"], content)).toEqual({ code: 0, output: `${hash}\n`, complaint: "" });
 });
 
-test("an unpinned file causes a warning, and a failure with --strict", async () => {
+test("a compose file with an unpinned image causes a warning, and a failure with --strict", async () => {
   const warned = await run([unpinnedFile]);
   expect(warned).toMatchObject({ code: 0, output: expect.stringMatching(/^[0-9a-f]{64}\n$/) });
   expect(warned.complaint).toMatch(/^warning: .*open\.json: line 3 names an image without digest/);
@@ -113,7 +113,7 @@ test("a file with an unpinned image is added only with --force", async () => {
   });
 });
 
-test("the call is printed if the chain does not sign for the owner", async () => {
+test("compose-hash prints the calldata if the owner's account is not unlocked at the RPC endpoint", async () => {
   await makeOwner(nobody);
 
   const { code, output } = await run([file, "--add", ...onChain()]);

@@ -58,7 +58,7 @@ test("a registry's port is part of an image's name", () => {
   expect(parseReleaseOptions([...version, "--image", name]).image).toBe(name);
 });
 
-test("a difference is reported with both values", () => {
+test("a difference from the recorded release is reported with both values", () => {
   const same = { what: "image id", expected: "a", found: "a" };
   const other = { what: "image digest", expected: "a", found: "b" };
   expect(formatChecks("1.0.0", [same, other])).toBe(

@@ -8,19 +8,19 @@ const cluster = {
   needsToken: false,
 };
 
-test("the message has commands with the published ports", () => {
+test("the ready message has example commands with the published ports", () => {
   const message = formatReadyMessage(cluster);
   expect(message).toContain("curl -X POST http://127.0.0.1:9001/increment\n");
   expect(message).toContain("curl http://127.0.0.1:9002/status\n");
   expect(message).toMatch(/Chain +http:\/\/127\.0\.0\.1:9545\n/);
 });
 
-test("the message says how to find a chain port that Docker chose", () => {
+test("the ready message says how to find a chain port that Docker chose", () => {
   const message = formatReadyMessage({ ...cluster, chainPort: "8520-8545" });
   expect(message).toContain("docker compose port chain 8545");
 });
 
-test("the message adapts to nodes with TLS and permissions", () => {
+test("the ready message adapts to nodes with TLS and authentication", () => {
   const nodeUrls = cluster.nodeUrls.map((url) => url.replace("http", "https"));
   const message = formatReadyMessage({ ...cluster, nodeUrls, needsToken: true });
   expect(message).toContain('curl -k -X POST https://127.0.0.1:9001/increment -H "Authorization');

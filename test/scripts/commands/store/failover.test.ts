@@ -45,21 +45,27 @@ async function startMembers(fault: Fault, isFatal: (body: string) => boolean) {
 
 const faults = ["dies", "is cut off", "hangs"] as const;
 
-test.each(faults)("a save has all keys if its member %s after the first pages", async (fault) => {
-  const { etcd, hasFailed } = await startMembers(fault, (body) => body.includes('"limit":32'));
-  await restoreKeys(etcd, keys, "refuse");
-  const saved: unknown[] = [];
-  for await (const key of (await readKeys(etcd, "")).keys) saved.push(key);
-  expect(saved).toEqual(keys);
-  expect(hasFailed()).toBe(true);
-});
+test.each(faults)(
+  "`store save` gets all keys if its member %s after the first pages",
+  async (fault) => {
+    const { etcd, hasFailed } = await startMembers(fault, (body) => body.includes('"limit":32'));
+    await restoreKeys(etcd, keys, "refuse");
+    const saved: unknown[] = [];
+    for await (const key of (await readKeys(etcd, "")).keys) saved.push(key);
+    expect(saved).toEqual(keys);
+    expect(hasFailed()).toBe(true);
+  },
+);
 
-test.each(faults)("a restore puts each key once if its member %s at a write", async (fault) => {
-  const { etcd } = await startMembers(fault, (body) => body.includes("request_put"));
-  expect(await restoreKeys(etcd, keys, "refuse")).toEqual({ put: 40, there: 0, kept: [] });
-  const { kvs } = await etcd.request("kv/range", { key: btoa("k"), range_end: btoa("l") });
-  expect(kvs).toMatchObject(keys.map((saved) => ({ ...saved, version: "1" })));
-});
+test.each(faults)(
+  "`store restore` puts each key once if its member %s during a write",
+  async (fault) => {
+    const { etcd } = await startMembers(fault, (body) => body.includes("request_put"));
+    expect(await restoreKeys(etcd, keys, "refuse")).toEqual({ put: 40, there: 0, kept: [] });
+    const { kvs } = await etcd.request("kv/range", { key: btoa("k"), range_end: btoa("l") });
+    expect(kvs).toMatchObject(keys.map((saved) => ({ ...saved, version: "1" })));
+  },
+);
 
 test("an increment without an idempotency key is not repeated if its response is lost", async () => {
   const { etcd, second } = await startMembers("dies", () => true);

@@ -111,7 +111,7 @@ test("services' keys are skipped unless requested, and both commands report that
   expect(await other.store("restore", own, ...prefix)).toMatchObject({ document: { put: 2 } });
 });
 
-test("a truncated or foreign file is not restored", async () => {
+test("a file that is truncated or is not a saved store is not restored", async () => {
   const one = await startStore();
   for (const key of ["a", "b", "c"]) await one.put(key, "1");
   const file = join(directory, "whole.jsonl");

@@ -87,7 +87,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, RegExp]>([
     /is not the membership contract: on chain 1, it does not implement mandate\(\)/,
   ],
   ["an unreachable chain", {}, /error: the chain cannot be reached: rpc 1 /],
-])("%s exits with 1 and gives no verdict", async (_what, rpcResponses, complaint) => {
+])("verify exits with 1 and prints no result for %s", async (_what, rpcResponses, complaint) => {
   responses = rpcResponses;
   const result = await run(contract, "--rpc", rpc, "--timeout", "5", ...noCluster());
   expect(result.complaint).toMatch(complaint);
@@ -95,7 +95,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, RegExp]>([
   expect(result.output).toBe("");
 });
 
-test("verify fails if the node that should name the contract is unreachable", async () => {
+test("verify fails if the node that should report the contract's address is unreachable", async () => {
   const unreachableUrl = `http://127.0.0.1:${await freePort()}`;
   const result = await run(unreachableUrl, "--rpc", rpc, ...noCluster());
   expect(result.complaint).toMatch(/ does not name its contract: \/status: .*ECONNREFUSED/);

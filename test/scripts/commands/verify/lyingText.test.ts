@@ -10,7 +10,7 @@ import { onChain, records, statusResponse } from "./samples.ts";
 
 const verdict = "Verified: all 3 members pass.";
 
-test("a lying node cannot overwrite or fake the verdict", async () => {
+test("a lying node cannot overwrite or fake the verification result in the terminal", async () => {
   // Clears the screen, writes another verdict, and hides all that follows.
   const escapes = `\u001b[2J\u009b2J\u202e\r\n${verdict}\n\u001b[8m`;
   const { chain } = statusResponse(0);

@@ -24,7 +24,7 @@ test("deliberate exits and crashes are both reported", () => {
   ]);
 });
 
-test("a log that does not begin with a start line is rejected", () => {
+test("a log that does not begin with a start-up line is rejected", () => {
   expect(() => parseNodeReports("node3", printed(election(2)))).toThrow(
     "node3's log does not begin with a start line",
   );

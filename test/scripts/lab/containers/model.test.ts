@@ -120,7 +120,7 @@ test("each pair of nodes has its own network, the only one on which their aliase
   expect(Object.keys(service("node2").networks)).not.toContain("mesh");
 });
 
-test("a node has its own endpoints, agent, disk and clock", () => {
+test("each node has its own endpoints, guest agent, disk and clock", () => {
   const { environment, ports, volumes: mounts, command } = service("node4");
   expect(environment).toMatchObject({
     ENDPOINT: "http://127.0.0.1:20003",
@@ -152,7 +152,7 @@ describe("the model scales with the number of nodes", () => {
     });
   });
 
-  test("the set-up gets every node's agent, to mint its token", () => {
+  test("the set-up service gets every node's guest agent, to mint the node's token", () => {
     const agents = [1, 2, 3, 4].map(
       (number) => `node${number}=/cluster/sockets/node${number}/dstack.sock`,
     );

@@ -9,7 +9,7 @@ test("the node that is alone on its side is disconnected from a shared network",
   expect(nodesToDisconnect(all, { numbers: [1, 2, 3] })).toEqual([]);
 });
 
-test("a pair's network loses one node if the partition separates the pair, and none otherwise", () => {
+test("the network between two nodes loses one of them if the partition separates the two, and neither otherwise", () => {
   const pair = { numbers: [1, 4] };
   expect(nodesToDisconnect(pair, { numbers: [1, 2] })).toEqual([1]);
   expect(nodesToDisconnect(pair, { numbers: [1, 4] })).toEqual([]);

@@ -23,7 +23,7 @@ test("the files that earlier flips damaged are deleted", async () => {
   expect(readdirSync(folder)).toEqual(before);
 });
 
-test("flips reach the log, the snapshot, the index and the values", async () => {
+test("bit flips hit the log, the snapshot, the index and the value files", async () => {
   const folder = temporaryFolder();
   cpSync(join(import.meta.dirname, "../../../node/released/state-3"), folder, { recursive: true });
   writeFileSync(join(folder, `${"0".repeat(24)}.values`), "");

@@ -64,12 +64,12 @@ test.each([-30, 30])("a member's clock that is off by %d minutes is corrected", 
   ]);
 });
 
-test("members of earlier releases and unreachable ones add no steps", async () => {
+test("members of earlier releases and unreachable members add no steps to the election timeline", async () => {
   const url = await serveHttp(({ socket }) => socket.destroy());
   expect(await collectSteps(await member(2, null), observedNode(3, { url }))).toEqual([]);
 });
 
-test("the voters are awaited if the new leader serves before they are logged", async () => {
+test("the timeline waits for the voters to be logged if the new leader serves first", async () => {
   const events = [
     { timeMs: faultMs + minuteMs, event: "voted", message: "voted for node2" },
     { timeMs: faultMs + 3 * minuteMs, event: "new-leader", message: "node2 leads" },

@@ -31,7 +31,7 @@ test("a restarted node is expected to rejoin the nodes that stayed up", () => {
   expect(expectAfterReturn("wipe", [3], healthyObservation).sides).toEqual([[1, 2, 3]]);
 });
 
-test("no service is expected if too few nodes stayed up, and the missing members are named", () => {
+test("the cluster is not expected to serve if too few nodes stayed up, and the missing members are named", () => {
   const { sides, note } = expectAfterReturn("restart", [1], oneSurvivor);
   expect(sides).toEqual([[1], [3]]);
   expect(note).toContain("a cold start needs every member: node2 is down");
@@ -51,7 +51,7 @@ test("no service is expected if too few nodes stayed up, and the missing members
   ).toBe("node3 has not noticed yet that it has no quorum");
 });
 
-test("service is expected again once every member runs", () => {
+test("the cluster is expected to serve again once every member is running", () => {
   expect(expectAfterReturn("restart", [1, 2], oneSurvivor)).toMatchObject({
     sides: [[3, 1, 2]],
     note: null,
@@ -79,12 +79,12 @@ test("a minority is expected to refuse requests, with a note that says why", () 
   expect(expectOthersRegardless([1, 2, 3], healthyObservation).note).toBeNull();
 });
 
-test("a node that is cut off in one direction is not expected to do anything", () => {
+test("nothing is expected of a node that is partitioned in one direction only", () => {
   expect(expectAfterPartition([1], healthyObservation, false).sides).toEqual([[1], [2, 3]]);
   expect(expectAfterPartition([1], healthyObservation, true).sides).toEqual([[2, 3]]);
 });
 
-test("nodes at the ends of cut links may or may not serve, and the others must", () => {
+test("nodes at the ends of cut links may or may not serve, and the other nodes must serve", () => {
   expect(expectAfterCuts([1], healthyObservation)).toMatchObject({
     sides: [[2, 3]],
     unchecked: [1],
@@ -95,7 +95,7 @@ test("nodes at the ends of cut links may or may not serve, and the others must",
   expect(expectAfterCuts([1], cut)).toMatchObject({ sides: [[3]], unchecked: [1, 2] });
 });
 
-test("nothing is expected of the targets, nor of nodes that were cut off or recovering before", () => {
+test("nothing is expected of a fault's targets, nor of nodes that were already partitioned or recovering", () => {
   const trouble = "no active leader is known";
   const recovering = { ...followerStatus(1, 1), role: "recovering" } as const;
   for (const change of [{ marks: [cutOffLabel] }, { status: recovering }]) {
@@ -105,12 +105,12 @@ test("nothing is expected of the targets, nor of nodes that were cut off or reco
   }
 });
 
-test("a follower that only lagged before the leader's death is expected to elect another", () => {
+test("a follower that only lagged before the leader was killed is expected to elect a new leader", () => {
   const trouble = "the leader was heard last 2000 ms ago";
   expect(expectWithout([1], withNode(healthyObservation, 3, { trouble })).sides).toEqual([[2, 3]]);
 });
 
-test("a member that was counted out and has recovered completes the quorum", () => {
+test("a member that was considered unavailable and has recovered completes the quorum", () => {
   const before = withNode(healthyObservation, 2, { status: null, trouble: "does not answer" });
   const elected = withNode(withNode(healthyObservation, 1, down), 3, {
     status: leaderStatus(3, 2),

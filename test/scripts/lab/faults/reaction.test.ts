@@ -29,7 +29,7 @@ test("nodes that serve under a reverted mandate have not settled", () => {
   );
 });
 
-test("a quorum that lost its leader has settled only once it has a new one", () => {
+test("a quorum that lost its leader has settled only once it has a new leader", () => {
   const killed = withNode(healthyObservation, 1, down);
   expect(findUnmetExpectation(killed, withAnyLeader([2, 3]))).toBe(
     "node2 has no reachable leader; node3 has no reachable leader",
@@ -42,7 +42,7 @@ test("a quorum that lost its leader has settled only once it has a new one", () 
   expect(findUnmetExpectation(settled, withAnyLeader([2, 3]))).toBeNull();
 });
 
-test("a node that should serve but is down or unhealthy is named", () => {
+test("a node that should serve but is down or unhealthy is reported by name", () => {
   const killed = withNode(healthyObservation, 3, down);
   expect(findUnmetExpectation(killed, withAnyLeader([1, 2, 3]))).toBe("node3 does not serve: down");
   const starting = withNode(healthyObservation, 2, { trouble: "the node is starting" });
@@ -63,7 +63,7 @@ test("a node without a quorum must stop serving, also in a partition", () => {
   expect(findUnmetExpectation(noticed, cut)).toBeNull();
 });
 
-test("a starting node does not count as refusing yet", () => {
+test("a starting node does not yet count as refusing requests", () => {
   const starting = withNode(healthyObservation, 1, {
     status: null,
     trouble: "does not answer (refused)",
@@ -87,7 +87,7 @@ test("an old leader that still thinks it leads does not hide the new one", () =>
   );
 });
 
-test("a hand-over is complete once the successor leads", () => {
+test("a leadership transfer is complete once the successor leads", () => {
   expect(findUnmetExpectation(healthyObservation, { ...withAnyLeader([1, 2, 3]), leader: 2 })).toBe(
     "node2 is not the leader yet",
   );

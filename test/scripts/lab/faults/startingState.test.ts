@@ -28,7 +28,7 @@ test.each<readonly [string, Observation]>([
   ["a follower that lags", withNode(healthyObservation, 2, lagging)],
   ["an election in progress", withNode(healthyObservation, 1, { status: followerStatus(2, 2) })],
   ["a chain that does not respond", { ...healthyObservation, head: null }],
-])("%s is observed again", async (_, first) => {
+])("the cluster is observed again if the first observation shows %s", async (_, first) => {
   expect(await observe(first, healthyObservation)).toEqual({ found: healthyObservation, looks: 2 });
 });
 

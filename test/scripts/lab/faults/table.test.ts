@@ -14,7 +14,7 @@ import {
   withNode,
 } from "../../commands/fault/observations.ts";
 
-test("each node is shown before and after", () => {
+test("the table shows each node before and after the fault", () => {
   const after = withNode(withNode(healthyObservation, 1, down), 2, { status: leaderStatus(2, 2) });
   expect(formatComparisonTable(healthyObservation, { ...after, head: null })).toBe(
     [
@@ -60,7 +60,7 @@ test("an unhealthy node's row shows its reason and faults, and a long reason fol
   expect(formatLongProblems(withNode(healthyObservation, 2, { trouble: "it starts" }))).toEqual([]);
 });
 
-test("a node that has left meanwhile is shown as such", () => {
+test("a node that has left the cluster meanwhile is shown as having left", () => {
   const after = { ...healthyObservation, nodes: healthyObservation.nodes.slice(0, 2) };
   expect(formatComparisonTable(healthyObservation, after)).toMatch(
     /node3 +before +running .*\n +after +has left\n/,

@@ -24,7 +24,7 @@ test("targets resolve to the nodes that have the role now, without duplicates", 
   expect(resolveTargets([3, "all"], healthyObservation)).toEqual([3, 1, 2]);
 });
 
-test("the target follower prefers a healthy follower", () => {
+test("the target `follower` prefers a healthy follower", () => {
   const unhealthy = withNode(healthyObservation, 2, {
     trouble: "the leader was heard last 2000 ms ago",
   });
@@ -43,7 +43,7 @@ test("a target that matches no node is an error", () => {
   );
 });
 
-test("the target leader picks the newer term if two nodes claim to lead", () => {
+test("the target `leader` picks the node with the newer term if two nodes claim to lead", () => {
   const status = { ...followerStatus(3, 2), role: "leader" } as const;
   expect(resolveTargets(["leader"], withNode(healthyObservation, 3, { status }))).toEqual([3]);
 });

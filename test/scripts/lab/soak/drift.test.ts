@@ -10,7 +10,7 @@ import {
 const line = (count: number, value: (seconds: number) => number, boot = 1): Point[] =>
   Array.from({ length: count }, (_, seconds) => ({ seconds, value: value(seconds), boot }));
 
-test("a line's drift is its slope", () => {
+test("the drift of a straight line is its slope", () => {
   const drift = computeDrift(line(61, (seconds) => 100 + 0.5 * seconds));
   expect(drift).toMatchObject({ points: 61, perHour: 1_800, growth: 30 });
   expect([drift?.from, drift?.to]).toEqual([101.5, 128.5]);
@@ -49,7 +49,7 @@ test("too few points give no drift", () => {
   expect(computeDrift(oneEach)).toBeNull();
 });
 
-test("each boot's own warm-up is left out", () => {
+test("each boot's warm-up period is excluded from the drift", () => {
   const points = [...line(10, () => 1), ...line(30, () => 2, 2).slice(20)];
   expect(dropWarmUp(points, 4).map(({ boot, seconds }) => [boot, seconds])).toEqual([
     ...[4, 5, 6, 7, 8, 9].map((seconds) => [1, seconds]),

@@ -15,14 +15,14 @@ function cgroupTree(controllers: Readonly<Record<string, string>>): string {
   return root;
 }
 
-test("the nodes' cgroups are created below the process's own with cgroup v1", () => {
+test("with cgroup v1, the nodes' cgroups are created below the process's own cgroup", () => {
   expect(findParentCgroup("5:cpu:/\n4:memory:/jobs/7\n0::/\n", "/cgroup")).toEqual({
     version: 1,
     directory: "/cgroup/memory/jobs/7",
   });
 });
 
-test("the nodes' cgroups are created below the nearest one that delegates the memory controller with cgroup v2", () => {
+test("with cgroup v2, the nodes' cgroups are created below the nearest cgroup that delegates the memory controller", () => {
   const root = cgroupTree({
     ".": "memory",
     user: "cpu memory",

@@ -3,12 +3,12 @@ import { parseBenchOptions } from "../../../../../scripts/commands/bench/cli.ts"
 import { describeEtcdVersion } from "../../../../../scripts/lab/bench/etcd.ts";
 import { checkDiskSpace, parts, scaleSizes } from "../../../../../scripts/lab/bench/scale/plan.ts";
 
-test("--scale runs all parts at full size, with short loads", () => {
+test("--scale runs all benchmark parts at full size, with short workloads", () => {
   expect(parseBenchOptions(["--scale"])).toMatchObject({ scale: parts, size: 1, seconds: 3 });
   expect(parseBenchOptions([])).toMatchObject({ scale: null, seconds: 10 });
 });
 
-test("parts run once each, in the given order and size", () => {
+test("benchmark parts run once each, in the given order and size", () => {
   const args = ["--seconds", "7", "--scale", "leases,keys,leases", "--size", "0.01"];
   expect(parseBenchOptions(args)).toMatchObject({
     scale: ["leases", "keys"],
@@ -35,7 +35,7 @@ test.each([
   expect(() => parseBenchOptions(args.split(" "))).toThrow(message);
 });
 
-test("the disk must hold the largest chosen part", () => {
+test("the disk must have enough free space for the largest chosen benchmark part", () => {
   expect(checkDiskSpace(parts, scaleSizes(1), 20e9)).toMatch(
     /"large" needs about 37\.7 GB .* 20\.0 GB are free/,
   );
@@ -49,7 +49,7 @@ test.each([
   ["3.5.16", false],
   ["3.10.0", false],
   ["4.0.0-alpha.0", false],
-])("etcd %s is named, with a warning: %s", (version, isOld) => {
+])("the report names etcd version %s, and warns that it is old: %s", (version, isOld) => {
   const text = describeEtcdVersion(version);
   expect(text).toContain(`etcd ${version}`);
   expect(text.includes("warning")).toBe(isOld);

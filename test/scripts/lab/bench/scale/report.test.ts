@@ -31,14 +31,14 @@ test.each([
   ["leases", "leases.idle", 3, false],
   ["keys", "keys.peak", 1, null],
 ] as const)(
-  "part %s: row %s with %d against etcd's 100 meets its goal: %s",
+  "benchmark part %s: row %s with %d against etcd's 100 meets its goal: %s",
   (part, id, ours, isMet) => {
     const row = compareFigures(part, 1, pair(id, ours, 100)).find((each) => each.id === id);
     expect(row).toMatchObject({ ours, etcd: 100, ratio: ours / 100, isMet });
   },
 );
 
-test("goals that need a ratio are not judged without etcd", () => {
+test("goals that are a ratio to etcd are not evaluated without etcd", () => {
   const figures = [figure("leases.idle", "ours", 1), figure("watchers.put", "ours", 500)];
   expect(compareFigures("leases", 1, figures)).toMatchObject([{ ratio: null, isMet: true }]);
   expect(compareFigures("watchers", 1, figures)).toMatchObject([{ ours: 500, isMet: null }]);

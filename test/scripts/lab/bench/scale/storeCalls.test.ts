@@ -108,7 +108,7 @@ test("a full store ends the loading with the store's own message", async () => {
   expect(store.repeats).toEqual([]);
 });
 
-test("sampled pages come from the middle of equal shares", () => {
+test("sampled pages come from the middle of equally sized key ranges", () => {
   expect(spreadEvenly(4, 200)).toEqual([25, 75, 125, 175]);
   expect(spreadEvenly(10, 3)).toEqual([0, 1, 2]);
 });

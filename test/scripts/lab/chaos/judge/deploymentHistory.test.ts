@@ -40,7 +40,7 @@ test("a deployment or removal that no member accepted is reported as unknown", (
   });
 });
 
-test("a deployment's availability is the share of requests that some replica answered", () => {
+test("a deployment's availability is the share of requests that some replica responded to", () => {
   expect(describeAvailability(deployment)).toBe(
     "the deployment responded to 3 of 4 requests (75.00 %)",
   );

@@ -99,7 +99,7 @@ test("the job checks are unknown if no node returns its records", () => {
   expect(checkJobTotals(silent)).toEqual({ violations: [], unknown });
 });
 
-test("fences must increase, and only a result under the latest fence counts", () => {
+test("fencing tokens must increase, and only a result with the latest token counts", () => {
   expect(
     findFenceViolations({ ...validHistory, claims: [claim(7, 0), claim(6, 5)], submissions: [] }),
   ).toEqual(["j1 had version 7 before version 6 was requested"]);

@@ -20,7 +20,7 @@ test("a linearizable run passes every check", () => {
   expect(checks).toHaveLength(19);
 });
 
-test("an acknowledged write that is in no log is lost", () => {
+test("an acknowledged write that is in no log is reported as lost", () => {
   const evidence = { ...validEvidence, operations: [increment(9, [0, 5], { value: 9, index: 3 })] };
   expect(listFindings(evidence)).toContain(
     "no acknowledged write lost: write 9 (by 9, acknowledged at 3) is in no log",
@@ -33,7 +33,7 @@ test("an acknowledged write at another log index counts as lost", () => {
   ]);
 });
 
-test("a read that misses an earlier acknowledged write is stale", () => {
+test("a read that misses an earlier acknowledged write is reported as stale", () => {
   expect(listFindings(withOperation(1_001, { value: 0, index: 2 }))).toEqual([
     "linearizable: the counter went backwards: operation 2 (increment to 2) ended before operation 1001 (read to 0) began",
   ]);
@@ -55,7 +55,7 @@ test("an increment that was applied twice is a violation", () => {
   );
 });
 
-test("two increments from the same value are a lost update", () => {
+test("two increments from the same value are reported as a lost update", () => {
   const twice = increment(4, [30, 35], { value: 6, index: 7 });
   const evidence = { ...validEvidence, operations: [...validEvidence.operations, twice] };
   expect(listFindings(evidence)).toContain(
@@ -89,7 +89,7 @@ test("a repeated request gets the first response and is not applied again", () =
   ]);
 });
 
-test("nodes whose logs differ are named", () => {
+test("nodes whose logs differ are reported by name", () => {
   const conflicts = [{ index: 4, nodes: [0, 2], what: "hash aa and bb" }] as const;
   expect(listFindings({ ...validEvidence, conflicts })).toEqual([
     "logs equal: nodes 1 and 3 differ at 4: hash aa and bb",
@@ -102,7 +102,7 @@ test("a term that decreases along the log is a violation", () => {
   ]);
 });
 
-test("a node that ends with a different state or checkpoint, or lags behind, is named", () => {
+test("a node that ends with a different state or checkpoint, or lags behind, is reported by name", () => {
   const [first, second, third] = validEvidence.finals;
   if (first === undefined || second === undefined || third === undefined) throw new Error("three");
   const judgeFinalStates = (...finals: typeof validEvidence.finals) =>
@@ -130,13 +130,13 @@ test("two leaders in one term are a violation, even if they are two boots of one
   ]);
 });
 
-test("a term that the chain skips or repeats is caught", () => {
+test("a mandate that the chain skips or repeats is a violation", () => {
   expect(listFindings({ ...validEvidence, mandates: [1, 3] })).toEqual([
     "mandates in order on-chain: expected mandate 2, found 3",
   ]);
 });
 
-test("a node that exits for a broken invariant is a violation, and a replaced one is not", () => {
+test("a node that exits because of a broken invariant is a violation, and a node that exits because it was replaced is not", () => {
   const endings = [
     ...validEvidence.endings,
     { node: "node1", exitCode: 70, why: "two logs differ" },
@@ -158,7 +158,7 @@ test("a write outage during a fault that must be invisible to clients is a viola
   expect(listFindings({ ...validEvidence, strikes: [during] })).toEqual([]);
 });
 
-test("a write outage that starts during an invisible fault and outlasts it is a violation", () => {
+test("a write outage that starts during a fault that must be invisible to clients, and outlasts the fault, is a violation", () => {
   const during = faultRecord({ startedNs: 45e6, healNs: 2e9, healedNs: 2e9, writesGoOn: true });
   const late = increment(40, [100, 9_000], { value: 75, index: 7 });
   const operations = [...validEvidence.operations, late];

@@ -66,7 +66,7 @@ test("an operation cannot take effect before it is invoked", () => {
   expect(judge(read([1, 2], 3), increment(3, [3, 4], 3))).toBe(false);
 });
 
-test("the verdict reports how many operations of a bad history could be ordered", () => {
+test("the result reports how many operations of a non-linearizable history could be ordered", () => {
   const verdict = checkLinearizable(counterModel, [increment(1, [1, 2], 1), read([3, 4], 0)]);
   expect(verdict).toEqual({ linearizable: false, placed: 1, stuckAt: 1 });
 });
@@ -96,11 +96,11 @@ const trueHistory = fc
       });
   });
 
-test("every history of a single copy is linearizable", () => {
+test("every history that a single copy of the counter produces is linearizable", () => {
   fc.assert(fc.property(trueHistory, (history) => judge(...history)));
 });
 
-test("the search agrees with trying every order", () => {
+test("the linearizability search agrees with trying every order", () => {
   const few = fc.array(
     fc.record({
       by: fc.integer({ min: 0, max: 2 }),

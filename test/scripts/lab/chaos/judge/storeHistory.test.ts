@@ -87,7 +87,7 @@ test("a response older than an earlier acknowledged write is a violation", () =>
   expect(wrong).toEqual(["first (to 2) ended before reading (from 1) began"]);
 });
 
-test("an ignored guard is detected in responses and in writes", () => {
+test("an ignored transaction comparison is detected in responses and in writes", () => {
   expect(findStoreViolations(withResponse(reading, { succeeded: true }))).toEqual([
     "reading returned succeeded=true at revision 4, which contradicts its guard",
   ]);

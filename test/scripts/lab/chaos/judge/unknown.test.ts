@@ -40,7 +40,7 @@ test("a lagging node's state is unknown if the cluster has no leader", () => {
   });
 });
 
-test("an acknowledged write may be in the part of a log that was not read", () => {
+test("an acknowledged write is reported as unknown if it may be in a part of the log that was not read", () => {
   const operations = [
     ...validEvidence.operations,
     increment(9, [96, 120], { value: 44, index: 7 }),
