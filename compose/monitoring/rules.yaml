@@ -22,7 +22,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} is in touch with no leader"
+          summary: "{{ $labels.instance }} is not connected to a leader"
           description: /health and /status there say what it waits for.
       - alert: DamagedDisksBlockStart
         expr: max by (job) (dstack_cluster_blocking_damaged_disks) > 0

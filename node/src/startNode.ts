@@ -130,7 +130,12 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   if (registered === "this-boot") member.onRegistered();
   watch.refresh();
 
-  startDaemons({ services, at: memberServices.at, log: log.child({ part: "services" }), signal });
+  startDaemons({
+    services,
+    getContext: memberServices.getContext,
+    log: log.child({ part: "services" }),
+    signal,
+  });
   monitorEndpoints(context, member);
   reportStartFinished();
 }

@@ -33,9 +33,9 @@ const cluster = useCluster(async (dataDir) => {
 });
 
 test.for([
-  { how: "can neither be heard nor hear", oneWay: false, isDeaf: false },
-  { how: "cannot be heard", oneWay: true, isDeaf: false },
-  { how: "cannot hear", oneWay: true, isDeaf: true },
+  { how: "can neither send nor receive", oneWay: false, isDeaf: false },
+  { how: "cannot send", oneWay: true, isDeaf: false },
+  { how: "cannot receive", oneWay: true, isDeaf: true },
 ])("the majority serves again soon after a minority that includes the leader $how", async (cut) => {
   await waitForStableLeader();
   const [leader = 0, next = 0, ...rest] = await membersByRank();

@@ -115,7 +115,7 @@ test("a member that cannot pay to update its address serves at the old one, and 
   await expect.poll(() => isServing(endpoint), patience).toBe(true);
   const waitingFor = async () =>
     (await getJson<Status & { readonly waitingFor?: string }>(`${endpoint}/status`)).waitingFor;
-  const expectedMessage = `the contract lists ${host}:${port} as PEER_ENDPOINT, and cannot be told of localhost:${port}`;
+  const expectedMessage = `the contract lists ${host}:${port} as PEER_ENDPOINT, and could not be updated to localhost:${port}`;
   await expect
     .poll(waitingFor, patience)
     .toMatch(new RegExp(`${expectedMessage}: .*[Ii]nsufficient funds`));

@@ -119,7 +119,7 @@ test("a handler that never returns gives its caller a 500, and the nodes keep se
       const callRoute = async () => (await fetch(url + path, init)).json();
       await expect.poll(callRoute, patience).toMatchObject({
         code: "command.failed",
-        detail: expect.stringContaining("it was ended after"),
+        detail: expect.stringContaining("it was terminated after"),
       });
       expect((await written).status).toBe(204);
     }

@@ -90,10 +90,10 @@ test("a job cannot access anything outside its container", async () => {
 });
 
 test.each([
-  ["for itself", "exec tail /dev/zero"],
-  ["in its output", "exec dd if=/dev/zero of=/output/file bs=1M count=200"],
+  ["in process memory", "exec tail /dev/zero"],
+  ["in its output folder", "exec dd if=/dev/zero of=/output/file bs=1M count=200"],
   [
-    "in files without a name",
+    "in deleted files that are still open",
     "exec 3> /output/file; rm /output/file; exec dd if=/dev/zero bs=1M count=200 >&3",
   ],
   ["in its image's folder", "cd /of*; exec dd if=/dev/zero of=file bs=1M count=200"],

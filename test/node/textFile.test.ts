@@ -52,7 +52,7 @@ test.each(encodings)(
 );
 
 test.each([
-  [Buffer.from("a\ngrüß", "latin1"), "it has another encoding at line 2, column 3"],
+  [Buffer.from("a\ngrüß", "latin1"), "it has an unsupported encoding at line 2, column 3"],
   [Buffer.from("{}", "utf16le"), "it has zero bytes"],
 ])("a file in an unsupported encoding is refused with the file's name: %#", (bytes, problem) => {
   const file = writeTempFile(bytes);
@@ -75,9 +75,9 @@ test.each([
 
 test.each([
   ["text around it", `Certificate:\n  Issuer: CN=Müller - CA\n${pem}Regards\n`],
-  ["blanks around its lines", pem.replaceAll("\n", " \n  ")],
-  ["one line", pem.replaceAll("\n", "")],
-  ["line ends written out", pem.replaceAll("\n", "\\n")],
+  ["spaces around its lines", pem.replaceAll("\n", " \n  ")],
+  ["no line breaks", pem.replaceAll("\n", "")],
+  ["escaped line breaks", pem.replaceAll("\n", "\\n")],
 ])("a certificate with %s is read from files and variables alike", (_, text) => {
   expect(extractPem(Buffer.from(text, "latin1"))).toBe(pem);
   expect(readCertificate(text)).toBe(pem);
@@ -91,7 +91,7 @@ test("a DER certificate is converted to PEM, and a certificate chain stays compl
 
 test.each([
   [pem + pem.slice(0, 200), "its PEM block 2 is damaged"],
-  [pem.replaceAll("CERTIFICATE", "ENCRYPTED PRIVATE KEY"), "its key has a password"],
+  [pem.replaceAll("CERTIFICATE", "ENCRYPTED PRIVATE KEY"), "its key is encrypted"],
   ["hello", 'it has no line "-----BEGIN …"'],
 ])("PEM that cannot be used is refused: %#", (text, problem) => {
   expect(() => extractPem(Buffer.from(text))).toThrow(problem);

@@ -59,7 +59,7 @@ test("--version prints the version, also as JSON", () => {
   expect(JSON.parse(dstackCluster("--version", "--json").output)).toHaveProperty("version");
 });
 
-test("an option that npm swallowed is reported", () => {
+test("an option that npm consumed instead of passing it on is reported", () => {
   const { code, output, complaint } = run("npm", ["start", "--nodes", "5", "--tls"]);
   expect(output).not.toContain("chain");
   expect(complaint).toContain(

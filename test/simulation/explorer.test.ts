@@ -7,11 +7,14 @@ import { begin, schedules } from "./explorer/schedules.ts";
 const explore = createExplorers();
 
 describe.concurrent("no ordering of a few more events breaks an invariant in this scenario", () => {
-  test.each(Object.entries(schedules))("%s", async (_name, schedule) => {
-    const { isBroken, isComplete, lines } = await explore({ schedule });
-    expect(isBroken, lines.join("\n")).toBe(false);
-    expect(isComplete).toBe(true);
-  });
+  test.each(Object.entries(schedules))(
+    "no order of further events breaks an invariant in the scenario: %s",
+    async (_name, schedule) => {
+      const { isBroken, isComplete, lines } = await explore({ schedule });
+      expect(isBroken, lines.join("\n")).toBe(false);
+      expect(isComplete).toBe(true);
+    },
+  );
 });
 
 describe.concurrent("the explorer finds a violation when this rule is removed", () => {
@@ -31,7 +34,7 @@ describe.concurrent("the explorer finds a violation when this rule is removed", 
     ["a promise names the leader's boot", "a host copies its disk"],
     ["an append binds like a promise", "a host copies its disk"],
     ["stale boots are not counted in promises", "a host copies its disk"],
-  ])("%s", async (without, name) => {
+  ])("the explorer finds a violation without the rule: %s", async (without, name) => {
     const schedule = schedules[name] ?? expect.fail(`there is no schedule "${name}"`);
     const { lines } = await explore({ schedule, without });
     expect(lines.at(-2)).toMatch(/^=> /);
@@ -42,14 +45,14 @@ describe("state fingerprints", () => {
   const fingerprintAfter = (...moves: readonly string[]) =>
     fingerprintCluster(begin({ moves: ["call A1 B1", ...moves], bounds: {} }), boundsOf({}));
 
-  test("are equal for equal states reached in different orders", () => {
+  test("state fingerprints are equal for equal states that were reached in different orders", () => {
     expect(fingerprintAfter("write A1", "elect C")).toBe(fingerprintAfter("elect C", "write A1"));
     expect(fingerprintAfter("restart B", "restart C")).toBe(
       fingerprintAfter("restart C", "restart B"),
     );
   });
 
-  test("differ for different states", () => {
+  test("state fingerprints differ for different states", () => {
     const moveLists = [[], ["write A1"], ["elect C"], ["restart B"], ["restart C"], ["stall A1"]];
     expect(new Set(moveLists.map((moves) => fingerprintAfter(...moves))).size).toBe(
       moveLists.length,

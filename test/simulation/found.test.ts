@@ -14,7 +14,7 @@ import { endProcess } from "./world/machines.ts";
 const [a, b, c] = [0, 1, 2];
 
 // A leader used to cut its log because of promises that came from a stale clone.
-test("a restarted leader keeps its suffix until the promises prove valid", () => {
+test("a restarted leader does not truncate its log until the promises are known to come from valid boots", () => {
   const stage = setStage(3);
   const stale = stage.process(b);
   stale.pause();
@@ -46,7 +46,7 @@ test("a restarted leader keeps its suffix until the promises prove valid", () =>
 });
 
 // A leader that did not know that a rejoin was committed refused to count the boot that did.
-test("a new leader counts a member whose log is ahead of its own", () => {
+test("a new leader counts the promise of a member whose log is ahead of its own", () => {
   const stage = setStage(3);
   const restarted = stage.start(c, stage.crash(c));
   const holdsRejoin = () => stage.process(b).replica().membership.named.has(restarted.boot.bootKey);
@@ -62,7 +62,7 @@ test("a new leader counts a member whose log is ahead of its own", () => {
 });
 
 // A cold start waited for a boot that had died, because a quorum was still connected.
-test("a cold start restarts when one of its boots ends", () => {
+test("a cold start is requested again when one of the boots that it lists ends", () => {
   const stage = setStage(3);
   expect(stage.increment(a, 1)).toBe(1);
   const disks = [a, b, c].map((slot) => stage.crash(slot));
@@ -110,7 +110,7 @@ test("a clone that asks to rejoin and dies does not block a two-member cluster f
 });
 
 // Each newer snapshot restarted the transfer, and each repeated ack doubled it.
-test("a follower slower than the leader's snapshots catches up", () => {
+test("a follower catches up even if the leader takes snapshots faster than it can transfer them", () => {
   const stage = setStage(3, {
     snapshotEvery: 4,
     retainedEntries: 0,

@@ -60,7 +60,7 @@ test("a lagging member that leads a cold start does not wait for members that ha
 });
 
 // It could not know which others it needed, and asked for one cold start after another.
-test("a leader without a log leaves a cold start to a member that knows which members it needs", () => {
+test("a leader without a log hands a cold start over to a member that knows which members the cold start needs", () => {
   const stage = setStage(3);
   expect(stage.increment(a, 1)).toBe(1);
   const heal = stage.part([c], [a, b]);
@@ -77,7 +77,7 @@ test("a leader without a log leaves a cold start to a member that knows which me
 });
 
 // It had refused the cold start because of an anchor that did not exist, and did not check again.
-test("a cold start that a false anchor blocked resumes once the lie ends", () => {
+test("a cold start that a forged anchor blocked resumes once the RPC endpoint stops lying", () => {
   const stage = setStage(3);
   expect(stage.increment(a, 1)).toBe(1);
   const [endpoint] = stage.world.chain.endpoints;

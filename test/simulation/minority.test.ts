@@ -19,7 +19,7 @@ test.each([20, 500, 2_000])(
 const drawn = [15, 16, 17, 10, 11, 12, 13, 14];
 
 test.each(drawn)(
-  "a majority serves whichever minority is unreachable, and for whatever reason: draw %i",
+  "a majority serves whichever minority is unreachable, and for whatever reason: seed %i",
   (seed) => {
     const random = createRandom(seed);
     const memberCount = random.pick([3, 4, 5, 6, 7]);

@@ -13,7 +13,7 @@ const runs = readRuns();
 
 describe.concurrent("an invariant breaks without this rule, as findings.tsv records", () => {
   const attempt = createAttempt();
-  test.each(rules)("$section $name", async ({ name }) => {
+  test.each(rules)("an invariant breaks without the rule $section $name", async ({ name }) => {
     const known = runs.get(name) ?? null;
     const finding = await attempt({ without: name, known, isSearch: false });
     const advice = `${known} breaks nothing: "npx dstack-cluster sim --rules" looks for another run`;
@@ -33,12 +33,12 @@ test.each(Object.entries(ruleSchedules))(
   },
 );
 
-test("findings.tsv names the rules, in their order", () => {
+test("findings.tsv lists the protocol rules, in their order", () => {
   expect([...runs.keys()]).toEqual(rules.map(({ name }) => name));
 });
 
 describe("a rule's edit must match the source", () => {
-  test.each(rules)("$name", (each) => {
+  test.each(rules)("the source edit that removes a rule matches the source: $name", (each) => {
     for (const { file } of each.edits) {
       const folder = file.startsWith("contract/") ? "test/simulation" : "node/src/consensus";
       const source = readFileSync(`${folder}/${file}`, "utf8");
@@ -49,12 +49,15 @@ describe("a rule's edit must match the source", () => {
   const edits = [{ file: "a.ts", find: "x > 0", replace: "true" }];
   const rule: Rule = { name: "x grows", section: "1", edits, threatens: "safety" };
 
-  test("an edit that matches exactly once is applied", () => {
+  test("a source edit that matches exactly once is applied", () => {
     expect(without(rule, "a.ts", "if (x > 0) y();")).toBe("if (true) y();");
     expect(without(rule, "b.ts", "z();")).toBe("z();");
   });
 
-  test.each(["if (x >= 0) y();", "x > 0 && x > 0"])("%s", (source) => {
-    expect(() => without(rule, "a.ts", source)).toThrow(/x grows.*a\.ts.*x > 0/);
-  });
+  test.each(["if (x >= 0) y();", "x > 0 && x > 0"])(
+    "a source edit that does not match exactly once is refused: %s",
+    (source) => {
+      expect(() => without(rule, "a.ts", source)).toThrow(/x grows.*a\.ts.*x > 0/);
+    },
+  );
 });

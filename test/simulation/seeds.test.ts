@@ -9,7 +9,7 @@ import { describeTotals } from "./workers/totals.ts";
 /** `dstack-cluster sim --minutes N` is for long searches. */
 const seedCount = readWholeNumber("SIM_SEEDS", 150);
 
-test(`${seedCount} seeds of faults break no invariant, and the cluster recovers`, async () => {
+test(`${seedCount} random fault runs break no invariant, and the cluster recovers`, async () => {
   const totals = await runSeeds(
     { first: 1, last: seedCount },
     ({ violation }) => violation === null,

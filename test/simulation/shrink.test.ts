@@ -15,7 +15,7 @@ const withoutBlocks: Scenario = {
   thinkMs: 5_000,
 };
 
-test("a failure that needs no fault shrinks to none", () => {
+test("a failing scenario that needs no fault is shrunk to no faults", () => {
   const shrunk = shrink(withoutBlocks, 40);
   expect(withoutBlocks.faults.length).toBeGreaterThan(0);
   expect(shrunk?.scenario.faults).toEqual([]);

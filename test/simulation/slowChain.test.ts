@@ -5,14 +5,14 @@ import { setStage } from "./stage.ts";
 const blockMs = 12_000;
 
 test.each([1, 2, 6])(
-  "a cluster begins in its first mandate after %i slow blocks",
+  "a new cluster is still in its first mandate after %i slow blocks",
   (confirmations) => {
     const { chain } = setStage(3, { blockMs, confirmations }).world;
     expect(chain.head().mandate).toBe(1);
   },
 );
 
-test("a cold start on a slow chain takes one mandate", () => {
+test("a cold start on a slow chain uses only one mandate", () => {
   const stage = setStage(3, { blockMs, confirmations: 6 });
   const disks = [0, 1, 2].map((site) => stage.crash(site));
   disks.forEach((disk, site) => void stage.start(site, disk));

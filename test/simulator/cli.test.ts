@@ -21,7 +21,7 @@ test("the default is three instances that listen only on sockets", () => {
   });
 });
 
-test("names replace the number of instances", () => {
+test("--instance names override the number in --instances", () => {
   const args = ["--instances", "5", "--instance", "a", "--instance", "b"];
   expect(parseCommandLine(args).instanceNames).toEqual(["a", "b"]);
 });
@@ -33,7 +33,7 @@ test("an app id may be written as a contract's address", () => {
   );
 });
 
-test("permission bits are octal", () => {
+test("--socket-mode is parsed as octal", () => {
   expect(parseCommandLine(["--socket-mode", "0666"]).socketMode).toBe(0o666);
 });
 
@@ -96,7 +96,7 @@ test.each([
   [["--pccs-port", "0"], "Expected a whole number from 1 to 65535"],
   [["--unknown"], "unknown option"],
   [["surplus"], "too many arguments"],
-])("%j is refused", (args, message) => {
+])("the simulator options %j are refused", (args, message) => {
   vi.spyOn(process.stderr, "write").mockReturnValue(true);
   expect(() => parseCommandLine(args)).toThrow(message);
 });

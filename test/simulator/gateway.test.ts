@@ -41,7 +41,7 @@ function echoes(socket: Socket): Promise<boolean> {
   });
 }
 
-test("the gateway hangs up after five hours", async () => {
+test("the gateway closes a connection after five hours", async () => {
   const [port] = await startGateway([await startEcho()]);
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
@@ -53,7 +53,7 @@ test("the gateway hangs up after five hours", async () => {
   expect(await echoes(socket)).toBe(false);
 });
 
-test("the gateway ends a silent connection", async () => {
+test("the gateway closes an idle connection", async () => {
   const [port] = await startGateway([await startEcho()], { idleMs: 1 });
   const socket = dial(port).resume();
   await once(socket, "close");

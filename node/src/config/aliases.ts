@@ -40,7 +40,10 @@ const advice: Readonly<Record<string, string>> = {
 
 export const foreignNames: readonly string[] = [...Object.keys(aliases), ...Object.keys(advice)];
 
-export type ResolvedVariables = { readonly set: Environment; readonly warnings: readonly string[] };
+export type ResolvedVariables = {
+  readonly variables: Environment;
+  readonly warnings: readonly string[];
+};
 
 /**
  * Copies the value of each alias to our own variable, unless that variable is already set. An alias with an invalid
@@ -68,7 +71,7 @@ export function resolveAliases(
   for (const [name, hint] of Object.entries(advice)) {
     if (environment[name] !== undefined) warnings.push(`${name}: ignored; ${hint}`);
   }
-  return { set: variables, warnings };
+  return { variables, warnings };
 }
 
 const options: Readonly<Record<string, string>> = {
@@ -92,5 +95,5 @@ export function parseArguments(args: readonly string[]): ResolvedVariables {
       );
     }
   }
-  return { set: variables, warnings };
+  return { variables, warnings };
 }

@@ -172,8 +172,8 @@ export function readConfig(
     Object.entries(environment).filter(([, value]) => value !== ""),
   );
   const options = parseArguments(args);
-  const resolved = resolveAliases({ ...nonEmpty, ...options.set }, isValidValue);
-  const environmentVariables = withGatewayDomain(resolved.set);
+  const resolved = resolveAliases({ ...nonEmpty, ...options.variables }, isValidValue);
+  const environmentVariables = withGatewayDomain(resolved.variables);
   const parsed = schema.safeParse(environmentVariables);
   const unknownVariables = findUnknownVariables(
     Object.keys(environmentVariables).filter((name) => !foreignNames.includes(name)),

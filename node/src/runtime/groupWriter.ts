@@ -20,7 +20,7 @@ import type { Journal } from "./ports.ts";
 export type GroupWriterOptions = {
   readonly journal: Pick<Journal, "write">;
   readonly send: (effect: Send) => void;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 export type GroupWriter = {
@@ -38,7 +38,7 @@ export const heldSendsMax = 4_096;
 type Group = { writes: Write[]; sends: Send[]; persisted: Persisted };
 
 export function createGroupWriter(
-  { journal, send, onDefect: onInternalError }: GroupWriterOptions,
+  { journal, send, onInternalError }: GroupWriterOptions,
   report: (persisted: Persisted) => void,
 ): GroupWriter {
   let nextGroup: Group | null = null;

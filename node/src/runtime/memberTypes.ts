@@ -55,7 +55,7 @@ export type MemberOptions = {
   readonly aliases: readonly Alias[];
   readonly findLegacyRecord?: ReplicatedOptions["findLegacyRecord"];
   /** Handles a service's request from another member. */
-  readonly handleMemberRequest: MemberServices["answer"];
+  readonly handleMemberRequest: MemberServices["handleRequest"];
   /** This node's own URL. */
   readonly url: string;
   /** 32 bytes as hex, the same on every member. */

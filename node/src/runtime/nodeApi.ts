@@ -307,7 +307,7 @@ export type NodeApi = {
   /** The external dependencies that the node has used, such as the chain. */
   dependencyStatuses(): Promise<readonly DependencyStatus[]>;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */
-  at(definition: AnyService): AtMember;
+  getServiceContext(definition: AnyService): AtMember;
   /**
    * On the leader: asks the contract to make another member the leader. This costs a transaction, so it cannot be
    * repeated for some time. Resolves once the chain has accepted the handover, or after a timeout. A member that is not

@@ -32,7 +32,7 @@ export type PerformerOptions = {
   readonly log: Log;
   readonly names: Pick<MemberNames, "forWallet">;
   readonly elections: Pick<ElectionLog, "write">;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
   readonly onHalt: (exitCode: number, reasonText: string) => void;
 };
 
@@ -68,7 +68,7 @@ export function createPerformer(
         replicated.commit(effect.entries, events);
         break;
       case "restore":
-        replicated.restore(effect.snapshot).then(onApplied, options.onDefect);
+        replicated.restore(effect.snapshot).then(onApplied, options.onInternalError);
         break;
       case "fetch-files":
         options.fetchFiles(effect);

@@ -58,7 +58,7 @@ export async function createMember(
     services,
     aliases,
     handleMemberRequest: async (...args) =>
-      requireMemberServices(context.nodeState).answer(...args),
+      requireMemberServices(context.nodeState).handleRequest(...args),
     findLegacyRecord: formerIncrementAt(url),
     url,
     deriveSecret: enclave.secret,

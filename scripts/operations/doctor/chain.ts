@@ -51,7 +51,7 @@ async function checkEndpoint(
     const chainId = parseResult(hexNumber, await endpoint.call("eth_chainId", []), "eth_chainId");
     const ms = Math.round(performance.now() - startedMs);
     const newest = await readNewestBlock(endpoint);
-    const view = { endpoint, chainId, newest };
+    const view = { endpoint, chainId, latestBlock: newest };
     const refused = await checkRateLimit(rawEndpoint);
     const summary = `chain ${BigInt(chainId)}, block ${newest.number}, ${ms} ms`;
     if (refused !== null) {

@@ -30,7 +30,7 @@ export async function findTarget(
     dataDir,
     compose: project,
     selectedBy,
-  }: Pick<DoctorOptions, "dir" | "named" | keyof LocalOptions>,
+  }: Pick<DoctorOptions, "dir" | "selectedBy" | keyof LocalOptions>,
   environment: Environment,
 ): Promise<Target> {
   const local = createLayout(dataDir);

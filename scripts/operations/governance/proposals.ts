@@ -134,7 +134,7 @@ async function fetchLogs(rpc: Endpoint, address: Address, since: number): Promis
   const { call } = failover([rpc]);
   const newest = (await fetchHeader(call, "latest"))?.block ?? 0;
   const firstBlock = await findBlockSince(rpc, since, newest);
-  const readRange = { to: newest, settled: newest, wanted: 0 };
+  const readRange = { to: newest, settled: newest, requiredBlock: 0 };
   const logCache = createLogCache();
   const allLogs: Log[] = [];
   let cursor: ReadPosition = { block: firstBlock - 1, hash: "", timestamp: 0 };

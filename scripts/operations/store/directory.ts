@@ -44,7 +44,7 @@ export type DirectoryState = {
   readonly counter: LegacyCounter | null;
 };
 
-type LoadedState = Omit<DirectoryState, "others">;
+type LoadedState = Omit<DirectoryState, "otherKeyspaces">;
 
 /**
  * The last term and index of a node's log. The log with the newest term, and among those the longest, has every

@@ -199,7 +199,7 @@ async function examineResponse(
 async function examineBootKey(
   quoted: BootKey,
   { member, client, status }: MemberResponses,
-  { listedMembers, examination }: Pick<ExaminationContext, "subjects" | "examination">,
+  { listedMembers, examination }: Pick<ExaminationContext, "listedMembers" | "examination">,
 ): Promise<Finding> {
   const { cluster } = examination;
   const reported = listedMembers.flatMap(({ members }) =>

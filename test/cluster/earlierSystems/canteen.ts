@@ -28,7 +28,7 @@ const replicas = "test/containers/deployments/replicas.test.ts";
 const connected = { connected: true, roundTripMs: expect.any(Number) };
 
 export const canteen: readonly Row[] = [
-  row("C1", "members find each other by the contract, and talk", async () => {
+  row("C1", "members discover each other through the contract, and connect", async () => {
     const wallets = await pluck("/members", "wallet");
     const { wallet } = (await read("/status")).node;
     const others = wallets.filter((one) => one !== wallet);
@@ -39,7 +39,7 @@ export const canteen: readonly Row[] = [
   }),
   row(
     "C2",
-    "a contract's events deploy, scale and remove",
+    "contract events deploy, scale and remove deployments",
     async () => {
       await callDeploymentBook("deploy", "shop", image, 2, "");
       await callDeploymentBook("setReplicas", "shop", 3);
@@ -60,13 +60,13 @@ export const canteen: readonly Row[] = [
   ),
   row(
     "C4",
-    "a member's memory is published encrypted, and still counts",
+    "a member's memory capacity is published encrypted, and is still used for placement",
     elsewhere(
       "test/node/services/deployments/deployments.test.ts",
       "members with encrypted capacity get only as many replicas as fit",
     ),
   ),
-  row("C5", "its four variables configure a node", async () => {
+  row("C5", "Canteen's four environment variables configure a node", async () => {
     expect(readNodeLog(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
     expect(readNodeLog(third)).toContain("MEMORY_MB: read as CAPACITY_MEMORY_MB");
     const { node, chain } = await read("/status", third);
@@ -80,7 +80,7 @@ export const canteen: readonly Row[] = [
   }),
   row(
     "C7",
-    "operators choose memory and ports by flags",
+    "operators set memory and ports with command-line flags",
     async () => {
       const { wallet } = (await read("/status", third)).node;
       expect(await read("/members")).toEqual(having({ wallet, endpoint: getUrl(third) }));
@@ -93,7 +93,7 @@ export const canteen: readonly Row[] = [
   ),
   row(
     "C8",
-    "one command lists members, containers and room",
+    "one command lists members, containers and free capacity",
     async () => {
       const { document } = await deployment(["members", "--data-dir", cluster.layout.dataDir]);
       const members = (await pluck("/members", "wallet")).map((member) => ({
@@ -106,7 +106,7 @@ export const canteen: readonly Row[] = [
   ),
   row(
     "C9",
-    "a deployment becomes containers, which follow it",
+    "a deployment starts containers, which follow changes to the deployment",
     async () => {
       await callDeploymentBook("deploy", "mill", image, 1, "");
       await expectEventually("/api/v1/deployments/mill", {
@@ -123,11 +123,11 @@ export const canteen: readonly Row[] = [
   }),
   row(
     "C11",
-    "images are pulled and started, and their health is watched",
+    "images are pulled and started, and the containers' health is checked",
     elsewhere(replicas, "an unhealthy replica is restarted"),
     elsewhere("test/containers/deployments/registry.test.ts", "what a registry does not have"),
   ),
-  row("C12", "/status names the node, as the others know it", async () => {
+  row("C12", "/status identifies the node in the same way as the other members do", async () => {
     const { wallet, instanceId } = (await read("/status", here)).node;
     expect(await read("/members")).toEqual(having({ wallet, instanceId }));
   }),
@@ -136,13 +136,13 @@ export const canteen: readonly Row[] = [
   ),
   row(
     "C14",
-    "/containers lists what runs",
+    "/containers lists the running containers",
     async () => {
       expect(await read("/containers")).toEqual([]);
     },
     elsewhere(replicas, "three replicas of a locally built image"),
   ),
-  row("C15", "/deploy and /undeploy act by hand", async () => {
+  row("C15", "/deploy and /undeploy deploy and remove an image manually", async () => {
     await call("POST /deploy", { image: "nginx:latest", resources: { memory_mb: 96 } });
     await expectEventually("/api/v1/deployments/nginx", { spec: { resources: { memoryMb: 96 } } });
     await expectEventually("/api/v1/deployments/nginx", {
@@ -153,7 +153,7 @@ export const canteen: readonly Row[] = [
   }),
   row(
     "C16",
-    "usual faults are named with their remedies",
+    "common problems are reported with their remedies",
     async () => {
       const wrong = {
         check: "database",
@@ -168,7 +168,7 @@ export const canteen: readonly Row[] = [
     ),
     elsewhere(
       "test/scripts/operations/doctor/local.test.ts",
-      "a socket without an engine fails the check, with its path",
+      "a Docker socket without an engine fails the check, and the error gives its path",
     ),
     elsewhere("test/cluster/deploy.test.ts", "doctor reports each failed check"),
   ),
@@ -178,7 +178,7 @@ export const canteen: readonly Row[] = [
     await soon(() => readNodeLog(third)).toMatch(/"level":"debug".*find-me/);
     expect(readNodeLog(there)).not.toContain("find-me");
   }),
-  row("C18", "two members see their traffic grow", async () => {
+  row("C18", "the traffic counters between members increase", async () => {
     const { received } = await read("/peers/stats");
     await call("POST /increment");
     await soon(async () => (await read("/peers/stats")).received.bytes).toBeGreaterThan(
@@ -187,7 +187,7 @@ export const canteen: readonly Row[] = [
   }),
   row(
     "C19",
-    "a page shows members and deployments, and deploys",
+    "a web page shows members and deployments, and can deploy an image",
     async () => {
       const { answer } = await sendRequest("GET /", undefined, {
         headers: { accept: "text/html" },
@@ -196,7 +196,7 @@ export const canteen: readonly Row[] = [
     },
     elsewhere("test/containers/deployments/console.test.ts", "a deployment runs on all members"),
   ),
-  row("C20", "the contract's calls have events, and carry ports", async () => {
+  row("C20", "contract calls emit events, and can specify ports", async () => {
     await callDeploymentBook("deploy", "door", image, 1, '{"ports": [{"port": 80}]}');
     await expectEventually("/api/v1/deployments/door", { spec: { ports: [{ port: 80 }] } });
     await callDeploymentBook("remove", "door");
@@ -205,5 +205,5 @@ export const canteen: readonly Row[] = [
       { name: "ImageDeployment", args: { name: "door", image } },
     ]);
   }),
-  row("C21", "hardhat and Python", leftOut("anvil and Node.js do the same job")),
+  row("C21", "Hardhat and Python are supported", leftOut("anvil and Node.js do the same job")),
 ];

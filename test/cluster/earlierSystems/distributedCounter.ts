@@ -44,7 +44,7 @@ export const distributedCounter: readonly Row[] = [
     }).toEqual([true, true, true]);
     await expectEventually("/status", { total_active_nodes: 3, required_votes: 2 });
   }),
-  row("D2", "/counter has what was added", async () => {
+  row("D2", "/counter returns the sum of the increments", async () => {
     const { value } = await read("/counter");
     await call("POST /increment", { by: 5 });
     expect(await read("/counter")).toMatchObject({
@@ -64,13 +64,13 @@ export const distributedCounter: readonly Row[] = [
     const { members } = await contract().membership();
     expect(await pluck("/members", "wallet")).toEqual(members.map(({ wallet }) => wallet));
   }),
-  row("D5", "/log has each increment", async () => {
+  row("D5", "/log lists each increment", async () => {
     const { operation_id: index, new_value: value } = await call("POST /increment");
     await expectEventually(`/log?from=${index}&limit=1`, { entries: [{ index, result: value }] });
     const operation = expect.objectContaining({ operation_id: index, new_value: value });
     await expectEventually("/log", { operations: expect.arrayContaining([operation]) });
   }),
-  row("D6", "/health is well at every member", async () => {
+  row("D6", "/health reports healthy at every member", async () => {
     expect(await readAtEach("/health")).toMatchObject(
       Array(3).fill({ ok: true, status: "healthy" }),
     );
@@ -87,18 +87,18 @@ export const distributedCounter: readonly Row[] = [
   }),
   row(
     "D9",
-    "a node derives the same wallet again, without a key among its settings",
+    "a restarted node derives the same wallet, without a private key in its configuration",
     late(async () => {
       const before = await pluck("/members", "wallet");
       const { lost } = await failover();
       expect(before).toContain((await read("/wallet-info", lost)).address);
     }),
   ),
-  row("D10", "the others have verified a member's quote", async () => {
+  row("D10", "the other members have verified a member's quote", async () => {
     const verdicts = async () => (await pluck("/members", "attestation")).sort();
     await soon(verdicts).toEqual(["self", "verified", "verified"]);
   }),
-  row("D11", "dstack's SDK gets equal keys and a quote from the simulator", async () => {
+  row("D11", "dstack's SDK gets deterministic keys and a quote from the simulator", async () => {
     const [one, again] = [await agent().getKey("mine"), await agent().getKey("mine")];
     expect([one.key.length, one.key]).toEqual([32, again.key]);
     expect((await agent().getQuote("hello")).quote).toContain(Buffer.from("hello").toString("hex"));
@@ -141,7 +141,7 @@ export const distributedCounter: readonly Row[] = [
   ),
   row(
     "D18",
-    "a member that was killed has its state again",
+    "a member that was killed recovers its state",
     late(async () => {
       const { lost, raised } = await failover();
       await expectEventually("/counter?consistency=local", { value: raised.value }, lost);
@@ -151,13 +151,13 @@ export const distributedCounter: readonly Row[] = [
       "the counter keeps its value when all three members restart",
     ),
   ),
-  row("D19", "Prometheus counts increments", async () => {
+  row("D19", "Prometheus metrics count increments", async () => {
     await call("POST /increment", {}, { at: there });
     expect(await read("/metrics")).toMatch(/http_requests_total\{.*"\/increment".*\} [1-9]/);
   }),
   row(
     "D20",
-    "with permissions on, a call needs a token",
+    "with authentication enabled, a call needs a token",
     late(() =>
       withPermissions(async ({ root, anna }) => {
         const fetchStatus = async (headers: Json) =>
@@ -171,10 +171,10 @@ export const distributedCounter: readonly Row[] = [
   ),
   row(
     "D21",
-    "a release is deployed to dstack's machines, here simulated ones",
+    "a release is deployed to dstack machines, which are simulated here",
     elsewhere("test/cluster/deploy.test.ts", "a release becomes three members"),
   ),
-  row("D22", "followers share the reads; one leader at a time is the point", async () => {
+  row("D22", "followers also serve reads, and there is only one leader at a time", async () => {
     const { value } = await call("POST /increment");
     await expectEventually(
       "/counter?consistency=local",
@@ -184,19 +184,19 @@ export const distributedCounter: readonly Row[] = [
   }),
   row(
     "D23",
-    "start, latency and memory are measured",
+    "start-up time, latency and memory are measured",
     elsewhere("test/cluster/commands/bench.test.ts", "a short run measures every load"),
   ),
   row(
     "D24",
-    "the doctor examines a local cluster",
+    "doctor checks a local cluster",
     async () => {
       const checks = ["local cluster", "contract"].map((check) => ({ check, result: "well" }));
       expect(await runDoctor()).toEqual(having(...checks));
     },
     elsewhere(
       "test/scripts/operations/doctor/local.test.ts",
-      "processes missing from the record are reported as ended",
+      "processes that are missing from cluster.json are reported as ended",
     ),
   ),
 ];

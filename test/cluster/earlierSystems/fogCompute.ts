@@ -67,17 +67,17 @@ const proposed = once(async () => {
 export const fogCompute: readonly Row[] = [
   row(
     "F1",
-    "without its database all else goes on",
+    "the cluster keeps working while its database is down",
     late(async () => {
       const { id, job } = await outage();
       expect(job).toMatchObject({ id, status: "open" });
     }),
   ),
-  row("F2", "/docs and /redoc describe its routes", async () => {
+  row("F2", "/docs and /redoc describe the routes", async () => {
     for (const page of ["/docs", "/redoc"]) expect(await read(page)).toContain("<html");
     expect((await read("/openapi.json")).paths).toHaveProperty(["/api/scheduler/jobs", "post"]);
   }),
-  row("F3", "its frontend may write, and other pages may not", async () => {
+  row("F3", "the allowed frontend origin may write, and other origins may not", async () => {
     const from = (origin: string) => sendRequest("POST /increment", {}, { headers: { origin } });
     const { answer } = await from(frontend);
     expect(await from("http://localhost:3001")).toMatchObject({ status: 403 });
@@ -85,7 +85,7 @@ export const fogCompute: readonly Row[] = [
   }),
   row(
     "F4",
-    "/ws/metrics streams what happens",
+    "/ws/metrics streams live updates",
     async () => {
       const messages = await listen("/ws/metrics");
       const { index } = await call("POST /increment");
@@ -93,16 +93,16 @@ export const fogCompute: readonly Row[] = [
     },
     elsewhere("test/cluster/console.test.ts", "the console fails over to another member"),
   ),
-  row("F5", "PostgreSQL has the workers", async () => {
+  row("F5", "workers are mirrored to PostgreSQL", async () => {
     await expectMirrored("workers", (await doneJob()).address, { jobs_completed: "1" });
   }),
-  row("F6", "the dashboard sums up all services", async () => {
+  row("F6", "the dashboard summarizes all services", async () => {
     await doneJob();
     const [jobs, workers] = [await read("/api/jobs"), await read("/api/scheduler/nodes")];
     const services = { jobs: { jobs: jobs.length }, workers: { workers: workers.length } };
     await expectEventually("/api/dashboard/stats", { status: { members: 3 }, services });
   }),
-  row("F7", "deploying a mixnode has a member relay", async () => {
+  row("F7", "deploying a mixnode makes a member relay requests", async () => {
     const member = (await read("/status")).node.wallet;
     await call("POST /api/betanet/deploy", { member, relays: false });
     await expectEventually("/api/betanet/status", having({ member, relays: false }));
@@ -116,12 +116,12 @@ export const fogCompute: readonly Row[] = [
       status: 409,
     });
   }),
-  row("F9", "an account's balance is the chain's", async () => {
+  row("F9", "an account's balance equals its balance on the chain", async () => {
     await staked();
     // The token's events are read apart from those of the stakes, and may come later.
     await expectEventually(account, { balance: tokens(799_000) });
   }),
-  row("F10", "staking and unstaking move the stake", async () => {
+  row("F10", "staking and unstaking change an account's stake", async () => {
     await staked();
     expect(await read(account)).toMatchObject({
       staked: tokens(200_000),
@@ -132,7 +132,7 @@ export const fogCompute: readonly Row[] = [
     const id = await proposed();
     expect(await read("/api/tokenomics/proposals")).toMatchObject([{ id, proposer: developer }]);
   }),
-  row("F12", "a vote is counted by its stake", async () => {
+  row("F12", "a vote is weighted by the voter's stake", async () => {
     const id = await proposed();
     await passSeconds(2);
     await act("vote", { proposal_id: id, support: "for" });
@@ -150,7 +150,7 @@ export const fogCompute: readonly Row[] = [
       proposals: 1,
     });
   }),
-  row("F13", "what is paid in becomes a staker's reward", async () => {
+  row("F13", "payments to the staking contract become stakers' rewards", async () => {
     await staked();
     const { address: to } = await read("/api/v1/events/sources/staking");
     const data = AbiFunction.encodeData(AbiFunction.from("function payIn()"));
@@ -159,19 +159,23 @@ export const fogCompute: readonly Row[] = [
       BigInt((await read(`/api/tokenomics/rewards?address=${developer}`)).claimable);
     await soon(() => passSeconds(1).then(claimable)).toBeGreaterThan(0n);
   }),
-  row("F14", "the scheduler's statistics have queue, promises, use and a score", async () => {
-    const worker = await newWorker({}, { takesOffers: true });
-    await complete(worker, await newJob(worker, { tier: "batch" }));
-    await doneJob();
-    const stats = await read("/api/scheduler/stats");
-    const waiting = await read("/api/scheduler/jobs?status=pending");
-    expect(stats).toMatchObject({ queueLength: waiting.length, slaCompliance: { batch: 100 } });
-    expect(stats.resourceUtilization.cpu).toBeGreaterThan(0);
-    expect(stats.optimizationScore).toBeCloseTo((100 * (stats.attempts - 1)) / stats.attempts);
-  }),
+  row(
+    "F14",
+    "the scheduler's statistics include the queue, start time guarantees, utilisation and a score",
+    async () => {
+      const worker = await newWorker({}, { takesOffers: true });
+      await complete(worker, await newJob(worker, { tier: "batch" }));
+      await doneJob();
+      const stats = await read("/api/scheduler/stats");
+      const waiting = await read("/api/scheduler/jobs?status=pending");
+      expect(stats).toMatchObject({ queueLength: waiting.length, slaCompliance: { batch: 100 } });
+      expect(stats.resourceUtilization.cpu).toBeGreaterThan(0);
+      expect(stats.optimizationScore).toBeCloseTo((100 * (stats.attempts - 1)) / stats.attempts);
+    },
+  ),
   row(
     "F15",
-    "jobs are submitted, changed by their status, and cancelled",
+    "jobs can be submitted, updated by setting their status, and cancelled",
     async () => {
       const post = () => newJob(newKey(), {}, "POST /api/scheduler/jobs");
       const [path, other] = [
@@ -207,7 +211,7 @@ export const fogCompute: readonly Row[] = [
       expect(await read(`${jobs}/${jobId}`)).toMatchObject({ status: "cancelled" });
     },
   ),
-  row("F16", "compute nodes have their load and trust", async () => {
+  row("F16", "compute nodes are listed with their load and trust", async () => {
     const worker = await newWorker();
     const id = await newJob(worker);
     const { fence } = await sendSigned(worker.key, `POST /api/v1/jobs/${id}/claim`);
@@ -226,7 +230,7 @@ export const fogCompute: readonly Row[] = [
     );
     await call("PUT /api/v1/placement", { jobs: null });
   }),
-  row("F18", "a device registers, reports that it is free, and is taken back", async () => {
+  row("F18", "a device registers, reports that it is idle, and can be withdrawn", async () => {
     const { key, address } = newKey();
     const [devices, capabilities] = [
       "/api/idle-compute/devices",
@@ -262,11 +266,11 @@ export const fogCompute: readonly Row[] = [
     },
     elsewhere(
       "test/scripts/operations/worker/device/policy.test.ts",
-      "a device is free only after a calm minute, and gives back jobs that waited too long, for any readings",
+      "a device is available only after a minute within its limits, and releases jobs that were paused too long, for any readings",
     ),
     elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),
   ),
-  row("F20", "a call through a circuit arrives, and is counted", async () => {
+  row("F20", "an oblivious call (Fog Compute's circuit) arrives, and is counted", async () => {
     const members = cluster.nodes.map(({ url }) => url);
     const client = createClient({ members, oblivious: true }).service<typeof counter>();
     const { value } = await client.call("POST /increment");
@@ -276,7 +280,7 @@ export const fogCompute: readonly Row[] = [
   }),
   row(
     "F21",
-    "a VPN",
+    "a VPN is provided",
     leftOut("a VPN out of an enclave is an open proxy; oblivious calls reach the cluster"),
   ),
   row("F22", "the network's statistics count both peers", () =>
@@ -284,10 +288,10 @@ export const fogCompute: readonly Row[] = [
   ),
   row(
     "F23",
-    "Bluetooth and mesh",
+    "Bluetooth and mesh networking are supported",
     leftOut("servers have no radio, and members need one attested transport"),
   ),
-  row("F24", "a benchmark obeys its parameters, or refuses them", async () => {
+  row("F24", "a benchmark uses its parameters, or refuses them", async () => {
     const client = await getAdapterClient("creator");
     const start = (body: object) => client.ask("POST /api/benchmarks/start", body);
     expect(await start({ concurrency: 500 })).toMatchObject({ status: 400 });
@@ -308,7 +312,7 @@ export const fogCompute: readonly Row[] = [
       "the databases follow the primary through their nodes",
     ),
   ),
-  row("F26", "its variables configure a node", async () => {
+  row("F26", "Fog Compute's environment variables configure a node", async () => {
     expect(readNodeLog(third)).toContain("API_HOST: read as HTTP_HOST");
     const { value } = await call(
       "POST /increment",
@@ -323,16 +327,22 @@ export const fogCompute: readonly Row[] = [
   }),
   row(
     "F28",
-    "/health names the part that failed",
+    "/health names the component that failed",
     late(async () => {
       const { parts } = (await outage()).health;
       expect(parts).toEqual(having({ part: "database", ok: false }, { part: "chain", ok: true }));
     }),
   ),
-  row("F29", "Prometheus counts its routes; for tokens and limits see D20 and L20", async () => {
-    await read("/api/p2p/stats");
-    expect(await read("/metrics")).toMatch(/http_requests_total\{.*"\/api\/p2p\/stats".*\} [1-9]/);
-  }),
+  row(
+    "F29",
+    "Prometheus metrics count requests to Fog Compute's routes; for tokens and rate limits see D20 and L20",
+    async () => {
+      await read("/api/p2p/stats");
+      expect(await read("/metrics")).toMatch(
+        /http_requests_total\{.*"\/api\/p2p\/stats".*\} [1-9]/,
+      );
+    },
+  ),
   row(
     "F30",
     "a node serves behind a proxy, and with TLS",
@@ -348,7 +358,7 @@ export const fogCompute: readonly Row[] = [
   ),
   row(
     "F31",
-    "a control panel shows it all",
+    "a web control panel shows all services",
     async () => {
       const { answer } = await sendRequest("GET /", undefined, {
         headers: { accept: "text/html" },
@@ -361,7 +371,7 @@ export const fogCompute: readonly Row[] = [
   ),
   row(
     "F32",
-    "a DAO with kings",
+    "the DAO has privileged members who can overrule votes",
     leftOut("nobody may overrule the votes; work is rewarded by jobs and stakes"),
   ),
 ];

@@ -82,7 +82,7 @@ export const lamda: readonly Row[] = [
       expect(offered).toEqual(having({ id, inputs: [inputCid], reward: `${ether}` }));
     },
   ),
-  row("L3", "a confirmed job is counted on the other chain", async () => {
+  row("L3", "a confirmed job is counted in the reputation contract on a second chain", async () => {
     const [{ address }] = [await paidJob(), await openBook()];
     await soon(() => readReputation(address)).toMatchObject({ score: 520, jobsCompleted: 1n });
   }),
@@ -92,7 +92,7 @@ export const lamda: readonly Row[] = [
       Array(3).fill({ status: "confirmed" }),
     );
   }),
-  row("L5", "PostgreSQL gets its tables and rows by itself", async () => {
+  row("L5", "the PostgreSQL tables and rows are created automatically", async () => {
     const { id, address } = await paidJob();
     await expectMirrored("jobs", id, { worker: address, reward: `${ether}` });
   }),
@@ -101,29 +101,29 @@ export const lamda: readonly Row[] = [
     "providers get their jobs over NATS",
     elsewhere("test/cluster/jobs/workflows.ts", "a worker that listens on NATS completes a job"),
   ),
-  row("L7", "the two chains are different ones", async () => {
+  row("L7", "jobs and reputation can be on different chains", async () => {
     const [{ address }] = [await doneJob(), await openBook()];
     await soon(() => readReputation(address)).toMatchObject({ jobsCompleted: 1n, jobsFailed: 1n });
     const { id } = (await read("/status")).chain;
     expect(Number(await secondChain.rpc("eth_chainId", []))).not.toBe(id);
   }),
-  row("L8", "the contract pays the provider by proof", async () => {
+  row("L8", "the contract pays the provider when it is given a proof", async () => {
     expect((await paidJob()).earned).toBe(ether);
   }),
-  row("L9", "files have the CIDs of IPFS, and any member serves them", async () => {
+  row("L9", "files have IPFS CIDs, and any member serves them", async () => {
     const name = await upload("hello\n");
     expect(name).toBe("bafkreicysg23kiwv34eg2d7qweipxwosdo2py4ldv42nbauguluen5v6am");
     expect(await read(`/ipfs/${name}`)).toBe("hello\n");
   }),
   row(
     "L10",
-    "its variables work, or a warning names ours",
+    "Lamda's environment variables work, or a warning names the replacement",
     async () => {
       expect(readNodeLog(third)).toContain("NATS_URL: ignored; ");
     },
     elsewhere("test/node/config/aliases.test.ts", "gets one warning"),
   ),
-  row("L11", "services are switched off one by one", async () => {
+  row("L11", "services can be disabled individually", async () => {
     expect(await sendRequest("GET /flags")).toMatchObject({ status: 404 });
     const { services } = await read("/health?verbose");
     expect([services.includes("jobs"), services.includes("flags")]).toEqual([true, false]);
@@ -138,19 +138,23 @@ export const lamda: readonly Row[] = [
   ),
   row(
     "L13",
-    "there is a unit for systemd",
+    "a systemd unit is provided",
     elsewhere("test/compose/systemd.test.ts", "the unit starts the node"),
   ),
-  row("L14", "/api/nodes finds providers by GPU, its memory in GB, and reputation", async () => {
-    const { address } = await newWorker({ gpu_model: "RTX 4090", vram_mb: 24_576 });
-    const filter = { gpuModel: "RTX 4090", minVram: 24, minReputation: 500, limit: 5, offset: 0 };
-    expect(await query("nodes", filter)).toMatchObject([{ address, vram: 24 }]);
-    for (const more of [{ minVram: 25 }, { minReputation: 501 }, { offset: 1 }]) {
-      expect(await query("nodes", { ...filter, ...more })).toEqual([]);
-    }
-    expect(await read(`/api/nodes/${address}`)).toMatchObject({ address, isOnline: true });
-    expect(await sendRequest(`GET /api/nodes/${creator.address}`)).toMatchObject({ status: 404 });
-  }),
+  row(
+    "L14",
+    "/api/nodes finds providers by GPU model, GPU memory in GB, and reputation",
+    async () => {
+      const { address } = await newWorker({ gpu_model: "RTX 4090", vram_mb: 24_576 });
+      const filter = { gpuModel: "RTX 4090", minVram: 24, minReputation: 500, limit: 5, offset: 0 };
+      expect(await query("nodes", filter)).toMatchObject([{ address, vram: 24 }]);
+      for (const more of [{ minVram: 25 }, { minReputation: 501 }, { offset: 1 }]) {
+        expect(await query("nodes", { ...filter, ...more })).toEqual([]);
+      }
+      expect(await read(`/api/nodes/${address}`)).toMatchObject({ address, isOnline: true });
+      expect(await sendRequest(`GET /api/nodes/${creator.address}`)).toMatchObject({ status: 404 });
+    },
+  ),
   row("L15", "/api/jobs finds jobs by renter, provider and status", async () => {
     const { id, address } = await doneJob();
     const filter = { renter: creator.address, provider: address, status: "completed" };
@@ -162,7 +166,7 @@ export const lamda: readonly Row[] = [
   }),
   row(
     "L16",
-    "PUT status moves a job, for those who may",
+    "PUT status changes a job's status, for authorized callers only",
     async () => {
       const worker = await newWorker();
       const id = await newJob(worker);
@@ -207,7 +211,7 @@ export const lamda: readonly Row[] = [
     expect(await read(`/api/reputation/${address}/jobs`)).toEqual({ address, count: 1 });
     expect(await read(`/api/reputation/${address}/jobs?limit=5`)).toHaveLength(2);
   }),
-  row("L18", "registration, funding and payment follow one another on the chain", async () => {
+  row("L18", "registration, funding and payment appear on the chain in that order", async () => {
     const { id, address } = await paidJob();
     const events = () => pluck("/api/v1/events?source=jobbook&limit=4", "name");
     await soon(events).toEqual(["Claimed", "JobPaid", "JobCreated", "WorkerRegistered"]);
@@ -223,20 +227,26 @@ export const lamda: readonly Row[] = [
       "confirmed",
     ]);
   }),
-  row("L19", "logs name their part, and transactions are listed and counted", async () => {
-    expect(readNodeLog(await leader())).toMatch(/^\{.*"part":"\w+"/m);
-    const metrics = (await readAtEach("/metrics")).join("\n");
-    expect(metrics).toMatch(/^dstack_cluster_chain_transactions_total\{.*outcome=.*\} [1-9]/m);
-    const { hash } = (await read("/transactions")).find(({ outcome }: Json) => outcome === "mined");
-    const { wallet: from } = (await read("/status")).node;
-    expect(await chain().call("eth_getTransactionReceipt", [hash])).toMatchObject({
-      from,
-      status: "0x1",
-    });
-  }),
+  row(
+    "L19",
+    "log lines name their component, and transactions are listed and counted",
+    async () => {
+      expect(readNodeLog(await leader())).toMatch(/^\{.*"part":"\w+"/m);
+      const metrics = (await readAtEach("/metrics")).join("\n");
+      expect(metrics).toMatch(/^dstack_cluster_chain_transactions_total\{.*outcome=.*\} [1-9]/m);
+      const { hash } = (await read("/transactions")).find(
+        ({ outcome }: Json) => outcome === "mined",
+      );
+      const { wallet: from } = (await read("/status")).node;
+      expect(await chain().call("eth_getTransactionReceipt", [hash])).toMatchObject({
+        from,
+        status: "0x1",
+      });
+    },
+  ),
   row(
     "L20",
-    "input is validated, and clients are limited",
+    "input is validated, and clients are rate-limited",
     async () => {
       const { status, answer } = await sendRequest("POST /api/nodes/query", { minVram: "much" });
       expect([status, answer.detail]).toEqual([400, expect.stringContaining("minVramMb")]);
@@ -252,7 +262,7 @@ export const lamda: readonly Row[] = [
   ),
   row(
     "L21",
-    "the generated bindings are those by which members read the contract",
+    "members read the contract with the generated bindings",
     async () => {
       const { events } = await read("/api/v1/events/sources/jobbook", here);
       const names = jobBookAbi.flatMap((item) => (item.type === "event" ? item.name : []));
@@ -264,7 +274,7 @@ export const lamda: readonly Row[] = [
   ),
   row(
     "L22",
-    "the doctor examines chain and database",
+    "doctor checks the chain and the database",
     async () => {
       const checks = ["contract", "database"].map((check) => ({ check, result: "well" }));
       expect(await runDoctor(requireDatabase().url)).toEqual(having(...checks));
@@ -280,7 +290,7 @@ export const lamda: readonly Row[] = [
   ),
   row(
     "L23",
-    "a silent provider goes offline, and leaves the list of active ones",
+    "a provider without heartbeats goes offline, and leaves the list of active providers",
     late(async () => {
       const { address } = await silentWorker();
       const offline = {

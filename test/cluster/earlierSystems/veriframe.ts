@@ -84,7 +84,7 @@ export const veriframe: readonly Row[] = [
     },
     elsewhere("test/cluster/events.test.ts", "killed at random during reorgs"),
   ),
-  row("V4", "WebSockets tell of workers and jobs", async () => {
+  row("V4", "WebSockets stream changes to workers and jobs", async () => {
     const [workerMessages, jobMessages] = [
       await listen(`${workers}/live`),
       await listen(`${jobs}/live`),
@@ -97,15 +97,19 @@ export const veriframe: readonly Row[] = [
   }),
   row(
     "V5",
-    "an empty PostgreSQL gets everything again",
+    "an emptied PostgreSQL database is filled again",
     late(async () => {
       const [{ id: old }, { id }] = [await doneJob(), await outage()];
       await expectMirrored("jobs", old, { status: "confirmed" });
       await expectMirrored("jobs", id, { status: "open" });
     }),
   ),
-  row("V6", "StarkNet", leftOut("membership, dstack's KMS and its keys are on Ethereum's chains")),
-  row("V7", "OpenAPI describes its routes", async () => {
+  row(
+    "V6",
+    "StarkNet is supported",
+    leftOut("membership, dstack's KMS and its keys are on Ethereum's chains"),
+  ),
+  row("V7", "OpenAPI describes VeriFrame's routes", async () => {
     const { paths } = await read("/openapi.json");
     expect(Object.keys(paths)).toEqual(expect.arrayContaining([workers, jobs, events]));
   }),
@@ -125,7 +129,7 @@ export const veriframe: readonly Row[] = [
   }),
   row(
     "V10",
-    "a worker registers with its own names of fields, and as the guide says",
+    "a worker registers with VeriFrame's field names, as VeriFrame's guide describes",
     async () => {
       const { address } = await newWorker({ memory_mb: 777 });
       expect(await read(`${workers}/${address}`)).toMatchObject({
@@ -149,7 +153,7 @@ export const veriframe: readonly Row[] = [
       });
     },
   ),
-  row("V11", "the changes of a reputation sum up to it", async () => {
+  row("V11", "a worker's reputation history adds up to its reputation", async () => {
     const path = `${workers}/${(await doneJob()).address}`;
     expect(await pluck(`${path}/reputation-history?skip=1&limit=1`, "reason")).toEqual([
       "verified",
@@ -188,7 +192,7 @@ export const veriframe: readonly Row[] = [
       ]);
     },
   ),
-  row("V14", "a worker is shown the jobs that it can do", async () => {
+  row("V14", "a worker is shown the jobs that it can run", async () => {
     const worker = await newWorker();
     const fits = await newJob(worker);
     const tooLarge = await newJob(worker, { requirements: { cpu: 64, memory_mb: 64 } });
@@ -196,7 +200,7 @@ export const veriframe: readonly Row[] = [
     expect(await read(`${jobs}/available?worker_address=${worker.address}&skip=1`)).toEqual([]);
     expect(await pluck(`${jobs}/available`, "id")).toContain(tooLarge);
   }),
-  row("V15", "one job is shown, and all are counted", async () => {
+  row("V15", "a single job can be fetched, and all jobs are counted", async () => {
     const { id } = await doneJob();
     expect(await read(`${jobs}/${id}`)).toMatchObject({ id, status: "confirmed" });
     expect(await pluck(`${jobs}/${id}/events?skip=1&limit=1`, "to")).toEqual(["assigned"]);
@@ -206,7 +210,7 @@ export const veriframe: readonly Row[] = [
   }),
   row(
     "V16",
-    "a job is created with its own names of fields",
+    "a job is created with VeriFrame's field names",
     async () => {
       const id = await newJob(newKey(), { review_seconds: 77, min_reputation: 7 });
       expect(await read(`${jobs}/${id}`)).toMatchObject({ reviewSeconds: 77, minReputation: 7 });
@@ -240,7 +244,7 @@ export const veriframe: readonly Row[] = [
   ),
   row(
     "V17",
-    "only its creator assigns a job",
+    "only a job's creator can assign it",
     async () => {
       const worker = await newWorker();
       const id = await newJob(worker);
@@ -259,7 +263,7 @@ export const veriframe: readonly Row[] = [
   ),
   row(
     "V18",
-    "its worker completes a job with a result",
+    "the assigned worker completes a job with a result",
     async () => {
       const worker = await newWorker();
       const id = await newJob(worker);
@@ -317,7 +321,7 @@ export const veriframe: readonly Row[] = [
     expect([raw, processed]).toEqual([{ topics, data }, true]);
     await expectEventually(`${events}?processed=false`, []);
   }),
-  row("V23", "its six events are listed by their names", async () => {
+  row("V23", "VeriFrame's six events are listed under their original names", async () => {
     const { address: worker, id } = await doneJob();
     for (const [query, args] of [
       ["name=WorkerRegistered&source=cluster", { worker }],
@@ -334,11 +338,15 @@ export const veriframe: readonly Row[] = [
       having({ event_name: "WorkerRegistered", event_data: expect.stringContaining(worker) }),
     );
   }),
-  row("V24", "its variables work, or a warning names ours", async () => {
-    expect(readNodeLog(third)).toMatch(/START_BLOCK: ignored; .*startBlock/);
-  }),
-  row("V25", "Redis as a cache", leftOut("each member has all state in memory")),
-  row("V26", "/health tells of database and chain, and / of the routes", async () => {
+  row(
+    "V24",
+    "VeriFrame's environment variables work, or a warning names the replacement",
+    async () => {
+      expect(readNodeLog(third)).toMatch(/START_BLOCK: ignored; .*startBlock/);
+    },
+  ),
+  row("V25", "Redis can be used as a cache", leftOut("each member has all state in memory")),
+  row("V26", "/health reports on the database and the chain, and / lists the routes", async () => {
     requireDatabase();
     const parts = having({ part: "chain", ok: true }, { part: "database", ok: true });
     await soon(async () => read("/health?verbose", await leader())).toMatchObject({ parts });
@@ -361,7 +369,7 @@ export const veriframe: readonly Row[] = [
   }),
   row(
     "V29",
-    "there is an image of a node",
+    "a container image of the node is provided",
     elsewhere("test/containers/node.test.ts", "the node image contains no simulator"),
   ),
   row(

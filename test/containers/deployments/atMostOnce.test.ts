@@ -89,17 +89,17 @@ test("an at-most-once deployment starts one replica", async () => {
 
 test.each<readonly [string, (number: number) => Promise<void>, (number: number) => Promise<void>]>([
   [
-    "is cut off from the others",
+    "is partitioned from the other members",
     (number) => subject.cluster.applyFault({ kind: "partition", numbers: [number], oneWay: false }),
     () => subject.cluster.clearFaults(),
   ],
   [
-    "was killed, while its machine lives on",
+    "was killed, while its machine keeps running",
     (number) => subject.cluster.nodes.kill(number),
     (number) => subject.cluster.nodes.start(number),
   ],
   [
-    "was killed together with its guard, while its machine lives on",
+    "was killed together with its guard process, while its machine keeps running",
     async (number) => {
       await subject.cluster.nodes.kill(number);
       for (const pid of await guards()) process.kill(pid, "SIGKILL");
@@ -107,7 +107,7 @@ test.each<readonly [string, (number: number) => Promise<void>, (number: number) 
     (number) => subject.cluster.nodes.start(number),
   ],
   [
-    "stands still, and wakes up",
+    "is paused and later resumed",
     (number) => subject.cluster.nodes.pause(number),
     (number) => subject.cluster.nodes.resume(number),
   ],

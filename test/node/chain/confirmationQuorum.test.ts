@@ -42,8 +42,8 @@ const inflatesBlockNumber = (): Tamper => async (call, forward) => {
 };
 
 test.each([
-  ["answers about the newest block instead", returnsNewestState],
-  ["gives its newest block too high a number", inflatesBlockNumber],
+  ["returns the latest state instead of historical state", returnsNewestState],
+  ["reports too high a number for its latest block", inflatesBlockNumber],
 ])("with an RPC quorum of two, no mandate is confirmed when one endpoint %s", async (_, tamper) => {
   const world = await startWorldInMandate1();
   const proxies = await Promise.all([1, 2].map(() => startTestProxy(world)));

@@ -16,17 +16,25 @@ const computeQuotas = (resources: Partial<Resources>, variables: Record<string, 
 test.each<readonly [string, Partial<Resources>, number]>([
   ["the container's limit", { containerBytes: 2 * gibibyte }, 451],
   ["the machine's memory without a cgroup", { machineBytes: 2 * gibibyte }, 451],
-  ["the machine's under cgroup v1", { containerBytes: 2 ** 63, machineBytes: 2 * gibibyte }, 451],
-  ["the machine's under cgroup v2", { containerBytes: 2 ** 64, machineBytes: 2 * gibibyte }, 451],
   [
-    "the container's if the machine's is unknown",
+    "the machine's memory under an unlimited cgroup v1",
+    { containerBytes: 2 ** 63, machineBytes: 2 * gibibyte },
+    451,
+  ],
+  [
+    "the machine's memory under an unlimited cgroup v2",
+    { containerBytes: 2 ** 64, machineBytes: 2 * gibibyte },
+    451,
+  ],
+  [
+    "the container's limit if the machine's memory is unknown",
     { containerBytes: gibibyte, machineBytes: 0 },
     150,
   ],
-  ["the heap if both are unknown", { machineBytes: 0 }, 1_638],
-  ["the heap on a large machine", {}, 1_638],
-  ["a floor in a small container", { containerBytes: 256 * mebibyte }, 32],
-  ["a small heap below the floor", { heapLimitBytes: 50 * mebibyte }, 20],
+  ["the heap limit if neither container nor machine memory is known", { machineBytes: 0 }, 1_638],
+  ["the heap limit on a large machine", {}, 1_638],
+  ["a fixed minimum in a small container", { containerBytes: 256 * mebibyte }, 32],
+  ["the heap limit if that is below the fixed minimum", { heapLimitBytes: 50 * mebibyte }, 20],
 ])("the default memory quota is derived from %s", (_title, resources, mebibytes) => {
   expect(Math.floor(computeQuotas(resources).memoryBytes / mebibyte)).toBe(mebibytes);
 });

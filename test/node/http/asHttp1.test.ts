@@ -18,20 +18,20 @@ test("converting HTTP/2 to HTTP/1 turns :authority into Host, and sends a body o
 });
 
 test.each<[string, Headers]>([
-  ["a line end in a value", [...get, ["a", "1\r\nauthorization: x"]]],
-  ["a colon in a name", [...get, ["a: 1", "2"]]],
-  ["capitals in a name", [...get, ["Accept", "*/*"]]],
+  ["a line break in a header value", [...get, ["a", "1\r\nauthorization: x"]]],
+  ["a colon in a header name", [...get, ["a: 1", "2"]]],
+  ["upper case in a header name", [...get, ["Accept", "*/*"]]],
   ["a space in its path", [[":method", "GET"], scheme, [":path", "/ HTTP/1.1"]]],
   ["a space in its method", [[":method", "GET /"], scheme, [":path", "/"]]],
   ["no path", get.slice(0, 2)],
   ["no scheme", get.filter((header) => header !== scheme)],
   ["two paths", [...get, [":path", "/"]]],
   ["an unknown pseudo-header", [...get, [":status", "200"]]],
-  ["a late pseudo-header", [...get, ["a", "1"], [":authority", "node"]]],
-  ["a header of the connection", [...get, ["transfer-encoding", "chunked"]]],
-  ["a wish for chunks", [...get, ["te", "chunked"]]],
-  ["a length that is not a number", [...get, ["content-length", "-1"]]],
-  ["two lengths", [...get, ["content-length", "1"], ["content-length", "2"]]],
+  ["a pseudo-header after a regular header", [...get, ["a", "1"], [":authority", "node"]]],
+  ["a connection-specific header", [...get, ["transfer-encoding", "chunked"]]],
+  ["TE: chunked", [...get, ["te", "chunked"]]],
+  ["an invalid Content-Length", [...get, ["content-length", "-1"]]],
+  ["two Content-Length headers", [...get, ["content-length", "1"], ["content-length", "2"]]],
 ])("an HTTP/2 request with %s is malformed", (_, headers) => {
   expect(toHttp1RequestHead(headers, false)).toBeNull();
 });

@@ -6,13 +6,33 @@ import { fixture } from "./fixture.ts";
 const find = createClientFinder(["10.0.0.0/8", "::1"]);
 
 test.each([
-  ["a stranger's header is ignored", "192.0.2.1", "192.0.2.9", "192.0.2.1"],
+  [
+    "the forwarding header of an untrusted sender is ignored",
+    "192.0.2.1",
+    "192.0.2.9",
+    "192.0.2.1",
+  ],
   ["a proxy names the client", "10.0.0.1", "192.0.2.9", "192.0.2.9"],
-  ["what the client wrote is ignored", "10.0.0.1", "10.0.0.7, 192.0.2.9, 10.0.0.2", "192.0.2.9"],
-  ["a proxy may come by IPv4 to an IPv6 socket", "::ffff:10.0.0.1", "192.0.2.9:443", "192.0.2.9"],
-  ["an address has one spelling", "::1", "[2001:0DB8:0::1]:80", "2001:db8::1"],
+  [
+    "entries that the client added itself are ignored",
+    "10.0.0.1",
+    "10.0.0.7, 192.0.2.9, 10.0.0.2",
+    "192.0.2.9",
+  ],
+  [
+    "a proxy may connect over IPv4 to an IPv6 socket",
+    "::ffff:10.0.0.1",
+    "192.0.2.9:443",
+    "192.0.2.9",
+  ],
+  ["IPv6 addresses are normalized", "::1", "[2001:0DB8:0::1]:80", "2001:db8::1"],
   ["an entry that is not an address ends the list", "10.0.0.1", "192.0.2.9, unknown", "10.0.0.1"],
-  ["a proxy without the header is the client", "10.0.0.1", undefined, "10.0.0.1"],
+  [
+    "a proxy that sends no forwarding header counts as the client",
+    "10.0.0.1",
+    undefined,
+    "10.0.0.1",
+  ],
 ])("the client's address is determined: %s", (_rule, connectedFrom, header, client) => {
   expect(find(connectedFrom, header)).toBe(client);
 });

@@ -109,7 +109,7 @@ test("a client that disconnects in the middle of its body changes nothing", asyn
 });
 
 test.each([
-  ["bytes that are no HTTP", "\u0016\u0003\u0001 hello\r\n\r\n", 400, "request.malformed"],
+  ["bytes that are not HTTP", "\u0016\u0003\u0001 hello\r\n\r\n", 400, "request.malformed"],
   ["an unknown method", "BREW / HTTP/1.1\r\nhost: node\r\n\r\n", 400, "request.malformed"],
   ["no host", "GET /status HTTP/1.1\r\n\r\n", 400, "request.malformed"],
   ["no host", "POST /increment HTTP/1.1\r\n\r\n", 400, "request.malformed"],
@@ -177,7 +177,10 @@ test("reading a stalled body fails, even if the client never reads the error res
     return new Response();
   });
   const limits = { ...httpLimits, checkMs: 20 };
-  const { open } = await start({ at: () => ({}) as never }, { limits, services: [reader] });
+  const { open } = await start(
+    { getServiceContext: () => ({}) as never },
+    { limits, services: [reader] },
+  );
   const socket = await open();
   socket.pause();
   socket.write(increment("/read", ["content-length: 9"]));

@@ -64,7 +64,7 @@ test("a plain HTTP client that stays connected after its error response is disco
 });
 
 test.each([
-  ["that says nothing", Buffer.of()],
+  ["that sends nothing", Buffer.of()],
   ["that stalls in its handshake", Buffer.of(0x16, 3, 1, 2, 0, 1)],
 ])("a client %s loses its connection, and is counted", async (_, bytes) => {
   const limits = { ...httpLimits, headersMs: 60 };

@@ -122,7 +122,7 @@ test("a leader limits the bytes of forwarded commands", async () => {
   const admitted = Array.from({ length: 64 }, forward);
   expect(await forward()).toMatchObject({ kind: "failed", fault: { code: "overloaded" } });
   expect(propose).toHaveBeenCalledTimes(64);
-  calls.abandon();
+  calls.rejectAll();
   await Promise.all(admitted);
   void forward();
   expect(propose).toHaveBeenCalledTimes(65);

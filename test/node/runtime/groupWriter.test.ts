@@ -33,7 +33,7 @@ async function stalledWriter() {
     await journal.write(writes);
   }
   const writer = createGroupWriter(
-    { journal: { write }, send: (one) => sent.push(one), onDefect: () => expect.fail() },
+    { journal: { write }, send: (one) => sent.push(one), onInternalError: () => expect.fail() },
     ({ lastIndex }) => {
       durableIndex = lastIndex;
     },
@@ -115,7 +115,7 @@ test("a snapshot that is abandoned because the journal closes is not an internal
     {
       journal: { write: () => Promise.reject(errors.shift()) },
       send: () => undefined,
-      onDefect: (error) => defects.push(error),
+      onInternalError: (error) => defects.push(error),
     },
     () => undefined,
   );

@@ -40,7 +40,7 @@ function setUp(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     log,
     names: { forWallet: (wallet) => wallet.replace("0x", "node") },
     elections: createElectionLog(log, () => 0),
-    onDefect: () => expect.fail(),
+    onInternalError: () => expect.fail(),
     onHalt: (exitCode, why) => halts.push({ exitCode, why }),
   });
   const perform = (effect: ExternalEffect): void => performer(effect, replica);
@@ -118,7 +118,7 @@ test("a state divergence ends the process, and reports both hashes and the index
 test("a state that has diverged is neither snapshotted nor read, and no further checkpoint is signed", async () => {
   const { perform, following, hashed, calls, inputs, signed, halts } = setUp();
   let readable = false;
-  const reading = calls.applied(3).then(() => {
+  const reading = calls.waitUntilApplied(3).then(() => {
     readable = true;
   });
   const diverging = following({ kind: "checkpoint", checkpoint: checkpointAt(2, noHash) });

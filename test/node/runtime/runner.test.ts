@@ -28,7 +28,7 @@ async function runUntilWritten(replica: Replica, input: Input, isOverloaded = ()
     isAwaited: () => true,
     clock: () => ({ monotonicMs: 0, wallMs: 0 }),
     tickMs: 2 ** 30,
-    onDefect: (error) => expect.unreachable(String(error)),
+    onInternalError: (error) => expect.unreachable(String(error)),
   });
   onTestFinished(runner.stop);
   runner.input(input);

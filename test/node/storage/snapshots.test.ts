@@ -102,10 +102,10 @@ const at = firstEntries(10)[9] ?? expect.fail();
 const root = "0".repeat(64);
 test.for([
   { its: "missing", tree: undefined },
-  { its: "that of fewer entries", tree: makeTree(9) },
-  { its: "a subtree short", tree: { size: 10, roots: [root] } },
-  { its: "a subtree too long", tree: { size: 10, roots: [root, root, root] } },
-  { its: "not one of hashes", tree: { size: 10, roots: [root, "0".repeat(32)] } },
+  { its: "for fewer entries", tree: makeTree(9) },
+  { its: "missing a subtree", tree: { size: 10, roots: [root] } },
+  { its: "one subtree too long", tree: { size: 10, roots: [root, root, root] } },
+  { its: "not made of valid hashes", tree: { size: 10, roots: [root, "0".repeat(32)] } },
 ])("a snapshot whose Merkle tree is $its counts as damaged", async ({ tree }) => {
   const directory = temporaryFolder();
   const { journal } = await openTestJournal(directory);

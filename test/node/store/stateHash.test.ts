@@ -103,16 +103,16 @@ test.each<readonly [forgery: string, proof: StateProof]>([
   ["another revision", { ...present, revision: present.revision + 1 }],
   ["bytes that moved to the value", { ...present, held: cutAt(15) }],
   ["bytes that moved to the salt", { ...present, held: cutAt(17) }],
-  ["a key that is there as absent", { ...present, held: null }],
+  ["an existing key shown as absent", { ...present, held: null }],
   [
-    "itself as the neighbour",
+    "a key shown as its own neighbour",
     { ...getProof("key 7"), held: null, neighbour: computeLeaf("key 7") },
   ],
-  ["an absent key as there", { ...absent, held }],
-  ["a path that is cut", { ...present, siblings: present.siblings.slice(0, -1) }],
-  ["a path that goes on", { ...present, siblings: [...present.siblings, "\0".repeat(32)] }],
-  ["an absent key's path that is cut", { ...absent, siblings: absent.siblings.slice(0, -1) }],
-  ["a neighbour's leaf in place of nothing", { ...absent, neighbour: computeLeaf("key 8") }],
+  ["an absent key shown as existing", { ...absent, held }],
+  ["a truncated path", { ...present, siblings: present.siblings.slice(0, -1) }],
+  ["an extended path", { ...present, siblings: [...present.siblings, "\0".repeat(32)] }],
+  ["a truncated path of an absent key", { ...absent, siblings: absent.siblings.slice(0, -1) }],
+  ["a wrong neighbour leaf for an absent key", { ...absent, neighbour: computeLeaf("key 8") }],
 ])("a forged proof is rejected: %s", (_forgery, proof) => {
   expect(hashFromProof(proof)).not.toBe(stateHash);
 });

@@ -12,10 +12,13 @@ test.for([
   expect(signedDuration(ms)).toBe(formatted);
 });
 
-test("0 means no offset", () => {
+test("the duration 0 means no offset", () => {
   expect(readDuration("0")).toBe(0);
 });
 
-test.for(["", "h", "1", "+1w", "1000h", "--1h", "1.5h", "+ 1h"])("%j is refused", (text) => {
-  expect(() => readDuration(text)).toThrow("Expected a length of time such as +1h");
-});
+test.for(["", "h", "1", "+1w", "1000h", "--1h", "1.5h", "+ 1h"])(
+  "the duration %j is refused",
+  (text) => {
+    expect(() => readDuration(text)).toThrow("Expected a length of time such as +1h");
+  },
+);

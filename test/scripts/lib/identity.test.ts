@@ -11,7 +11,7 @@ test("an exited process is not running, even before its pid is released", async 
   expect(isRunning(child.identity)).toBe(false);
 });
 
-test("a process that reuses a recorded pid is not mistaken for it or signalled", () => {
+test("a process that reuses a recorded pid is not mistaken for the recorded process, and gets no signal", () => {
   const impostor = { pid: process.pid, bornAt: "another time" };
   expect(isRunning(impostor)).toBe(false);
   // If it sent the signal, this test's process would end here.

@@ -57,7 +57,7 @@ test.each([
   expect(await getBalance({ address: to })).toBe(3n);
 });
 
-test("a missing transaction is named in the error, and a rejected one stays rejected", async () => {
+test("a transaction whose outcome is unknown is named in the error, and a rejected transaction stays rejected", async () => {
   const failing = (error: Error): Endpoint => ({
     name: "rpc 1",
     call: async (method) => (method.startsWith("eth_send") ? Promise.reject(error) : null),
@@ -71,7 +71,7 @@ test("a missing transaction is named in the error, and a rejected one stays reje
   ]);
 });
 
-test("a rate limit is waited out, and named with a remedy if it lasts", async () => {
+test("a rate-limited call is retried, and the error names the limit and a remedy if the limit persists", async () => {
   const limited = (refusals: number): Endpoint => {
     let calls = 0;
     return { name: "rpc 1", call: async () => (++calls > refusals ? "0x1" : Promise.reject(busy)) };

@@ -112,7 +112,7 @@ test("nothing is started once the supervisor is closed", async () => {
   expect(fixture.supervisor.processes()).toEqual([]);
 });
 
-test("a program that is missing is named", async () => {
+test("a missing program is named in the error", async () => {
   const { supervisor, log } = await supervise();
   const command = { program: "/no/such/program", args: [], env: {}, logFile: log };
 

@@ -43,10 +43,10 @@ test.each([null, "many", {}])(
   "the response %j is rejected with the method's name",
   async (response) => {
     await expect(createViemActions(fakeEndpoint(response)).getGasPrice()).rejects.toThrow(
-      "rpc 1: the response to eth_gasPrice cannot be parsed",
+      "rpc 1: the response to eth_gasPrice cannot be read",
     );
     await expect(count(fakeEndpoint(response))).rejects.toThrow(
-      "the response to eth_call cannot be parsed",
+      "the response to eth_call cannot be read",
     );
   },
 );

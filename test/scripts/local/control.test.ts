@@ -119,13 +119,13 @@ test("a rejection reaches the client with its original message", async () => {
   await expect(requestChange(layout, joinRequest, () => undefined)).rejects.toThrow("no room");
 });
 
-test("nobody but the starter's user can open the socket", async () => {
+test("only the user who ran `start` can open the control socket", async () => {
   const layout = await createDataDir(true);
   const { path } = await open(layout, refusing);
   expect((await stat(path)).mode & 0o777).toBe(0o600);
 });
 
-test("a socket that a killed starter left behind is replaced", async () => {
+test("a control socket that a killed `start` command left behind is replaced", async () => {
   const layout = await createDataDir(true);
   const { socketDir } = JSON.parse(await readFile(layout.record, "utf8")) as ClusterRecord;
   await writeFile(controlSocket(socketDir), "");
@@ -143,14 +143,17 @@ test.for([
   ['{"kind":"slow","numbers":[1],"delayMs":-1}', "delayMs: Too small"],
   ['{"kind":"rpc","numbers":[1],"behaviour":"lies"}', "behaviour: Invalid option"],
   ['{"kind":"explode"}', "kind: Invalid"],
-] as const)("the request %s is refused, and says what was expected", async ([line, expected]) => {
-  const { path } = await open(await createDataDir(true), refusing);
-  const socket = connect(path);
-  socket.write(`${line}\n`);
-  const response = JSON.parse(await text(socket)) as { kind: string; reason: string };
-  expect(response.kind).toBe("failed");
-  expect(response.reason).toContain(expected);
-});
+] as const)(
+  "the control request %s is refused with an error that says what was expected",
+  async ([line, expected]) => {
+    const { path } = await open(await createDataDir(true), refusing);
+    const socket = connect(path);
+    socket.write(`${line}\n`);
+    const response = JSON.parse(await text(socket)) as { kind: string; reason: string };
+    expect(response.kind).toBe("failed");
+    expect(response.reason).toContain(expected);
+  },
+);
 
 test("an overlong request closes the connection", async () => {
   const { path } = await open(await createDataDir(true), refusing);
@@ -177,7 +180,7 @@ test("the server stops waiting for a change when the client disconnects", async 
   await left.promise;
 });
 
-test("the error says so if the starter exits before it responds", async () => {
+test("the error says so if the `start` command exits before it responds", async () => {
   const layout = await createDataDir(true);
   const { socketDir } = JSON.parse(await readFile(layout.record, "utf8")) as ClusterRecord;
   const { createServer } = await import("node:net");

@@ -129,7 +129,7 @@ test.for([
   { kind: "clock", numbers: [1], offMs: 1 },
   { kind: "node-fault", act: "clone", number: 1 },
 ] as const)(
-  "the fault %j names `start --faults` if fault injection is disabled",
+  "the error for the fault %j suggests `start --faults` if fault injection is disabled",
   async (request) => {
     const { faults } = createFixture();
     await expect(faults.execute(request)).rejects.toThrow(

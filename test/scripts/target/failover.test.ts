@@ -15,18 +15,18 @@ const cutOff = () =>
 const paused = () => serveHttp(() => undefined);
 const dead = () => serveHttp((request) => request.socket.destroy());
 
-test("an unhealthy member is described in its own words", async () => {
+test("an unhealthy member is described with the reason that it reports", async () => {
   expect(await checkHealth(await cutOff())).toBe("no leader");
   expect(await checkHealth(`${await healthy()}/`)).toBeNull();
 });
 
-test("a healthy member comes before those that are dead, paused or cut off", async () => {
+test("a healthy member is tried before members that are dead, paused or partitioned", async () => {
   const unhealthy = [await dead(), await paused(), await cutOff()];
   const good = await healthy();
   expect(await orderByHealth([...unhealthy, good])).toEqual([good, ...unhealthy]);
 });
 
-test("the order stays if no member is healthy", async () => {
+test("the order of members is unchanged if no member is healthy", async () => {
   const members = [await cutOff(), await dead()];
   expect(await orderByHealth(members)).toEqual(members);
 });
@@ -52,7 +52,7 @@ function failing(errors: Readonly<Record<string, Error[]>>) {
 
 const failure = (reason: string, isTemporary = false) => new MemberError(reason, { isTemporary });
 
-test("a member that failed comes last for later requests", async () => {
+test("a member that failed is tried last for later requests", async () => {
   const { asked, request, failover } = failing({ a: [failure("down")], b: [] });
   expect([await failover.send(request), await failover.send(request)]).toEqual(["b", "b"]);
   expect(asked).toEqual(["a", "b", "b"]);
@@ -65,7 +65,7 @@ test("a write with an unknown outcome is not repeated, and the next request goes
   expect(await failover.send(request)).toBe("b");
 });
 
-test("only a temporary failure is waited for", async () => {
+test("failover waits and retries only after a temporary failure", async () => {
   const waitMs = 600_000;
   const electing = failing({ a: [failure("down"), failure("down")], b: [failure("later", true)] });
   expect(await electing.failover.send(electing.request, { waitMs })).toBe("b");

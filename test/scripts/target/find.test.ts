@@ -14,7 +14,7 @@ test("--url and --cluster are refused together", async () => {
   );
 });
 
-test("named members need no local cluster, and a healthy one comes first", async () => {
+test("members given by URL need no local cluster, and a healthy member is tried first", async () => {
   const dataDir = temporaryFolder();
   expect(await findMembers({ dataDir, url: first })).toEqual([first]);
   const unhealthy = await serveHttp((_request, response) => response.writeHead(503).end());

@@ -49,7 +49,7 @@ async function startMember() {
 }
 
 test.each(Object.entries(expected))(
-  "%s takes the options that find a cluster",
+  "%s accepts the options that select a cluster",
   async (name, flags) => {
     const command = (await commands.get(name)?.options())?.command();
     const options = command?.options.map(({ long = "" }) => long);
@@ -96,7 +96,7 @@ test("job and deployment refuse a member of another contract", async () => {
   await expect(run("job", "show", "j1", "--key", key, ...options)).rejects.toThrow(refusal);
 });
 
-test("governance asks for the chain of a member that is not local", async () => {
+test("governance requires --rpc and --contract for a member that is not local", async () => {
   await expect(run("governance", "list", "--url", unreachable)).rejects.toThrow(
     /is not known as a member of a local cluster .*: expected --rpc and --contract$/,
   );

@@ -35,11 +35,11 @@ function writeRecordFile(text: string): string {
   return path;
 }
 
-test("the first release's record of a cluster is read", () => {
+test("the first release's cluster.json is read", () => {
   expect(readRecord(writeRecordFile(first))).toEqual({ ...JSON.parse(first), tls: false });
 });
 
-test("a record of another format is rejected with advice", () => {
+test("a cluster.json in another format version is rejected with advice", () => {
   const path = writeRecordFile(first.replace('"format": 2', '"format": 3'));
   expect(() => readRecord(path)).toThrow(`${path} is of format 3`);
 });

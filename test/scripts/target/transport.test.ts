@@ -9,7 +9,7 @@ import { OtherKeyError } from "../../../scripts/target/tls.ts";
 import { createTransport, defaultTransport } from "../../../scripts/target/transport.ts";
 import { listenLocally, serveHttp } from "../../support/servers.ts";
 
-test("a member that accepts the connection and never answers is named in the error", async () => {
+test("a member that accepts the connection and never responds is named in the error", async () => {
   const late = new AbortController();
   const timeout = vi.spyOn(AbortSignal, "timeout").mockReturnValue(late.signal);
   onTestFinished(() => timeout.mockRestore());
@@ -19,7 +19,7 @@ test("a member that accepts the connection and never answers is named in the err
   );
 });
 
-test("a pinned transport reuses its connection, and another pin never gets to use it", async () => {
+test("a pinned transport reuses its connection, and a transport with another pin never uses that connection", async () => {
   const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity("127.0.0.1");
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
   const ports: (number | undefined)[] = [];

@@ -269,8 +269,12 @@ function checkKeptHistory({ hosts, queue }: World, changes: Changes): void {
 function readNextEvents({ applied }: Process, seen: number): readonly Event[] {
   return applied.read((store, at) =>
     (
-      finish(collectEvents({ ...wholeStore, seen }, { data: store.data, revision: at.data }))
-        ?.events ?? []
+      finish(
+        collectEvents(
+          { ...wholeStore, readRevision: seen },
+          { data: store.data, revision: at.data },
+        ),
+      )?.events ?? []
     ).map(toEvent),
   );
 }

@@ -53,7 +53,7 @@ function byteStrings(content: Buffer): readonly Buffer[] {
 }
 
 describe("a leaf certificate", () => {
-  test("has an empty name, no purpose and ten years of validity by default", async () => {
+  test("a leaf certificate has an empty name, no key usage and ten years of validity by default", async () => {
     const leaf = await leafFor({});
     expect(leaf.subject).toBe("CN=");
     expect(leaf.notBefore).toEqual(new Date("1975-01-01T00:00:00Z"));
@@ -66,18 +66,18 @@ describe("a leaf certificate", () => {
     ]);
   });
 
-  test("names app and usage", async () => {
+  test("a leaf certificate has extensions for its app id and its usage", async () => {
     const leaf = await leafFor({});
     expect(extension(leaf, 3)).toEqual(appId);
     expect(extension(leaf, 4)?.toString()).toBe("app:custom");
   });
 
-  test("keeps its subject verbatim", async () => {
+  test("a leaf certificate keeps its subject verbatim", async () => {
     const leaf = await leafFor({ subject: "#30 , O=Grüße" });
     expect(leaf.subjectName.getField("CN")).toEqual(["#30 , O=Grüße"]);
   });
 
-  test("lists host names and addresses separately, and has the requested purposes", async () => {
+  test("a leaf certificate lists host names and addresses separately, and has the requested key usages", async () => {
     const { certificate_chain } = await tlsKey(await startTestSimulator(), {
       alt_names: ["a.example", "10.0.0.1", "::1"],
       usage_server_auth: true,
@@ -91,7 +91,7 @@ describe("a leaf certificate", () => {
     expect(leaf.ca).toBe(false);
   });
 
-  test("orders its extensions as a real certificate does", async () => {
+  test("a leaf certificate orders its extensions as a real certificate does", async () => {
     const leaf = await leafFor({ usage_ra_tls: true, with_app_info: true });
     const own = leaf.extensions.map(({ type }) => type.replace("1.3.6.1.4.1.62397.1", ""));
     expect(own.filter((type) => type.startsWith("."))).toEqual([".3", ".9", ".4", ".8"]);
@@ -99,7 +99,7 @@ describe("a leaf certificate", () => {
 });
 
 describe("a dstack leaf certificate", () => {
-  test("binds its key through a quote's report data if it is attested", async () => {
+  test("an attested leaf certificate binds its key through a quote's report data", async () => {
     const leaf = await leafFor({ usage_ra_tls: true });
     const attestation = decodeAttestation(extension(leaf, 8) ?? new Uint8Array());
     const spki = Buffer.from(leaf.publicKey.rawData);
@@ -112,7 +112,7 @@ describe("a dstack leaf certificate", () => {
     );
   });
 
-  test("has a valid quote and an event log that replays to register 3 if it is attested", async () => {
+  test("an attested leaf certificate has a valid quote, and an event log whose replay matches RTMR3", async () => {
     const simulator = await startWithPccs();
     const { certificate_chain } = await tlsKey(simulator, { usage_ra_tls: true });
     const leaf = new X509Certificate(certificate_chain[0]);
@@ -123,7 +123,7 @@ describe("a dstack leaf certificate", () => {
     expect(Buffer.from(replayRegister(measured, 3))).toEqual(Buffer.from(quote.subarray(520, 568)));
   });
 
-  test("lists the fields of Info and the system's measurement if app info is requested", async () => {
+  test("a leaf certificate lists the fields of Info and the system's measurement if app info is requested", async () => {
     const simulator = await startTestSimulator();
     const { certificate_chain } = await tlsKey(simulator, { with_app_info: true });
     const info = new Map(Object.entries((await call(simulator.socket, "/Info")).body as object));
@@ -141,12 +141,12 @@ describe("a dstack leaf certificate", () => {
     expect(fields).toHaveLength(8);
   });
 
-  test("has a new key each time", async () => {
+  test("each leaf certificate has a new key", async () => {
     const simulator = await startTestSimulator();
     expect((await tlsKey(simulator, {})).key).not.toBe((await tlsKey(simulator, {})).key);
   });
 
-  test("is accepted by TLS with only the root trusted", async () => {
+  test("a leaf certificate is accepted by TLS with only the root trusted", async () => {
     const { key, certificate_chain } = await tlsKey(await startTestSimulator(), {
       alt_names: ["localhost"],
       usage_server_auth: true,
@@ -163,7 +163,7 @@ describe("a dstack leaf certificate", () => {
   });
 });
 
-test("both authorities keep their keys from one start to the next", async () => {
+test("both certificate authorities keep their keys from one start to the next", async () => {
   const fetchAuthorityKeys = async (): Promise<string[]> => {
     const { certificate_chain } = await tlsKey(await startTestSimulator(), {});
     const [, ...authorities] = certificate_chain.map((pem) => new X509Certificate(pem));

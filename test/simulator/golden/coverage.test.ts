@@ -6,7 +6,7 @@ import { golden, vectors } from "./vectors.ts";
 /** The file's description of itself, and host names at a gateway, which nothing here uses. */
 const beyondThisProject = ["_about", "gateway_sni"];
 
-golden("everything that was recorded is compared with somewhere here", () => {
+golden("every recorded vector is used by a test in this folder", () => {
   const tests = readdirSync(import.meta.dirname).filter((name) => name.endsWith(".test.ts"));
   const text = tests.map((name) => readFileSync(join(import.meta.dirname, name), "utf8")).join();
   const keys = Object.keys(vectors()).filter((key) => !beyondThisProject.includes(key));

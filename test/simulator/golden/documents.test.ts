@@ -12,8 +12,8 @@ import { decodeAttestation } from "../quote/scale.ts";
 import { agentVersion, settings } from "../support.ts";
 import { fields, golden, instanceWith, toTdReport, vectors } from "./vectors.ts";
 
-describe("documents recorded elsewhere", () => {
-  golden("real quotes are written again from their fields", () => {
+describe("documents match those recorded from other implementations", () => {
+  golden("real quotes are re-encoded byte for byte from their fields", () => {
     for (const { quote, expected } of vectors().tdx_quote_parse) {
       const enclaveId = hexToBytes(expected.header_user_data.slice(0, 32));
       const region = encodeSignedRegion(toTdReport(expected), enclaveId);
@@ -21,7 +21,7 @@ describe("documents recorded elsewhere", () => {
     }
   });
 
-  golden("a real attestation is written again as it was read", () => {
+  golden("a real attestation survives decoding and encoding", () => {
     const { hex, decoded } = vectors().scale_attestation_v0;
     const read = decodeAttestation(hexToBytes(hex));
     const runtimeEvents = read.runtimeEvents.map(({ name, payload }) => ({
@@ -39,7 +39,7 @@ describe("documents recorded elsewhere", () => {
     }).toEqual({ ...decoded, version_byte: undefined, quote_variant_byte: undefined });
   });
 
-  golden("the legacy report data is hashed alike", async () => {
+  golden("the legacy report data matches the recorded hashes", async () => {
     const instance = await instanceWith(null);
     const tdxQuote = tappdMethod("TdxQuote", agentVersion("0.5.8"));
     for (const { request, expected_report_data } of vectors().report_data.tdx_quote_hash) {
@@ -49,14 +49,14 @@ describe("documents recorded elsewhere", () => {
     }
   });
 
-  golden("the report data of a certificate's key is hashed alike", () => {
+  golden("the report data of a certificate's key matches the recorded hash", () => {
     const { spki_der, expected } = vectors().report_data.ratls_cert;
     expect(bytesToHex(certificateReportData(hexToBytes(spki_der)))).toBe(expected);
   });
 });
 
-describe("compose files recorded elsewhere", () => {
-  golden("have the hash that a real machine measured", async () => {
+describe("compose hashes match those recorded from other implementations", () => {
+  golden("a compose file has the hash that a real machine measured", async () => {
     const recorded = vectors().compose_hash.raw_file_vs_quote;
     const appCompose = Buffer.from(recorded.app_compose_raw_utf8);
     const app = await createApp(settings({ appCompose, appId: null }));
@@ -64,7 +64,7 @@ describe("compose files recorded elsewhere", () => {
     expect(bytesToHex(app.appId)).toBe(recorded.app_id_event);
   });
 
-  golden("have the hashes that the client computes", () => {
+  golden("the SDK computes the recorded compose hashes", () => {
     for (const { app_compose, normalize, expected } of vectors().compose_hash
       .sdk_get_compose_hash) {
       expect(getComposeHash(app_compose, normalize)).toBe(expected);
@@ -72,7 +72,7 @@ describe("compose files recorded elsewhere", () => {
   });
 });
 
-golden("the contract's functions are those that a KMS and its tools call", () => {
+golden("the contract has the functions that a KMS and its tools call", () => {
   const { evm } = vectors();
   const selectors = new Set(
     membershipAbi.filter((item) => item.type === "function").map(toFunctionSelector),

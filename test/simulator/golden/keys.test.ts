@@ -14,8 +14,8 @@ import { tappdMethod } from "../../../simulator/src/methods/tappd.ts";
 import { agentVersion } from "../support.ts";
 import { fields, golden, instanceWith, vectors } from "./vectors.ts";
 
-describe("keys recorded elsewhere", () => {
-  golden("are those of GetKey, with their chains", async () => {
+describe("keys match those recorded from other implementations", () => {
+  golden("GetKey returns the recorded keys and signature chains", async () => {
     for (const { app_keys, expected_app_public_key, vectors: recorded } of vectors().get_key) {
       const instance = await instanceWith(app_keys);
       const publicKey = bytesToHex(compressedPublicKey(instance.app.keys.appKey));
@@ -26,7 +26,7 @@ describe("keys recorded elsewhere", () => {
     }
   });
 
-  golden("have the public keys that were recorded", async () => {
+  golden("derived keys have the recorded public keys", async () => {
     for (const { app_keys, vectors: recorded } of vectors().get_key) {
       const { app } = await instanceWith(app_keys);
       for (const { request, effective_algorithm, public_key } of recorded) {
@@ -37,7 +37,7 @@ describe("keys recorded elsewhere", () => {
     }
   });
 
-  golden("sign as Sign does, and are refused as there", async () => {
+  golden("Sign returns the recorded signatures and errors", async () => {
     const { get_key, sign: recorded } = vectors();
     const instance = await instanceWith(get_key[0]?.app_keys ?? null);
     for (const { request, response } of recorded.vectors) {
@@ -49,7 +49,7 @@ describe("keys recorded elsewhere", () => {
     }
   });
 
-  golden("that apps are known by on the public port are the same", async () => {
+  golden("the keys that identify an app on its public port match the recorded keys", async () => {
     const recorded = vectors().get_attestation_for_app_key;
     const { app } = await instanceWith({ k256_key: recorded.k256_key, k256_signature: "" });
     const derived = (algorithm: "ed25519" | "secp256k1") =>
@@ -67,8 +67,8 @@ describe("keys recorded elsewhere", () => {
   });
 });
 
-describe("secrets recorded elsewhere", () => {
-  golden("are issued to an app by the same roots", () => {
+describe("secrets match those recorded from other implementations", () => {
+  golden("the recorded KMS roots issue the recorded keys to an app", () => {
     const { app } = vectors().kms_derivation;
     const kms = recordedKms();
     const keys = issueAppKeys(kms, hexToBytes(app.app_id));
@@ -83,7 +83,7 @@ describe("secrets recorded elsewhere", () => {
     }).toEqual(Object.fromEntries(issuedNames.map((name) => [name, app[name]])));
   });
 
-  golden("for disk and environment follow from the same derivation and encoding", () => {
+  golden("the disk and environment secrets match the recorded secrets", () => {
     const { app } = vectors().kms_derivation;
     const [appId, instanceId] = [hexToBytes(app.app_id), app.instance_id];
     const secret = (...contexts: Uint8Array[]): Uint8Array =>
@@ -96,27 +96,30 @@ describe("secrets recorded elsewhere", () => {
     expect(bytesToHex(disk)).toBe(app.disk_crypt_key);
   });
 
-  golden("sign the environment's key as the root does, in the client's eyes too", () => {
-    const { app } = vectors().kms_derivation;
-    const { rootKey } = recordedKms();
-    const { timestamp, signature } = app.env_pubkey_signature_v1;
-    const [appId, key] = [hexToBytes(app.app_id), app.env_encrypt_public_key];
-    const time = Buffer.alloc(8);
-    time.writeBigUInt64BE(BigInt(timestamp));
-    const prefix = utf8ToBytes("dstack-env-encrypt-pubkey:");
-    const publicKey = hexToBytes(key);
-    const legacy = signRecoverable(concatBytes(prefix, appId, publicKey), rootKey);
-    const timed = signRecoverable(concatBytes(prefix, appId, time, publicKey), rootKey);
+  golden(
+    "the root's signature of the environment key matches the recorded signature, and the SDK accepts it",
+    () => {
+      const { app } = vectors().kms_derivation;
+      const { rootKey } = recordedKms();
+      const { timestamp, signature } = app.env_pubkey_signature_v1;
+      const [appId, key] = [hexToBytes(app.app_id), app.env_encrypt_public_key];
+      const time = Buffer.alloc(8);
+      time.writeBigUInt64BE(BigInt(timestamp));
+      const prefix = utf8ToBytes("dstack-env-encrypt-pubkey:");
+      const publicKey = hexToBytes(key);
+      const legacy = signRecoverable(concatBytes(prefix, appId, publicKey), rootKey);
+      const timed = signRecoverable(concatBytes(prefix, appId, time, publicKey), rootKey);
 
-    expect(bytesToHex(legacy)).toBe(app.env_pubkey_signature_legacy);
-    expect(bytesToHex(timed)).toBe(signature);
-    const signer = verifyEnvEncryptPublicKeyLegacy(publicKey, legacy, bytesToHex(appId));
-    expect(withoutPrefix(signer)).toBe(bytesToHex(compressedPublicKey(rootKey)));
-  });
+      expect(bytesToHex(legacy)).toBe(app.env_pubkey_signature_legacy);
+      expect(bytesToHex(timed)).toBe(signature);
+      const signer = verifyEnvEncryptPublicKeyLegacy(publicKey, legacy, bytesToHex(appId));
+      expect(withoutPrefix(signer)).toBe(bytesToHex(compressedPublicKey(rootKey)));
+    },
+  );
 });
 
-describe("encodings recorded elsewhere", () => {
-  golden("of another's signature are read by the client", () => {
+describe("encodings match those recorded from other implementations", () => {
+  golden("the SDK recovers the signer of a recorded signature", () => {
     const { public_key, signature, app_id, expected_signer } =
       vectors().env_encrypt_pubkey_signature;
     const [key, signed] = [hexToBytes(public_key), hexToBytes(signature)];
@@ -125,7 +128,7 @@ describe("encodings recorded elsewhere", () => {
     );
   });
 
-  golden("of P-256 have the same encoding", async () => {
+  golden("P-256 keys have the recorded encoding", async () => {
     const { kms_derivation, tappd_derive_key, get_key } = vectors();
     const { root_p256_scalar, contexts_utf8, ...expected } = kms_derivation.p256_dh_secret;
     const derived = deriveSecret(hexToBytes(root_p256_scalar), ...contexts_utf8.map(utf8ToBytes));

@@ -17,8 +17,8 @@ import type { TdReport } from "../../../simulator/src/quote/layout.ts";
 import { settings } from "../support.ts";
 import { golden, type LogEntry, type ParsedQuote, toTdReport, vectors } from "./vectors.ts";
 
-describe("logs of real machines", () => {
-  golden("replay to the registers that were quoted", () => {
+describe("event logs of real machines", () => {
+  golden("replaying real event logs gives the registers in their quotes", () => {
     for (const { event_log, expected_from_quote } of vectors().rtmr_replay) {
       const events = event_log.map(measuredEvent);
       for (const imr of [0, 1, 2, 3] as const) {
@@ -28,7 +28,7 @@ describe("logs of real machines", () => {
     }
   });
 
-  golden("can be booted from: an instance then has those registers", () => {
+  golden("a real event log used as a boot log gives the same registers", () => {
     for (const { event_log, expected_from_quote } of vectors().rtmr_replay) {
       const imageEvents = event_log.filter(({ imr }) => imr !== 3);
       const events = parseBootLog(JSON.stringify(imageEvents));
@@ -39,34 +39,37 @@ describe("logs of real machines", () => {
     }
   });
 
-  golden("are aggregated with their quotes alike, in full and through the boot", () => {
-    for (const recorded of vectors().rtmr_replay) {
-      const events = recorded.event_log.map(measuredEvent);
-      const report = quotedReport(recorded.quote_ref);
-      const keyProvider = events.find(({ name }) => name === "key-provider")?.payload;
-      const bootEnd = events.findIndex(({ name }) => name === "boot-mr-done");
-      const rtmr3 = replayRegister(events.slice(0, bootEnd + 1), 3);
-      const [rtmr0, rtmr1, rtmr2] = report.rtmrs;
-      const booted = { ...report, rtmrs: [rtmr0, rtmr1, rtmr2, rtmr3] } satisfies TdReport;
+  golden(
+    "real event logs and quotes give the recorded aggregated measurements, in full and up to the end of the boot",
+    () => {
+      for (const recorded of vectors().rtmr_replay) {
+        const events = recorded.event_log.map(measuredEvent);
+        const report = quotedReport(recorded.quote_ref);
+        const keyProvider = events.find(({ name }) => name === "key-provider")?.payload;
+        const bootEnd = events.findIndex(({ name }) => name === "boot-mr-done");
+        const rtmr3 = replayRegister(events.slice(0, bootEnd + 1), 3);
+        const [rtmr0, rtmr1, rtmr2] = report.rtmrs;
+        const booted = { ...report, rtmrs: [rtmr0, rtmr1, rtmr2, rtmr3] } satisfies TdReport;
 
-      expect(bytesToHex(aggregatedMeasurement(report))).toBe(recorded.mr_aggregated_runtime);
-      expect(bytesToHex(rtmr3)).toBe(recorded.rtmr3_up_to_boot_mr_done);
-      expect(bytesToHex(aggregatedMeasurement(booted))).toBe(recorded.mr_aggregated_boottime);
-      expect(bytesToHex(systemMeasurement(report, keyProvider ?? new Uint8Array()))).toBe(
-        recorded.mr_system_runtime,
-      );
-    }
-  });
+        expect(bytesToHex(aggregatedMeasurement(report))).toBe(recorded.mr_aggregated_runtime);
+        expect(bytesToHex(rtmr3)).toBe(recorded.rtmr3_up_to_boot_mr_done);
+        expect(bytesToHex(aggregatedMeasurement(booted))).toBe(recorded.mr_aggregated_boottime);
+        expect(bytesToHex(systemMeasurement(report, keyProvider ?? new Uint8Array()))).toBe(
+          recorded.mr_system_runtime,
+        );
+      }
+    },
+  );
 });
 
-describe("measurements recorded elsewhere", () => {
-  golden("of events have the same digests", () => {
+describe("measurements match those recorded from other implementations", () => {
+  golden("event digests match the recorded digests", () => {
     for (const { event, payload, digest_v1 } of vectors().runtime_event_digest) {
       expect(bytesToHex(runtimeEvent(event, hexToBytes(payload)).digest)).toBe(digest_v1);
     }
   });
 
-  golden("of a real machine are aggregated alike", () => {
+  golden("a real machine's aggregated measurements match the recorded values", () => {
     const { measurements } = vectors();
     const report = toTdReport({ ...blankReport, ...measurements });
     const keyProvider = hexToBytes(measurements.key_provider_info);
@@ -76,7 +79,7 @@ describe("measurements recorded elsewhere", () => {
     );
   });
 
-  golden("of instances have the same ids", async () => {
+  golden("instance ids match the recorded ids", async () => {
     for (const { seed, app_id, expected, no_instance_id } of vectors().instance_id) {
       if (no_instance_id === true) {
         const appCompose = Buffer.from('{"no_instance_id": true}');
@@ -88,7 +91,7 @@ describe("measurements recorded elsewhere", () => {
     }
   });
 
-  golden("of a device that was not verified are the same", () => {
+  golden("the id of an unverified device matches the recorded id", () => {
     expect(bytesToHex(unverifiedDeviceId)).toBe(vectors().unverified_device_id.value);
   });
 });

@@ -8,8 +8,8 @@ import { golden, vectors } from "./vectors.ts";
 
 const daySeconds = 24 * 60 * 60;
 
-describe("a quote of real hardware", () => {
-  golden("is verified under Intel's root at its date, and at no later one", () => {
+describe("a quote from real hardware", () => {
+  golden("a real quote verifies under Intel's root at its date, but not 60 days later", () => {
     const { quote, collateral, verify_at_unix, expected_status } = vectors().tdx_quote_verify_intel;
     const bytes = Buffer.from(quote, "hex");
     const verifier = QuoteVerifier.newProd();
@@ -18,7 +18,7 @@ describe("a quote of real hardware", () => {
     expect(() => verifier.verify(bytes, collateral, later)).toThrow("TCBInfo expired");
   });
 
-  golden("is refused under the root of another development hierarchy", () => {
+  golden("a real quote is refused under a development root", () => {
     const { tdx_quote_verify_intel, tdx_quote_verify_dev } = vectors();
     const { quote, collateral, verify_at_unix } = tdx_quote_verify_intel;
     const root = Buffer.from(tdx_quote_verify_dev.root_der, "hex");
@@ -32,21 +32,24 @@ describe("a quote of real hardware", () => {
   });
 });
 
-describe("a quote of another development root", () => {
-  golden("is verified under that root, and refused under Intel's", () => {
-    const recorded = vectors().tdx_quote_verify_dev;
-    const { collateral, verify_at_unix } = recorded;
-    const quote = Buffer.from(recorded.quote, "hex");
-    const own = QuoteVerifier.newWithRootCa(Buffer.from(recorded.root_der, "hex"));
-    expect(own.verify(quote, collateral, verify_at_unix).status).toBe(recorded.expected_status);
-    expect(() => QuoteVerifier.newProd().verify(quote, collateral, verify_at_unix)).toThrow(
-      recorded.expected_error_with_intel_root,
-    );
-  });
+describe("a quote under another development root", () => {
+  golden(
+    "a quote of another development root verifies under that root, and is refused under Intel's root",
+    () => {
+      const recorded = vectors().tdx_quote_verify_dev;
+      const { collateral, verify_at_unix } = recorded;
+      const quote = Buffer.from(recorded.quote, "hex");
+      const own = QuoteVerifier.newWithRootCa(Buffer.from(recorded.root_der, "hex"));
+      expect(own.verify(quote, collateral, verify_at_unix).status).toBe(recorded.expected_status);
+      expect(() => QuoteVerifier.newProd().verify(quote, collateral, verify_at_unix)).toThrow(
+        recorded.expected_error_with_intel_root,
+      );
+    },
+  );
 });
 
-describe("beside documents of Intel", () => {
-  golden("those of the simulator have the same fields in the same order", () => {
+describe("compared with Intel's documents", () => {
+  golden("the simulator's collateral has the same fields as Intel's, in the same order", () => {
     const { collateral } = vectors().tdx_quote_verify_intel;
     const validity = validityAt(new Date(), []);
     expect(shape(JSON.parse(tcbInfo(validity, ["out-of-date"])))).toEqual(
@@ -57,7 +60,7 @@ describe("beside documents of Intel", () => {
     );
   });
 
-  golden("a quote of the simulator has its parts at the same places", async () => {
+  golden("a simulated quote has its parts at the same offsets as a real quote", async () => {
     const real = Buffer.from(vectors().tdx_quote_verify_intel.quote, "hex");
     const own = await fetchQuote(await startWithPccs());
     for (const [offset, length] of fixedParts) {

@@ -18,7 +18,7 @@ function split(message: string): { head: string; body: string } {
 }
 
 describe("a response", () => {
-  test("has a Content-Length, is not chunked, and closes the connection", async () => {
+  test("a response has a Content-Length, is not chunked, and closes the connection", async () => {
     const { socket } = await startTestSimulator();
     const { head, body } = split(await exchange(socket, post("/Version", "{}")));
 
@@ -29,14 +29,14 @@ describe("a response", () => {
     expect(head.toLowerCase()).not.toContain("transfer-encoding");
   });
 
-  test("is compact JSON", async () => {
+  test("a response is compact JSON", async () => {
     const { socket } = await startTestSimulator();
     expect((await call(socket, "/Version")).text).toMatch(
       /^\{"version":"0\.5\.8","rev":"git:0+"\}$/,
     );
   });
 
-  test("is ASCII, whatever the compose file contains", async () => {
+  test("a response is ASCII, whatever the compose file contains", async () => {
     const name = "Grüße 🚀 \u007f";
     const { socket } = await startTestSimulator({
       appCompose: Buffer.from(JSON.stringify({ name })),
@@ -48,14 +48,14 @@ describe("a response", () => {
     expect(body).toMatchObject({ app_name: name });
   });
 
-  test("to an event is the text null", async () => {
+  test("the response to EmitEvent is the text null", async () => {
     const { socket } = await startTestSimulator();
     expect((await call(socket, "/EmitEvent", { event: "e", payload: "" })).text).toBe("null");
   });
 });
 
 describe("an error response", () => {
-  test("has status 400 and a pretty-printed error", async () => {
+  test("an error response has status 400 and a pretty-printed error", async () => {
     const { socket } = await startTestSimulator();
     const { status, text } = await call(socket, "/GetKey", { algorithm: "rsa" });
     expect(status).toBe(400);
@@ -68,7 +68,7 @@ describe("an error response", () => {
     ["/GpuInfo", "GpuInfo"],
     ["/constructor", "constructor"],
     ["/get%4Bey", "getKey"],
-  ])("for %s names the unknown method", async (path, name) => {
+  ])("the error response for %s names the unknown method", async (path, name) => {
     const { socket } = await startTestSimulator();
     const { status, body } = await call(socket, path);
     expect({ status, body }).toEqual({
@@ -77,14 +77,14 @@ describe("an error response", () => {
     });
   });
 
-  test("for a body over 10 MiB is sent after the body was read", async () => {
+  test("the error response for a body over 10 MiB is sent after the body was read", async () => {
     const { socket } = await startTestSimulator();
     const reply = await send(socket, "POST", "/GetKey", Buffer.alloc(10 * 1024 * 1024 + 1, 32));
     expect(reply.status).toBe(400);
     expect(reply.body).toEqual({ error: "payload too large" });
   });
 
-  test("is sent for bytes that are not HTTP, and the next client is served", async () => {
+  test("bytes that are not HTTP get an error response, and the next client is served", async () => {
     const { socket } = await startTestSimulator();
     const { head, body } = split(await exchange(socket, "\x16\x03\x01 nonsense\r\n\r\n"));
 
@@ -96,27 +96,30 @@ describe("an error response", () => {
 });
 
 describe("a path without a service", () => {
-  test.each(["/", "/a/b", "/prpc/Info", "/GetKey/", "/%zz"])("%s is not found", async (path) => {
-    const { socket } = await startTestSimulator();
-    expect((await call(socket, path)).status).toBe(404);
-  });
+  test.each(["/", "/a/b", "/prpc/Info", "/GetKey/", "/%zz"])(
+    "the path %s returns 404",
+    async (path) => {
+      const { socket } = await startTestSimulator();
+      expect((await call(socket, path)).status).toBe(404);
+    },
+  );
 
   test.each(["/Info", "/prpc/Info/", "/prpc"])(
-    "%s is not found on the legacy socket",
+    "the path %s returns 404 on the legacy socket",
     async (path) => {
       const { tappdSocket } = await startTestSimulator();
       expect((await call(tappdSocket, path)).status).toBe(404);
     },
   );
 
-  test("is assumed for every method other than GET and POST", async () => {
+  test("every method other than GET and POST returns 404", async () => {
     const { socket } = await startTestSimulator();
     expect((await send(socket, "PUT", "/Version")).status).toBe(404);
   });
 });
 
 describe("a request", () => {
-  test("without a body uses all defaults", async () => {
+  test("a request without a body uses all defaults", async () => {
     const { socket } = await startTestSimulator();
     const empty = await send(socket, "POST", "/GetKey");
     const spelled = await call(socket, "/GetKey", { path: "", purpose: "", algorithm: "" });
@@ -124,7 +127,7 @@ describe("a request", () => {
     expect(empty.body).toEqual(spelled.body);
   });
 
-  test("by GET takes its arguments from the query", async () => {
+  test("a GET request takes its arguments from the query string", async () => {
     const { socket } = await startTestSimulator();
     const got = await send(socket, "GET", "/GetKey?path=a%2Fb+c&purpose=p&algorithm=ed25519");
     const posted = await call(socket, "/GetKey", {
@@ -136,7 +139,7 @@ describe("a request", () => {
     expect(got.body).toEqual(posted.body);
   });
 
-  test("whose length counts characters instead of bytes is truncated and rejected", async () => {
+  test("a request whose Content-Length counts characters instead of bytes is truncated and rejected", async () => {
     const { socket } = await startTestSimulator();
     const body = JSON.stringify({ path: "ü" });
     const message = split(await exchange(socket, post("/GetKey", body, body.length)));
@@ -145,7 +148,7 @@ describe("a request", () => {
     expect(JSON.parse(message.body).error).toContain("invalid request body");
   });
 
-  test("followed by surplus bytes gets its response", async () => {
+  test("a request that is followed by surplus bytes still gets its response", async () => {
     const { socket } = await startTestSimulator();
     const { head, body } = split(await exchange(socket, `${post("/Version", "{}")}"}surplus\r\n`));
     expect(head).toMatch(/^HTTP\/1\.1 200/);
@@ -155,7 +158,7 @@ describe("a request", () => {
   test.each([
     ["in its head", "POST /GetKey HTTP/1.1\r\nHost"],
     ["in its body", post("/GetKey", '{"path"', 100)],
-  ])("that breaks off %s is refused, and the next client is served", async (_, bytes) => {
+  ])("a request that breaks off %s is refused, and the next client is served", async (_, bytes) => {
     const { socket } = await startTestSimulator();
     expect(await exchange(socket, bytes, true)).toMatch(/^HTTP\/1\.1 400/);
     expect((await call(socket, "/Version")).status).toBe(200);

@@ -19,7 +19,7 @@ const kms = developmentKms(seed);
 const keys = issueAppKeys(kms, appId);
 
 describe("the development root", () => {
-  test("is derived from the seed", () => {
+  test("the development KMS root is derived from the seed", () => {
     expect(bytesToHex(kms.rootKey)).toBe(
       "6b920f00dc91a6f4ca4dc6abfd749da8c8f92867b761487891ca0277934451ea",
     );
@@ -27,7 +27,7 @@ describe("the development root", () => {
     expect(kmsRootAddress(developmentKms("another seed"))).not.toBe(kmsRootAddress(kms));
   });
 
-  test("names its certificate authority as the key provider", () => {
+  test("the development KMS names its certificate authority as the key provider", () => {
     const spki =
       "3059301306072a8648ce3d020106082a8648ce3d03010703420004" +
       "d71a4e0fd6dbd20dc7d042cf14d112740390761b645f125aca7de039306cab89" +
@@ -35,7 +35,7 @@ describe("the development root", () => {
     expect(keyProviderInfo(kms)).toBe(`{"name":"kms","id":"${spki}"}`);
   });
 
-  test("issues an app its key and signs it", () => {
+  test("the development KMS issues an app its key, and signs that key", () => {
     expect(bytesToHex(keys.appKey)).toBe(
       "1061b2d6465b1673003402748468e3dc8577c60b5a87301ee7c1cf416ca0fc22",
     );
@@ -48,7 +48,7 @@ describe("the development root", () => {
     );
   });
 
-  test("issues different keys to a different app", () => {
+  test("the development KMS issues different keys to different apps", () => {
     expect(issueAppKeys(kms, new Uint8Array(20)).appKey).not.toEqual(keys.appKey);
   });
 });
@@ -56,7 +56,7 @@ describe("the development root", () => {
 describe("a derived key", () => {
   const wallet = deriveKey(keys, "wallet/0", "secp256k1");
 
-  test("is derived from the app key and the path", () => {
+  test("a derived key depends on the app key and the path", () => {
     expect(bytesToHex(wallet.secret)).toBe(
       "f4227b6e94db6e9e5e15a57486175c4a78185b656624f3806bc44d61bc2ac43e",
     );
@@ -65,7 +65,7 @@ describe("a derived key", () => {
     );
   });
 
-  test("of ed25519 has the same secret and a public key of its own", () => {
+  test("a derived ed25519 key has the same secret as the secp256k1 key, and its own public key", () => {
     const ed25519 = deriveKey(keys, "wallet/0", "ed25519");
     expect(ed25519.secret).toEqual(wallet.secret);
     expect(bytesToHex(ed25519.publicKey)).toBe(
@@ -73,7 +73,7 @@ describe("a derived key", () => {
     );
   });
 
-  test("is signed for its purpose by the app key, which the root signed", () => {
+  test("a derived key is signed for its purpose by the app key, which the KMS root signed", () => {
     const [appSignature, kmsSignature] = signatureChain(keys, "wallet", wallet.publicKey);
     expect(bytesToHex(appSignature)).toBe(
       "ba89dc37d245a76af0af0b7cb2df499009739b9b4e2eca58b521c17272d163b6" +
@@ -82,14 +82,14 @@ describe("a derived key", () => {
     expect(kmsSignature).toEqual(keys.kmsSignature);
   });
 
-  test("differs for every spelling of a path", () => {
+  test("a derived key differs for every spelling of a path", () => {
     const paths = ["", "/", "a/b", "a//b", "/a/b", "A/b", "a/b/"];
     const secrets = paths.map((path) => bytesToHex(deriveKey(keys, path, "secp256k1").secret));
     expect(new Set(secrets).size).toBe(paths.length);
   });
 });
 
-test("contexts are joined without separators", () => {
+test("key derivation contexts are joined without separators", () => {
   fc.assert(
     fc.property(fc.string(), fc.string(), (left, right) => {
       const joined = deriveSecret(keys.appKey, utf8ToBytes(left + right));

@@ -13,7 +13,7 @@ const digest = createHash("sha384").update("a kernel").digest("hex");
 const entry = { imr: 1, event_type: 2147483651, digest, event: "", event_payload: "00ff" };
 
 describe("a boot log", () => {
-  test("is read as the guest agent writes it", () => {
+  test("a boot log is read in the format that the guest agent writes", () => {
     expect(parseBootLog(JSON.stringify([entry]))).toEqual([
       {
         imr: 1,
@@ -33,17 +33,17 @@ describe("a boot log", () => {
     [{ ...entry, event: null }, "entry 0: expected event to be text"],
     [{ ...entry, event_payload: "0" }, "expected event_payload to be hex of at most 65536 bytes"],
     [null, "entry 0: expected imr to be 0, 1 or 2"],
-  ])("with %j is refused", (wrong, message) => {
+  ])("a boot log with the event %j is refused", (wrong, message) => {
     expect(() => parseBootLog(JSON.stringify([wrong]))).toThrow(message);
   });
 
-  test("that is not an array is rejected", () => {
+  test("a boot log that is not an array is rejected", () => {
     expect(() => parseBootLog("{}")).toThrow("expected an array of events");
   });
 });
 
 describe("an image", () => {
-  test("has fixed measurements under the default name", () => {
+  test("the default simulated OS image has fixed measurements", () => {
     const { osImageHash, mrtd } = createFakeImage("simulator");
     // Computed with Python's hashlib.
     expect(bytesToHex(osImageHash)).toBe(
@@ -55,7 +55,7 @@ describe("an image", () => {
     );
   });
 
-  test("gives the quote, the log, Info and the configuration the same measurements", async () => {
+  test("an OS image has the same measurements in the quote, the event log, Info and the configuration", async () => {
     const folder = temporaryFolder();
     const [bootLog, mrtd, hash] = [join(folder, "log.json"), "ab".repeat(48), "cd".repeat(32)];
     await writeFile(bootLog, JSON.stringify([entry, { ...entry, imr: 0 }]));
@@ -86,7 +86,7 @@ describe("an image", () => {
     expect(measured?.event_payload).toBe(hash);
   });
 
-  test("with an invalid boot log prevents the start", () => {
+  test("an OS image with an invalid boot log prevents the start", () => {
     vi.spyOn(process.stderr, "write").mockReturnValue(true);
     const args = ["--boot-log", import.meta.filename];
     expect(() => parseCommandLine(args)).toThrow("Expected a file with the events of registers");

@@ -22,7 +22,7 @@ test("the digest of an event covers its type, name and payload", () => {
   );
 });
 
-test("a register starts at zero and extends by each of its events", () => {
+test("a register starts at zero and is extended by each of its events", () => {
   expect(replayRegister([], 3)).toEqual(new Uint8Array(48));
   expect(bytesToHex(replayRegister([greeting], 3))).toBe(
     "f4a34a077dbc11f3053443107b26e1f3b308cab23e70f8ec79c0bdba37713423" +
@@ -37,7 +37,7 @@ test("a short digest is padded with zeros on the right", () => {
   expect(replayRegister([short], 3)).toEqual(replayRegister([padded], 3));
 });
 
-test("the order of events matters", () => {
+test("the order of events changes a register's value", () => {
   const other = runtimeEvent("other", new Uint8Array());
   expect(replayRegister([greeting, other], 3)).not.toEqual(replayRegister([other, greeting], 3));
 });
@@ -62,12 +62,12 @@ test("an instance measures app, compose file, instance and key provider as it bo
   expect(new Set(log.map((entry) => entry.imr))).toEqual(new Set([0, 1, 2, 3]));
 });
 
-test("an agent of 0.5.4 does not measure its file system", () => {
+test("a guest agent of version 0.5.4 does not measure its file system", () => {
   const log = bootLog({ ...facts, agentVersion: agentVersion("0.5.4") });
   expect(log.map((event) => event.name)).not.toContain("storage-fs");
 });
 
-test("a stripped log keeps digests of the firmware and payloads of the system", () => {
+test("a stripped event log keeps the digests of firmware events and the payloads of runtime events", () => {
   const log = bootLog({ ...facts, agentVersion: agentVersion("0.5.8") });
   const full = fullEventLog(log);
   const stripped = strippedEventLog(log);

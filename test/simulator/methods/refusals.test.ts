@@ -26,7 +26,7 @@ describe("the guest agent refuses", () => {
     ["/GetTlsKey", { alt_names: ["Grüße.example"] }, "invalid value for alt_names"],
     ["/GetTlsKey", { alt_names: ["a b"] }, "invalid value for alt_names"],
     ["/EmitEvent", { event: "e", payload: "zz" }, "invalid value for payload"],
-  ])("%s of %j", async (path, request, message) => {
+  ])("a call of %s with %j is refused", async (path, request, message) => {
     const { socket } = await startTestSimulator();
     const reply = await call(socket, path, request);
     expect(reply.status).toBe(400);
@@ -46,7 +46,7 @@ describe("the legacy agent refuses", () => {
     ["/prpc/Tappd.DeriveK256Key", { algorithm: "rsa" }, "Unsupported algorithm"],
     ["/prpc/Tappd.Sign", {}, "Service not found: Sign"],
     ["/prpc/Tappd.constructor", {}, "Service not found: constructor"],
-  ])("%s of %j", async (path, request, message) => {
+  ])("a call of %s with %j is refused", async (path, request, message) => {
     const { tappdSocket } = await startTestSimulator();
     const reply = await call(tappdSocket, path, request);
     expect({ status: reply.status, error: field(reply, "error") }).toEqual({
@@ -59,7 +59,7 @@ describe("the legacy agent refuses", () => {
 describe("verification", () => {
   const data = "00ff";
 
-  test("accepts both forms of a public key, and rejects a signature with high s", async () => {
+  test("Verify accepts both forms of a public key, and rejects a signature with high s", async () => {
     const { socket } = await startTestSimulator();
     const signed = await call(socket, "/Sign", { algorithm: "secp256k1", data });
     const signature = secp256k1.Signature.fromCompact(field(signed, "signature"));
@@ -76,7 +76,7 @@ describe("verification", () => {
   });
 
   test.each(["ed25519", "secp256k1"])(
-    "of %s refuses a signature of another size",
+    "Verify with %s refuses a signature of the wrong size",
     async (algorithm) => {
       const { socket } = await startTestSimulator();
       const signed = await call(socket, "/Sign", { algorithm, data });

@@ -6,7 +6,7 @@ const quotedData = (quote: string): string => quote.slice(1136, 1264);
 
 describe("TdxQuote", () => {
   test.each(["sha256", "sha384", "sha512", "sha3-256", "sha3-384", "sha3-512"])(
-    "hashes prefix and data with %s",
+    "TdxQuote hashes the prefix and the data with %s",
     async (algorithm) => {
       const { tappdSocket } = await startTestSimulator();
       const request = { report_data: "abcd", hash_algorithm: algorithm, prefix: "own" };
@@ -19,7 +19,7 @@ describe("TdxQuote", () => {
   );
 
   // The digest of only the prefix, computed with cast.
-  test("hashes with keccak256", async () => {
+  test("TdxQuote hashes with keccak256", async () => {
     const { tappdSocket } = await startTestSimulator();
     const request = { hash_algorithm: "keccak256" };
     const reply = await call(tappdSocket, "/prpc/TdxQuote", request);
@@ -28,7 +28,7 @@ describe("TdxQuote", () => {
     );
   });
 
-  test("defaults to sha512, and accepts data of any length", async () => {
+  test("TdxQuote defaults to sha512, and accepts data of any length", async () => {
     const { tappdSocket } = await startTestSimulator();
     const data = Buffer.alloc(1000, 1);
     const request = { report_data: data.toString("hex") };

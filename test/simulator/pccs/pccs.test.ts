@@ -48,24 +48,27 @@ describe("the revocation list", () => {
   test.each([
     ["platform", "Simulated SGX PCK Platform CA"],
     ["processor", "Simulated SGX PCK Processor CA"],
-  ])("of the %s authority is signed by it, and its chain leads to the root", async (ca, name) => {
-    const simulator = await startWithPccs();
-    const path = `/sgx/certification/v4/pckcrl?ca=${ca}&encoding=der`;
-    const response = await fetchPccs(simulator, path);
-    const [authority, root] = parseIssuerChain(response, "SGX-PCK-CRL-Issuer-Chain");
-    const list = new X509Crl(await response.arrayBuffer());
+  ])(
+    "the revocation list of the %s authority is signed by that authority, whose chain leads to the root",
+    async (ca, name) => {
+      const simulator = await startWithPccs();
+      const path = `/sgx/certification/v4/pckcrl?ca=${ca}&encoding=der`;
+      const response = await fetchPccs(simulator, path);
+      const [authority, root] = parseIssuerChain(response, "SGX-PCK-CRL-Issuer-Chain");
+      const list = new X509Crl(await response.arrayBuffer());
 
-    expect(response.headers.get("content-type")).toBe("application/pkix-crl");
-    expect(list.issuer).toContain(name);
-    expect(authority?.subject).toContain(name);
-    expect(await list.verify(new X509Certificate(authority?.raw ?? ""))).toBe(true);
-    expect(authority?.verify(root?.publicKey as never)).toBe(true);
-    expect(root?.raw).toEqual(readRootCertificate(simulator));
-    expect(list.entries).toEqual([]);
-    expect(list.nextUpdate).toEqual(new Date("2049-12-31T23:59:59Z"));
-  });
+      expect(response.headers.get("content-type")).toBe("application/pkix-crl");
+      expect(list.issuer).toContain(name);
+      expect(authority?.subject).toContain(name);
+      expect(await list.verify(new X509Certificate(authority?.raw ?? ""))).toBe(true);
+      expect(authority?.verify(root?.publicKey as never)).toBe(true);
+      expect(root?.raw).toEqual(readRootCertificate(simulator));
+      expect(list.entries).toEqual([]);
+      expect(list.nextUpdate).toEqual(new Date("2049-12-31T23:59:59Z"));
+    },
+  );
 
-  test("of the root comes as hex, and is signed by it", async () => {
+  test("the root's revocation list is served as hex, and is signed by the root", async () => {
     const simulator = await startWithPccs();
     const text = await (await fetchPccs(simulator, "/sgx/certification/v4/rootcacrl")).text();
     const list = new X509Crl(Buffer.from(text, "hex"));
@@ -73,7 +76,7 @@ describe("the revocation list", () => {
     expect(list.entries).toEqual([]);
   });
 
-  test("comes as PEM unless DER is asked for", async () => {
+  test("a revocation list is served as PEM unless DER is requested", async () => {
     const simulator = await startWithPccs();
     const pem = await (
       await fetchPccs(simulator, "/sgx/certification/v4/pckcrl?ca=platform")
@@ -82,7 +85,7 @@ describe("the revocation list", () => {
     expect(new X509Crl(pem).rawData).toEqual((await fetchCrl(simulator, "platform")).rawData);
   });
 
-  test("of the platform authority revokes the device under that fault, and the processor list stays empty", async () => {
+  test("with the pck-revoked fault, the platform authority's list revokes the device, and the processor authority's list stays empty", async () => {
     const simulator = await startWithPccs({ collateralFaults: ["pck-revoked"] });
     const [entry, ...others] = (await fetchCrl(simulator, "platform")).entries;
     expect(entry?.serialNumber).toBe(pckSerial);
@@ -95,22 +98,25 @@ describe("a signed document", () => {
   test.each([
     ["tcbInfo", tcbPath, "TCB-Info-Issuer-Chain"],
     ["enclaveIdentity", enclavePath, "SGX-Enclave-Identity-Issuer-Chain"],
-  ])("%s is signed as it is written, by a chain to the root", async (name, path, header) => {
-    const simulator = await startWithPccs();
-    const response = await fetchPccs(simulator, path);
-    const [signer, root] = parseIssuerChain(response, header);
-    const text = await response.text();
-    const { signature, [name]: document } = JSON.parse(text);
+  ])(
+    "the document %s is signed exactly as it is served, by a certificate that chains to the root",
+    async (name, path, header) => {
+      const simulator = await startWithPccs();
+      const response = await fetchPccs(simulator, path);
+      const [signer, root] = parseIssuerChain(response, header);
+      const text = await response.text();
+      const { signature, [name]: document } = JSON.parse(text);
 
-    expect(text).toBe(`{"${name}":${JSON.stringify(document)},"signature":"${signature}"}`);
-    const key = { key: signer?.publicKey as never, dsaEncoding: "ieee-p1363" as const };
-    const signed = Buffer.from(JSON.stringify(document));
-    expect(verify("sha256", signed, key, Buffer.from(signature, "hex"))).toBe(true);
-    expect(signer?.verify(root?.publicKey as never)).toBe(true);
-    expect(root?.raw).toEqual(readRootCertificate(simulator));
-  });
+      expect(text).toBe(`{"${name}":${JSON.stringify(document)},"signature":"${signature}"}`);
+      const key = { key: signer?.publicKey as never, dsaEncoding: "ieee-p1363" as const };
+      const signed = Buffer.from(JSON.stringify(document));
+      expect(verify("sha256", signed, key, Buffer.from(signature, "hex"))).toBe(true);
+      expect(signer?.verify(root?.publicKey as never)).toBe(true);
+      expect(root?.raw).toEqual(readRootCertificate(simulator));
+    },
+  );
 
-  test("is valid for thirty days from the hour before this one", () => {
+  test("a signed document is valid for thirty days from the start of the previous hour", () => {
     const now = new Date("2026-03-04T05:06:07.890Z");
     expect(validityAt(now, [])).toEqual({
       issueDate: new Date("2026-03-04T04:00:00Z"),
@@ -127,7 +133,7 @@ describe("a platform", () => {
   test.each([
     ["out-of-date", "OutOfDate"],
     ["pck-revoked", "UpToDate"],
-  ] as const)("with %s collateral has the status %s", async (fault, status) => {
+  ] as const)("a platform with %s collateral has the status %s", async (fault, status) => {
     const simulator = await startWithPccs({ collateralFaults: [fault] });
     expect(await fetchQuoteStatus(simulator, await fetchQuote(simulator))).toBe(status);
   });
@@ -137,12 +143,12 @@ describe("a platform", () => {
     ["expired-collateral", "TCBInfo expired"],
     ["not-found", "Failed to fetch PCK CRL: 404"],
     ["unavailable", "Failed to fetch PCK CRL: 503"],
-  ] as const)("with %s collateral is rejected", async (fault, reason) => {
+  ] as const)("a platform with %s collateral is rejected", async (fault, reason) => {
     const simulator = await startWithPccs({ collateralFaults: [fault] });
     await expect(fetchQuoteStatus(simulator, await fetchQuote(simulator))).rejects.toThrow(reason);
   });
 
-  test("with a revoked certificate is rejected by a verifier that fetches the right list", async () => {
+  test("a platform with a revoked certificate is rejected by a verifier that fetches the right revocation list", async () => {
     const simulator = await startWithPccs({ collateralFaults: ["pck-revoked"] });
     const quote = await fetchQuote(simulator);
     // The standard client always requests the revocation list for processors, whichever authority issued the
@@ -155,7 +161,7 @@ describe("a platform", () => {
     );
   });
 
-  test("that is out of date lists the advisory that it lacks", async () => {
+  test("the TCB info of an outdated platform lists the advisory that applies to it", async () => {
     const simulator = await startWithPccs({ collateralFaults: ["out-of-date"] });
     const { tcbInfo } = JSON.parse(await (await fetchPccs(simulator, tcbPath)).text());
     expect(tcbInfo.tcbLevels).toMatchObject([
@@ -174,20 +180,20 @@ describe("the PCCS refuses", () => {
     ["/tdx/certification/v4/tcb?fmspc=000000000000", 404, "no model 000000000000"],
     ["/sgx/certification/v4/tcb?fmspc=00DE57AC0000", 404, "not found"],
     ["/", 404, "not found"],
-  ])("%s", async (path, status, reason) => {
+  ])("the PCCS refuses the path %s", async (path, status, reason) => {
     const response = await fetchPccs(await startWithPccs(), path);
     expect(response.status).toBe(status);
     expect(await response.text()).toContain(reason);
   });
 
-  test("requests other than GET", async () => {
+  test("the PCCS refuses requests other than GET", async () => {
     const response = await fetchPccs(await startWithPccs(), tcbPath, { method: "POST" });
     expect(response.status).toBe(405);
   });
 });
 
 describe("the fault control endpoint", () => {
-  test("turns faults on and off while the PCCS serves", async () => {
+  test("the fault control endpoint turns faults on and off while the PCCS serves", async () => {
     const simulator = await startWithPccs();
     const statuses: number[] = [];
     for (const faults of [[], ["unavailable"], ["not-found"], []] satisfies CollateralFault[][]) {
@@ -197,20 +203,23 @@ describe("the fault control endpoint", () => {
     expect(statuses).toEqual([200, 503, 404, 200]);
   });
 
-  test("lists the active faults, even while the PCCS is unavailable", async () => {
+  test("the fault control endpoint lists the active faults, even while the PCCS is unavailable", async () => {
     const simulator = await startWithPccs({ collateralFaults: ["unavailable"] });
     expect(await (await fetchPccs(simulator, "/faults")).json()).toEqual(["unavailable"]);
   });
 
-  test.each(["{}", "", '["debug"]', "[1]"])("refuses %j, and changes nothing", async (body) => {
-    const simulator = await startWithPccs({ collateralFaults: ["out-of-date"] });
-    const response = await fetchPccs(simulator, "/faults", { method: "POST", body });
-    expect(response.status).toBe(400);
-    expect(await response.text()).toContain("expected a JSON array of out-of-date, tcb-revoked");
-    expect(await (await fetchPccs(simulator, "/faults")).json()).toEqual(["out-of-date"]);
-  });
+  test.each(["{}", "", '["debug"]', "[1]"])(
+    "the fault control endpoint refuses %j, and changes nothing",
+    async (body) => {
+      const simulator = await startWithPccs({ collateralFaults: ["out-of-date"] });
+      const response = await fetchPccs(simulator, "/faults", { method: "POST", body });
+      expect(response.status).toBe(400);
+      expect(await response.text()).toContain("expected a JSON array of out-of-date, tcb-revoked");
+      expect(await (await fetchPccs(simulator, "/faults")).json()).toEqual(["out-of-date"]);
+    },
+  );
 
-  test("is disabled by default", async () => {
+  test("the fault control endpoint is disabled by default", async () => {
     const pccs = { host: "127.0.0.1", port: await freePort(), isControlled: false };
     const { identity } = await startTestSimulator({ pccs });
     expect((await fetch(`${identity.pccs}/faults`)).status).toBe(404);
@@ -228,7 +237,7 @@ describe("the fault control endpoint", () => {
     ["1127.0.0.1", false],
     ["fe80::1", false],
     ["", false],
-  ])("accepts requests from %j: %j", (address, taken) => {
+  ])("the fault control endpoint accepts requests from %j: %j", (address, taken) => {
     expect(isLoopback(address)).toBe(taken);
   });
 });

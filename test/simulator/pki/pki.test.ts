@@ -23,16 +23,16 @@ describe("the root", () => {
   test.each([
     [defaultSeed, "0adeada24d03e7500f5f443b7171b0f7af6ef2895526fb792bc9da7382283078"],
     ["an ordinary seed", "7e6ce9af0463b31108d0dd2b2e12d9ed40250ff9a7135de8c03a2841a27d2fee"],
-  ])("of %j is this certificate, byte for byte", async (seed, digest) => {
+  ])("the root certificate of the seed %j is reproducible byte for byte", async (seed, digest) => {
     expect(sha256((await createPki(seed, "default")).root.der)).toBe(digest);
   });
 
-  test("is the same for every device", async () => {
+  test("the root certificate is the same for every device", async () => {
     const [one, two] = [await createPki(defaultSeed, "one"), await createPki(defaultSeed, "two")];
     expect(one.root).toEqual(two.root);
   });
 
-  test("and its whole chain are the same in another process", async () => {
+  test("the root certificate and its whole chain are the same in another process", async () => {
     const module = join(import.meta.dirname, "../../../simulator/src/pki/pki.ts");
     const program = [
       `const { createPki } = await import(${JSON.stringify(module)});`,
@@ -45,7 +45,7 @@ describe("the root", () => {
 });
 
 describe("the chain", () => {
-  test("leads from the device through the platform authority to the root", async () => {
+  test("the certificate chain leads from the device through the platform authority to the root", async () => {
     const [pck, authority, root] = parsePckChain(await createPki(defaultSeed, "default"));
 
     expect(pck.checkIssued(authority) && pck.verify(authority.publicKey)).toBe(true);
@@ -54,7 +54,7 @@ describe("the chain", () => {
     expect([pck.ca, authority.ca, root.ca]).toEqual([false, true, true]);
   });
 
-  test("has a serial number for each certificate", async () => {
+  test("each certificate of the chain has its own serial number", async () => {
     const [pck, authority, root] = parsePckChain(await createPki(defaultSeed, "default"));
     expect([pck, authority, root].map(({ serialNumber }) => serialNumber.toLowerCase())).toEqual([
       "44c056a0c081aeb47dff3277eaee5432",
@@ -63,7 +63,7 @@ describe("the chain", () => {
     ]);
   });
 
-  test("has names that cannot be mistaken for Intel's", async () => {
+  test("the certificates' names cannot be mistaken for Intel's", async () => {
     const names = parsePckChain(await createPki(defaultSeed, "default")).map(
       ({ subject }) => subject,
     );
@@ -73,7 +73,7 @@ describe("the chain", () => {
 });
 
 describe("a device", () => {
-  test("has the hash of its PPID as its id", async () => {
+  test("a device's id is the hash of its PPID", async () => {
     const { device } = await createPki(defaultSeed, "default");
     expect(bytesToHex(device.ppid)).toBe("663165d551a1c79818d443af8328c707");
     expect(bytesToHex(device.deviceId)).toBe(
@@ -81,7 +81,7 @@ describe("a device", () => {
     );
   });
 
-  test("differs from another in key, serial number and ids, and not in model", async () => {
+  test("two devices differ in key, serial number and ids, but not in model", async () => {
     const [one, two] = [await createPki(defaultSeed, "one"), await createPki(defaultSeed, "two")];
     const [[first], [second]] = [parsePckChain(one), parsePckChain(two)];
 
@@ -91,7 +91,7 @@ describe("a device", () => {
     expect(one.device.platformInstanceId).not.toEqual(two.device.platformInstanceId);
   });
 
-  test("is described in its certificate as real ones are", async () => {
+  test("a device is described in its certificate as real devices are", async () => {
     const pki = await createPki(defaultSeed, "default");
     const [pck] = parsePckChain(pki);
     // SEQUENCE { OID 1.2.840.113741.1.13.1, OCTET STRING { SEQUENCE { { OID ….1, PPID }, …

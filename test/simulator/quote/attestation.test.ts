@@ -48,7 +48,7 @@ test.each([
   [16_383, "fdff"],
   [16_384, "02000100"],
   [2 ** 30 - 1, "feffffff"],
-])("the length %d is written %s", (length, hex) => {
+])("the length %d is compact-encoded as %s", (length, hex) => {
   expect(Buffer.from(encodeCompact(length)).toString("hex")).toBe(hex);
 });
 
@@ -56,7 +56,7 @@ test("a length of 2^30 is refused", () => {
   expect(() => encodeCompact(2 ** 30)).toThrow("expected a length below 2^30");
 });
 
-test("a certificate embeds register 3 alone, without digests", () => {
+test("a certificate embeds only the events of RTMR3, without digests", () => {
   const greeting = runtimeEvent("greeting", new Uint8Array([1]));
   const firmware = { ...greeting, imr: 0 as const };
   expect(embeddedEvents([firmware, greeting])).toEqual([{ ...greeting, digest: new Uint8Array() }]);

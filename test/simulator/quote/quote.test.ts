@@ -45,7 +45,7 @@ function replayLog(log: readonly { imr: number; digest: Uint8Array }[], imr: num
 }
 
 describe("a quote", () => {
-  test("opens with the header of a version 4 TDX quote", async () => {
+  test("a quote starts with the header of a version 4 TDX quote", async () => {
     const bytes = await createQuoteBytes();
     expect(bytes.readUInt16LE(0)).toBe(4);
     expect(bytes.readUInt16LE(2)).toBe(2);
@@ -54,11 +54,11 @@ describe("a quote", () => {
     expect(bytes.subarray(28, 48).toString("latin1")).toBe("dstack-simulator\0\0\0\0");
   });
 
-  test("does not mark its trust domain as debuggable", async () => {
+  test("a quote does not mark its trust domain as debuggable", async () => {
     expect((await createQuoteBytes()).subarray(168, 176).toString("hex")).toBe("0000001000000000");
   });
 
-  test("holds the registers to which the event log replays", async () => {
+  test("a quote's registers match the replay of the event log", async () => {
     const node = await instance();
     node.events.push(runtimeEvent("greeting", reportData));
     const bytes = Buffer.from(createEvidence(node, reportData).quote);
@@ -66,7 +66,7 @@ describe("a quote", () => {
     expect(registers).toEqual([0, 1, 2, 3].map((imr) => replayLog(node.events, imr)));
   });
 
-  test("holds the report data and the compose hash", async () => {
+  test("a quote contains the report data and the compose hash", async () => {
     const bytes = await createQuoteBytes();
     const { composeHash } = (await instance()).app;
     expect(bytes.subarray(568, 632)).toEqual(Buffer.from(reportData));
@@ -75,7 +75,7 @@ describe("a quote", () => {
     );
   });
 
-  test("is signed over its first 632 bytes by the key it names", async () => {
+  test("a quote is signed over its first 632 bytes by the key that it contains", async () => {
     const bytes = await createQuoteBytes();
     const [signature, point] = [bytes.subarray(636, 700), bytes.subarray(700, 764)];
     expect(isSigned(bytes.subarray(0, 632), signature, point)).toBe(true);
@@ -84,7 +84,7 @@ describe("a quote", () => {
     expect(isSigned(bytes.subarray(0, 632), signature, point)).toBe(false);
   });
 
-  test("carries a quoting enclave's report that binds this key", async () => {
+  test("a quote contains a quoting enclave's report that binds the quote's signing key", async () => {
     const bytes = await createQuoteBytes();
     const [point, authData] = [bytes.subarray(700, 764), bytes.subarray(1220, 1252)];
     expect(bytes.readUInt16LE(764)).toBe(6);
@@ -93,7 +93,7 @@ describe("a quote", () => {
     expect(bytes.subarray(770 + 320, 770 + 384).toString("hex")).toBe(bound.padEnd(128, "0"));
   });
 
-  test("has lengths that add up to its end", async () => {
+  test("a quote's length fields add up to its total size", async () => {
     const bytes = await createQuoteBytes();
     expect(636 + bytes.readUInt32LE(632)).toBe(bytes.length);
     expect(770 + bytes.readUInt32LE(766)).toBe(bytes.length);
@@ -101,13 +101,13 @@ describe("a quote", () => {
     expect(1258 + bytes.readUInt32LE(1254)).toBe(bytes.length);
   });
 
-  test("is the same for the same registers and data", async () => {
+  test("a quote is the same for the same registers and report data", async () => {
     expect(await createQuoteBytes()).toEqual(await createQuoteBytes());
   });
 });
 
 describe("instances of one app", () => {
-  test("differ in id and register 3, but not in the image's measurements", async () => {
+  test("instances of one app differ in id and RTMR3, but not in the OS image's measurements", async () => {
     const [one, two] = [await instance("node1"), await instance("node2")];
     const [first, second] = [tdReport(one, reportData), tdReport(two, reportData)];
 
@@ -118,7 +118,7 @@ describe("instances of one app", () => {
     expect(one.app.keys).toEqual(two.app.keys);
   });
 
-  test("have ids that are derived from the seed and the app id", async () => {
+  test("instance ids are derived from the seed and the app id", async () => {
     const { instanceId } = await instance("node1");
     // Computed with Python's hmac and hashlib.
     expect(Buffer.from(instanceId).toString("hex")).toBe(
@@ -127,7 +127,7 @@ describe("instances of one app", () => {
     expect(computeInstanceId(new Uint8Array(20), new Uint8Array(20))).toHaveLength(20);
   });
 
-  test("have no id if the compose file disables it", async () => {
+  test("an instance has no id if the compose file disables instance ids", async () => {
     const appCompose = Buffer.from('{"no_instance_id": true}');
     const app = await createApp(settings({ appCompose }));
     const anonymous = await createInstance(app, "node1");
@@ -136,7 +136,7 @@ describe("instances of one app", () => {
   });
 });
 
-test("the aggregate leaves out a configuration of zeros", async () => {
+test("the aggregated measurement omits a configuration id of all zeros", async () => {
   const report = tdReport(await instance(), reportData);
   const zeros = { ...report, mrConfigId: new Uint8Array(48) };
   const registers = Buffer.concat([report.mrtd, ...report.rtmrs]);

@@ -19,7 +19,7 @@ const foreignChain = "Failed to verify certificate chain - intermediate signatur
 const hello = Buffer.from("hello".padEnd(64, "\0"));
 
 describe("a quote", () => {
-  test("is accepted under the simulator's root, and holds the requested report data", async () => {
+  test("a quote is accepted under the simulator's root, and contains the requested report data", async () => {
     const simulator = await startWithPccs();
     const quote = await fetchQuote(simulator);
     const collateral = await getCollateral(simulator.pccs, quote);
@@ -30,7 +30,7 @@ describe("a quote", () => {
     expect(Buffer.from(report.asTd10()?.reportData ?? [])).toEqual(hello);
   });
 
-  test("is refused under Intel's root, and under that of another seed", async () => {
+  test("a quote is refused under Intel's root, and under the root of another seed", async () => {
     const simulator = await startWithPccs();
     const quote = await fetchQuote(simulator);
     const collateral = await getCollateral(simulator.pccs, quote);
@@ -53,7 +53,7 @@ describe("a quote", () => {
     ["the enclave's report", 770 + 64, "Signature is invalid for qe_report in quote"],
     ["the signature of that report", 1154, "Signature is invalid for qe_report in quote"],
     ["the authentication data", 1220, "QE report hash mismatch"],
-  ])("with a flipped bit in %s is rejected", async (_part, offset, reason) => {
+  ])("a quote with a flipped bit in %s is rejected", async (_part, offset, reason) => {
     const simulator = await startWithPccs();
     const quote = await fetchQuote(simulator);
     const collateral = await getCollateral(simulator.pccs, quote);
@@ -61,7 +61,7 @@ describe("a quote", () => {
     expect(() => verifyQuote(readRootCertificate(simulator), quote, collateral)).toThrow(reason);
   });
 
-  test("of another device is accepted by the same collateral", async () => {
+  test("a quote of another device is accepted with the same collateral", async () => {
     const simulator = await startWithPccs();
     const elsewhere = await startWithPccs({ device: "another" });
     const quote = await fetchQuote(elsewhere);
@@ -71,7 +71,7 @@ describe("a quote", () => {
     expect(elsewhere.identity.deviceId).not.toBe(simulator.identity.deviceId);
   });
 
-  test("inside an attestation verifies like a bare one", async () => {
+  test("a quote inside an attestation verifies like a bare quote", async () => {
     const simulator = await startWithPccs();
     const { attestation } = await new DstackClient(simulator.socket).attest("hello");
     const { quote, reportData } = decodeAttestation(Buffer.from(attestation, "hex"));
@@ -82,7 +82,7 @@ describe("a quote", () => {
 });
 
 describe("with an injected fault", () => {
-  test("wrong report data is signed instead of the requested data", async () => {
+  test("the wrong-report-data fault signs wrong report data instead of the requested data", async () => {
     const simulator = await startWithPccs({ faults: ["wrong-report-data"] });
     const response = await new DstackClient(simulator.socket).getQuote(hello);
     const quote = Buffer.from(response.quote, "hex");
@@ -92,13 +92,13 @@ describe("with an injected fault", () => {
     expect(quote.subarray(568, 632)).toEqual(Buffer.from(hello.map((byte) => byte ^ 0xff)));
   });
 
-  test("a trust domain is debuggable", async () => {
+  test("the debug fault makes the trust domain debuggable", async () => {
     const simulator = await startWithPccs({ faults: ["debug"] });
     const quote = await fetchQuote(simulator);
     await expect(fetchQuoteStatus(simulator, quote)).rejects.toThrow("Debug mode is enabled");
   });
 
-  test("each instance replays its own first quote", async () => {
+  test("the replayed-quote fault makes each instance repeat its own first quote", async () => {
     const simulator = await startWithPccs({
       faults: ["replayed-quote"],
       instanceNames: ["node1", "node2"],
@@ -118,13 +118,13 @@ describe("with an injected fault", () => {
     expect(await fetchQuoteStatus(simulator, quote)).toBe("UpToDate");
   });
 
-  test("a quote is signed under an unknown root", async () => {
+  test("the foreign-root fault signs a quote under an unknown root", async () => {
     const simulator = await startWithPccs({ faults: ["foreign-root"] });
     const quote = await fetchQuote(simulator);
     await expect(fetchQuoteStatus(simulator, quote)).rejects.toThrow(foreignChain);
   });
 
-  test("one bit of the signature is wrong", async () => {
+  test("the bad-signature fault corrupts one bit of the signature", async () => {
     const simulator = await startWithPccs({ faults: ["bad-signature"] });
     const quote = await fetchQuote(simulator);
     await expect(fetchQuoteStatus(simulator, quote)).rejects.toThrow("signature is invalid");
@@ -139,19 +139,19 @@ describe("with an injected fault", () => {
 });
 
 describe("an event log", () => {
-  test("replays to register 3 of the quote, its digests computed from names and payloads", async () => {
+  test("replaying an event log, with digests computed from names and payloads, gives the quote's RTMR3", async () => {
     const { log, quote } = await fetchQuoteWithLog(await startWithPccs());
     expect(replayLog(log)).toBe(quote.subarray(520, 568).toString("hex"));
   });
 
-  test("does not replay to register 3 with the fault wrong-event-log", async () => {
+  test("with the wrong-event-log fault, replaying the event log does not give the quote's RTMR3", async () => {
     const simulator = await startWithPccs({ faults: ["wrong-event-log"] });
     const { log, quote } = await fetchQuoteWithLog(simulator);
     expect(await fetchQuoteStatus(simulator, quote)).toBe("UpToDate");
     expect(replayLog(log)).not.toBe(quote.subarray(520, 568).toString("hex"));
   });
 
-  test("is falsified only in its payload, so the digests of the form `full` still replay", async () => {
+  test("the wrong-event-log fault changes only a payload, so the digests of a `full` event log still match the quote", async () => {
     const simulator = await startWithPccs({ faults: ["wrong-event-log"], eventLog: "full" });
     const response = await new DstackClient(simulator.socket).getQuote("hello");
     const quote = Buffer.from(response.quote, "hex");

@@ -15,15 +15,15 @@ beforeEach(() => {
 describe.each(transports)("the published client over %s", (transport) => {
   const client = async (): Promise<DstackClient> => (await dstackClient(transport)).client;
 
-  test("reads the version", async () => {
+  test("the dstack SDK reads the agent's version", async () => {
     expect(await (await client()).version()).toMatchObject({ version: "0.5.8" });
   });
 
-  test("finds the agent reachable within its 500 ms", async () => {
+  test("the dstack SDK finds the agent reachable within its 500 ms timeout", async () => {
     expect(await (await client()).isReachable()).toBe(true);
   });
 
-  test("gets a key and its chain of two signatures", async () => {
+  test("the dstack SDK gets a key and its chain of two signatures", async () => {
     const { key, signature_chain } = await (await client()).getKey("wallet/0", "wallet");
 
     expect(Buffer.from(key).toString("hex")).toBe(
@@ -32,7 +32,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(signature_chain.map((signature) => signature.length)).toEqual([65, 65]);
   });
 
-  test("gets an ed25519 key with the same bytes", async () => {
+  test("the dstack SDK gets an ed25519 key with the same bytes as the default key", async () => {
     const agent = await client();
     const { key } = await agent.getKey("wallet/0", "wallet", "ed25519");
     expect(key).toEqual((await agent.getKey("wallet/0")).key);
@@ -42,7 +42,7 @@ describe.each(transports)("the published client over %s", (transport) => {
 describe.each(transports)("the published client over %s", (transport) => {
   const client = async (): Promise<DstackClient> => (await dstackClient(transport)).client;
 
-  test("gets a quote over its data and a log of the firmware that replays", async () => {
+  test("the dstack SDK gets a quote over its data, and an event log whose firmware events match the quote when replayed", async () => {
     const agent = await client();
     const response = await agent.getQuote("hello");
     const info = await agent.info();
@@ -53,12 +53,12 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(response.replayRtmrs().slice(0, 3)).toEqual([rtmr0, rtmr1, rtmr2]);
   });
 
-  test("gets an attestation of version 0 of a trust domain", async () => {
+  test("the dstack SDK gets a version 0 attestation of a trust domain", async () => {
     const { attestation } = await (await client()).attest(Buffer.alloc(64, 7));
     expect(attestation.slice(0, 4)).toBe("0000");
   });
 
-  test("gets consistent information", async () => {
+  test("the dstack SDK gets consistent data from Info", async () => {
     const info = await (await client()).info();
 
     expect(info.app_id).toBe(appId.toString("hex"));
@@ -72,7 +72,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(new X509Certificate(info.app_cert).subject).toBe("CN=demo");
   });
 
-  test("emits an event that changes register 3 alone", async () => {
+  test("the dstack SDK emits an event that changes only RTMR3", async () => {
     const agent = await client();
     const before = (await agent.info()).tcb_info;
     await agent.emitEvent("greeting", "hello");
@@ -91,7 +91,7 @@ describe.each(transports)("the published client over %s", (transport) => {
   const client = async (): Promise<DstackClient> => (await dstackClient(transport)).client;
 
   test.each(["ed25519", "secp256k1", "secp256k1_prehashed"])(
-    "signs and verifies with %s",
+    "the dstack SDK signs and verifies with %s",
     async (algorithm) => {
       const agent = await client();
       const data = Buffer.alloc(32, 1);
@@ -105,7 +105,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     },
   );
 
-  test("gets a TLS key with a chain of three certificates", async () => {
+  test("the dstack SDK gets a TLS key with a chain of three certificates", async () => {
     const response = await (await client()).getTlsKey({
       subject: "node",
       altNames: ["node.example", "127.0.0.1"],
@@ -127,7 +127,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(response.asUint8Array()).toHaveLength(138);
   });
 
-  test("throws the agent's own error when a quote is rejected", async () => {
+  test("the dstack SDK reports an unsupported signature algorithm as an error", async () => {
     const agent = await client();
     await expect(agent.sign("rsa", "x")).rejects.toThrow(TypeError);
     expect(await agent.verify("rsa", "x", "x", "x")).toMatchObject({
@@ -139,7 +139,7 @@ describe.each(transports)("the published client over %s", (transport) => {
 describe.each(transports)("the published client over %s", (transport) => {
   const client = async (): Promise<DstackClient> => (await dstackClient(transport)).client;
 
-  test("gets a quote by its legacy method, of raw data alone", async () => {
+  test("the dstack SDK's legacy tdxQuote method gets quotes over raw data only", async () => {
     const agent = await client();
     const data = Buffer.alloc(64, 7);
     expect((await agent.tdxQuote(data, "raw")).quote).toBe((await agent.getQuote(data)).quote);
@@ -151,12 +151,12 @@ describe.each(transports)("the published client over %s", (transport) => {
     ["text", "hello"],
     ["a Buffer", Buffer.from("hello")],
     ["bytes", new TextEncoder().encode("hello")],
-  ])("gets the same quote over %s", async (_kind, data) => {
+  ])("the dstack SDK gets the same quote for data given as %s", async (_kind, data) => {
     const { report_data } = await (await client()).getQuote(data);
     expect(report_data).toBe("68656c6c6f".padEnd(128, "0"));
   });
 
-  test("gets a TLS key only for server authentication by default", async () => {
+  test("the dstack SDK gets a TLS key for server authentication only, by default", async () => {
     const { key, certificate_chain, asUint8Array } = await (await client()).getTlsKey();
     const leaf = new X509Certificate(certificate_chain[0] ?? "");
 
@@ -165,7 +165,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(asUint8Array(32)).toHaveLength(32);
   });
 
-  test("gets a key whose two signatures lead to the root that the simulator names", async () => {
+  test("the dstack SDK gets a key whose two signatures lead to the simulator's KMS root", async () => {
     const { client: agent, simulator } = await dstackClient(transport);
     const { key, signature_chain } = await agent.getKey("wallet/0", "wallet");
     const [appSignature = "0x", rootSignature = "0x"] = signature_chain.map(ethereumSignature);
@@ -180,7 +180,7 @@ describe.each(transports)("the published client over %s", (transport) => {
   });
 });
 
-test("the clients have no methods other than those tested here", () => {
+test("the SDK's clients have no methods other than those tested here", () => {
   const listMethods = (prototype: object): string[] => Object.getOwnPropertyNames(prototype).sort();
   expect(listMethods(DstackClient.prototype)).toEqual([
     "attest",
@@ -207,7 +207,7 @@ test("the clients have no methods other than those tested here", () => {
   ]);
 });
 
-test("the clients find the agents that the environment names", async () => {
+test("the SDK's clients find the agents through their environment variables", async () => {
   const { socket, tappdSocket } = await startTestSimulator();
   vi.stubEnv("DSTACK_SIMULATOR_ENDPOINT", socket);
   vi.stubEnv("TAPPD_SIMULATOR_ENDPOINT", tappdSocket);
@@ -219,7 +219,7 @@ test("the clients find the agents that the environment names", async () => {
   expect(reached).toEqual([true, true]);
 });
 
-test("client and agent agree on the compose hash of a file the client would write", async () => {
+test("the SDK and the agent agree on the compose hash of a file that the SDK would write", async () => {
   const compose = { runner: "docker-compose", name: "app", manifest_version: 2 };
   const sorted = JSON.stringify({ manifest_version: 2, name: "app", runner: "docker-compose" });
   const { socket } = await startTestSimulator({ appCompose: Buffer.from(sorted) });

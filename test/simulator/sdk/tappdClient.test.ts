@@ -11,11 +11,11 @@ beforeEach(() => {
 describe.each(transports)("the legacy client over %s", (transport) => {
   const client = async (): Promise<TappdClient> => (await tappdClient(transport)).client;
 
-  test("finds the agent reachable", async () => {
+  test("the legacy client finds the agent reachable", async () => {
     expect(await (await client()).isReachable()).toBe(true);
   });
 
-  test("derives the same key for one path and certifies it", async () => {
+  test("the legacy client derives the same key for the same path, with a certificate", async () => {
     const agent = await client();
     const [first, second] = [await agent.deriveKey("/a", "s"), await agent.deriveKey("/a", "s")];
 
@@ -24,18 +24,18 @@ describe.each(transports)("the legacy client over %s", (transport) => {
     expect(new X509Certificate(first.certificate_chain[0] ?? "").subject).toBe("CN=s");
   });
 
-  test("gets a quote over a hash of prefix and data", async () => {
+  test("the legacy client gets a quote over a hash of the prefix and the data", async () => {
     const { quote } = await (await client()).tdxQuote("hello", "sha256");
     const digest = createHash("sha256").update("app-data:hello").digest("hex");
     expect(quote.slice(1136, 1264)).toBe(digest.padEnd(128, "0"));
   });
 
-  test("gets a raw quote over 64 bytes, which it pads on the left itself", async () => {
+  test("the legacy client gets a raw quote over 64 bytes, and pads the data on the left", async () => {
     const { quote } = await (await client()).tdxQuote("hello", "raw");
     expect(quote.slice(1136, 1264)).toBe(Buffer.from("hello").toString("hex").padStart(128, "0"));
   });
 
-  test("throws the agent's own error when a quote is rejected", async () => {
+  test("the legacy client throws the agent's own error when a quote is rejected", async () => {
     const unknown = "md5" as "sha256";
     await expect((await client()).tdxQuote("x", unknown)).rejects.toThrow("invalid hash algorithm");
   });
@@ -45,7 +45,7 @@ describe.each(transports)("the legacy client over %s", (transport) => {
   const client = async (): Promise<TappdClient> => (await tappdClient(transport)).client;
 
   test.each(["sha256", "sha384", "sha512", "sha3-256", "sha3-384", "sha3-512"] as const)(
-    "gets a quote over the %s of its data",
+    "the legacy client gets a quote over the %s of its data",
     async (algorithm) => {
       const { quote } = await (await client()).tdxQuote("hello", algorithm);
       const digest = createHash(algorithm).update("app-data:hello").digest("hex");
@@ -66,12 +66,15 @@ describe.each(transports)("the legacy client over %s", (transport) => {
         "ec73472770c45b11e7420930d7daa295eb77cb5bf96b328a7513d62a99c5070e",
     ],
     // Computed with a Keccak in Python, which was checked against the SHA-3 of hashlib.
-  ] as const)("gets a quote over the %s of its data", async (algorithm, digest) => {
-    const { quote } = await (await client()).tdxQuote("hello", algorithm);
-    expect(quote.slice(1136, 1264)).toBe(digest.padEnd(128, "0"));
-  });
+  ] as const)(
+    "the legacy client gets a quote over the %s of its data",
+    async (algorithm, digest) => {
+      const { quote } = await (await client()).tdxQuote("hello", algorithm);
+      expect(quote.slice(1136, 1264)).toBe(digest.padEnd(128, "0"));
+    },
+  );
 
-  test("replays every register from a log in the form `full`", async () => {
+  test("the legacy client replays every register from a `full` event log", async () => {
     const { client: agent } = await tappdClient(transport, { eventLog: "full" });
     const { quote, replayRtmrs } = await agent.tdxQuote("hello");
     const quoted = [376, 424, 472, 520].map((at) => quote.slice(2 * at, 2 * at + 96));

@@ -185,7 +185,7 @@ export function parseResult<Schema extends z.ZodType>(
 ): z.infer<Schema> {
   const checked = schema.safeParse(response);
   if (checked.success) return checked.data;
-  throw unreachable(`the response to ${method} cannot be parsed`, { cause: checked.error });
+  throw unreachable(`the response to ${method} cannot be read`, { cause: checked.error });
 }
 
 /** Matches hex-encoded numbers as well as bytes. */

@@ -152,7 +152,7 @@ function readSignedClaims(secret: Bytes, token: string): TokenClaims | null {
   if (supplied.length !== expected.length || !timingSafeEqual(supplied, expected)) return null;
   const text = Buffer.from(payload, "base64url").toString();
   const [name, endsMs, fingerprint] = JSON.parse(text) as [string, number, string];
-  const claims = { name, endsMs, mark: fingerprint };
+  const claims = { name, endsMs, fingerprint };
   if (verifiedTokens.size >= verifiedMax) verifiedTokens.clear();
   if (token.length <= verifiedCharactersMax) verifiedTokens.set(token, { secret, claims });
   return claims;

@@ -68,7 +68,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     };
   }
 
-  begin(admitted: AdmittedCaller): void {
+  start(admitted: AdmittedCaller): void {
     this.admitted = admitted;
     listen(this.channel.stream, this);
   }

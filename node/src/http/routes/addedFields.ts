@@ -94,7 +94,7 @@ async function queryLocally(
     consistency: "local" as const,
     ageMs: service.stateAgeMs(),
   };
-  const chain = () => service.at(definition).chain;
+  const chain = () => service.getServiceContext(definition).chain;
   const { status, value } = await service.store.read("local", (store, at, lookup) => {
     const local = { store, at, lookup, seen, nowMs: service.timeMs(), chain };
     const input = { params: {}, query: null, caller };

@@ -124,7 +124,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
       const { proofs } = await catchUp();
       return proofs.prove(key, () => requireMember(nodeState));
     },
-    at: (definition) => requireMemberServices(nodeState).at(definition),
+    getServiceContext: (definition) => requireMemberServices(nodeState).getContext(definition),
     health: () => getHealth(nodeState, nowMs()),
     dependencyStatuses: nodeState.dependencies.all,
     async handOver(to) {
@@ -221,7 +221,7 @@ async function waitForReadIndex(
   const ready = leads(member.runner.replica())
     ? await member.calls.read((ticket) => member.runner.read(ticket))
     : await readIndex();
-  await member.calls.applied(ready.index);
+  await member.calls.waitUntilApplied(ready.index);
   member.stateAge.confirm(sinceMs);
   return member;
 }

@@ -59,7 +59,7 @@ type ProbeDependencies = Pick<Member, "runner" | "calls" | "peers">;
 /** A member's own linearizable read. It does not wait for a leader, and rejects if the read fails. */
 export async function probeLeader(member: ProbeDependencies, msMax: number): Promise<void> {
   const { index } = await fetchReadIndex(member, msMax);
-  await member.calls.applied(index);
+  await member.calls.waitUntilApplied(index);
 }
 
 async function fetchReadIndex(

@@ -8,14 +8,14 @@ import { runAsService } from "./serviceHost.ts";
 
 export type DaemonsOptions = {
   readonly services: readonly AnyService[];
-  readonly at: (definition: AnyService) => AtMember;
+  readonly getContext: (definition: AnyService) => AtMember;
   readonly log: Pick<Log, "warn">;
   readonly signal: AbortSignal;
 };
 
 const pauses = { firstPauseMs: 1_000, pauseMsMax: 60_000 } as const;
 
-export function startDaemons({ services, at: getContext, log, signal }: DaemonsOptions): void {
+export function startDaemons({ services, getContext, log, signal }: DaemonsOptions): void {
   for (const service of services) {
     for (const [daemon, run] of service.daemons) {
       const attempt = async () => {

@@ -34,7 +34,7 @@ export type DutiesOptions = {
   /** Derives a secret of 32 bytes, as hex, that is the same on every member. */
   readonly deriveSecret: (path: string) => Promise<string>;
   readonly shareWallet: OpenSharedWallet;
-  /** Runs a service's code. `runOutsideService` runs the node's own code when the service calls into the node. */
+  /** Runs a service's code. `outside` runs the node's own code when the service calls into the node. */
   readonly within: Host["runInServiceScope"];
   readonly outside: <Result>(run: () => Result) => Result;
   readonly log: Pick<Log, "warn">;

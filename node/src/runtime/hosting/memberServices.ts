@@ -4,10 +4,10 @@ import type { AnyService } from "../../framework/service.ts";
 
 export type AtMember = At<AnyService["fields"]>;
 export type MemberServices = {
-  at(definition: AnyService): AtMember;
+  getContext(definition: AnyService): AtMember;
   /**
    * Responds to another member.
    * @throws Error when there is no such service here, or it has no `answer` handler
    */
-  answer(service: string, request: Uint8Array): Promise<Uint8Array>;
+  handleRequest(service: string, request: Uint8Array): Promise<Uint8Array>;
 };

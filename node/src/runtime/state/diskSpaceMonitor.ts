@@ -11,7 +11,7 @@ import type { Log } from "../ports.ts";
 
 export type DiskSpaceMonitorOptions = {
   /** The other members of the roster. */
-  readonly others: () => readonly Boot[];
+  readonly listOtherMembers: () => readonly Boot[];
   readonly hasLocalFreeSpace: () => Promise<boolean>;
   readonly hasFreeSpace: (member: Boot) => Promise<boolean | null>;
   readonly nowMs: () => number;
@@ -37,7 +37,7 @@ export function createDiskSpaceMonitor(options: DiskSpaceMonitorOptions): DiskSp
   async function check(): Promise<void> {
     const responses = await Promise.all([
       options.hasLocalFreeSpace(),
-      ...options.others().map(options.hasFreeSpace),
+      ...options.listOtherMembers().map(options.hasFreeSpace),
     ]);
     const full = responses.filter((hasFreeSpace) => hasFreeSpace === false).length;
     const wereFull = areFull;

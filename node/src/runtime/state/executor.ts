@@ -38,7 +38,7 @@ type Execution = {
   /**
    * The log position of the request's entry. It changes when the core appends an entry of its own between two turns.
    */
-  readonly place: { -readonly [Name in keyof EntryPosition]: EntryPosition[Name] };
+  readonly position: { -readonly [Name in keyof EntryPosition]: EntryPosition[Name] };
   readonly steps: Steps<Proposed>;
   /** Set until the value that the next step needs is loaded. */
   loading: Promise<void> | null;
@@ -59,15 +59,15 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
   ): Execution {
     const previous = paused;
     paused = null;
-    if (previous?.ticket !== ticket || previous.place.term !== position.term) {
+    if (previous?.ticket !== ticket || previous.position.term !== position.term) {
       return {
         ticket,
-        place: position,
+        position,
         steps: machine.proposeInSteps(payload, position),
         loading: null,
       };
     }
-    Object.assign(previous.place, position);
+    Object.assign(previous.position, position);
     return previous;
   }
 

@@ -62,7 +62,7 @@ type Context = LeaseCallsOptions & {
 export function withLeaseCalls(options: LeaseCallsOptions): Execute {
   const context = {
     ...options,
-    confirm: coalesce(options.confirmLeadership),
+    confirmLeadership: coalesce(options.confirmLeadership),
     record: createRecorder(options.commit),
   };
 

@@ -21,14 +21,14 @@ export type MemberFilesOptions = {
   readonly peers: () => Peers | null;
   readonly report: (fetched: FilesFetched) => void;
   /** Called on an internal error, after which the node must stop. */
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 export type MemberFiles = {
   readonly files: StoreFiles;
   readonly fetcher: SnapshotFetcher;
   /** Monitors the free disk space of the members. */
-  readonly diskRoom: DiskSpaceMonitor;
+  readonly diskSpace: DiskSpaceMonitor;
 };
 
 /** Services get their secrets below `service/`, so no service can derive this key. */
@@ -46,8 +46,8 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
   return {
     files,
     fetcher: createSnapshotFetcher({ ...options, files, client }),
-    diskRoom: createDiskSpaceMonitor({
-      others: () => listOtherMembers(replica()),
+    diskSpace: createDiskSpaceMonitor({
+      listOtherMembers: () => listOtherMembers(replica()),
       hasLocalFreeSpace: files.hasFreeSpace,
       hasFreeSpace: client.hasFreeSpace,
       nowMs: () => performance.now(),
@@ -57,7 +57,7 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
 }
 
 /**
- * Lists the connected boots. Boots that respond to pings (`isResponsive`) come first. Any boot may supply a value, because
+ * Lists the connected boots. Boots that respond to pings come first. Any boot may supply a value, because
  * the value's hash is known.
  */
 function listReachable({ peers }: Replica): Boot[] {

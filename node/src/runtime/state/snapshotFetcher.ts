@@ -9,7 +9,7 @@ export type SnapshotFetcherOptions = {
   readonly client: Pick<FileClient, "fetchPieceFrom">;
   readonly report: (fetched: FilesFetched) => void;
   /** Called on an internal error, after which the node must stop. */
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 export type SnapshotFetcher = {
@@ -20,7 +20,7 @@ export type SnapshotFetcher = {
 };
 
 export function createSnapshotFetcher(options: SnapshotFetcherOptions): SnapshotFetcher {
-  const { files, client, report, onDefect: onInternalError } = options;
+  const { files, client, report, onInternalError } = options;
   let currentOffer: FetchFiles | null = null;
   let working: Promise<void> | null = null;
   let isStopped = false;

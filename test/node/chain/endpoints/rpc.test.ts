@@ -131,9 +131,9 @@ test("error messages contain neither the URL's credentials nor its path, which m
 });
 
 test.each([
-  ["words", "401 Unauthorized", "\u001b[2Jwrong\n  key", '"\\u001b[2Jwrong key"'],
-  ["a page", "404 Not Found", "<html><title>404</title>\n<p>no page", '"404 no page"'],
-  ["JSON of its own", "429 Too Many", '{"message":"slow down"}', '"{"message":"slow down"}"'],
+  ["plain text", "401 Unauthorized", "\u001b[2Jwrong\n  key", '"\\u001b[2Jwrong key"'],
+  ["an HTML page", "404 Not Found", "<html><title>404</title>\n<p>no page", '"404 no page"'],
+  ["other JSON", "429 Too Many", '{"message":"slow down"}', '"{"message":"slow down"}"'],
   ["nothing", "301 Moved", "", "nothing"],
 ])(
   "a response with %s instead of JSON-RPC is reported with its HTTP status",

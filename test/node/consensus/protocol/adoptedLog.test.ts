@@ -153,12 +153,15 @@ const fetching = () =>
 
 test.each([
   {
-    when: "its holder does not have it any more",
+    when: "the member no longer has it",
     input: receive(c, { kind: "fetch-failed", term: term(3) }),
   },
-  { when: "its holder cannot be reached", input: { kind: "disconnected", boot: c } as const },
-  { when: "its holder does not answer", input: tick(1_001) },
-  { when: "what comes is another log", input: receive(c, fetched(first, ...longer.slice(1, 3))) },
+  { when: "the member is unreachable", input: { kind: "disconnected", boot: c } as const },
+  { when: "the member does not respond", input: tick(1_001) },
+  {
+    when: "the member sends a different log",
+    input: receive(c, fetched(first, ...longer.slice(1, 3))),
+  },
 ])("4.10 a new leader rejects a member's log when $when", ({ input }) => {
   const failed = step(fetching(), input).replica;
   expect(failed.leadership?.stage).toBe("gathering");

@@ -71,8 +71,8 @@ test("12.7 signatures for different checkpoints, from non-members or from revoke
 });
 
 test.each([
-  { who: "that is not on the roster", liar: d, kept: 0 },
-  { who: "on the roster", liar: c, kept: 8 },
+  { who: "non-member", liar: d, kept: 0 },
+  { who: "member", liar: c, kept: 8 },
 ])(
   "12.7 the other members get their certificate, whatever checkpoints one $who sends",
   ({ liar, kept }) => {
@@ -171,8 +171,8 @@ test("12.9 by default nothing is anchored", () => {
 });
 
 test.each([
-  { why: "is there already", change: { anchor: { ...checkpoint } } },
-  { why: "is of an earlier beginning", change: withColdStart(view, view.roster, 1) },
+  { why: "is already on the chain", change: { anchor: { ...checkpoint } } },
+  { why: "belongs to an earlier beginning", change: withColdStart(view, view.roster, 1) },
 ])("12.9 a certificate that $why is not anchored", ({ change }) => {
   const cluster = certified(2_000);
   cluster.show({ ...view, ...change }, a);
@@ -212,7 +212,10 @@ test("12.10 a leader that signed two roots for one index is reported by the firs
 test.each([
   { differ: "in index", other: { ...forked, index: 8 } },
   { differ: "in their beginning", other: { ...forked, beginning: noHash } },
-  { differ: "in the state alone", other: checkpointAt(7, { stateHash: hash("5b".repeat(32)) }) },
+  {
+    differ: "only in the state hash",
+    other: checkpointAt(7, { stateHash: hash("5b".repeat(32)) }),
+  },
 ])("12.10 checkpoints that differ $differ are not evidence of equivocation", ({ other }) => {
   expect(reports(a, c, other)).toEqual([]);
 });

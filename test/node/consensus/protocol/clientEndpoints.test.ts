@@ -40,10 +40,10 @@ function elected(effects: readonly Effect[]): readonly MemberId[] {
 }
 
 test.each([
-  { name: "both reach both", byB: [b, c], byC: [b, c], successor: b },
-  { name: "neither reaches the lower slot", byB: [c], byC: [c], successor: c },
-  { name: "only its own member reaches the lower slot", byB: [b, c], byC: [c], successor: c },
-  { name: "neither reaches its own endpoint", byB: [c], byC: [b], successor: c },
+  { name: "both followers are reachable", byB: [b, c], byC: [b, c], successor: b },
+  { name: "the first follower is unreachable", byB: [c], byC: [c], successor: c },
+  { name: "only the first follower reaches itself", byB: [b, c], byC: [c], successor: c },
+  { name: "followers reach only each other", byB: [c], byC: [b], successor: c },
 ])(
   "8.16 a majority that cannot reach the leader's client endpoint elects a member whose endpoint it can reach: $name",
   ({ byB, byC, successor }) => {

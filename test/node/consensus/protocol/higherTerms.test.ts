@@ -77,10 +77,10 @@ test.each([
 });
 
 test.each([
-  { why: "by who is recovering", said: refusal({ reason: "recovering" }) },
-  { why: "by a view that is behind", said: refusal({ reason: "not-the-leader-by-my-view" }) },
+  { why: "by a recovering member", said: refusal({ reason: "recovering" }) },
+  { why: "by a member with a stale view", said: refusal({ reason: "not-the-leader-by-my-view" }) },
   { why: "for another term", said: refusal({ term: term(3) }) },
-  { why: "for a term that nobody reaches", said: refusal({ promisedTerm: term(2 ** 48 - 1) }) },
+  { why: "with an implausibly high term", said: refusal({ promisedTerm: term(2 ** 48 - 1) }) },
 ])("4.7 a leader that is refused $why keeps its term", ({ said }) => {
   const refused = step(registered(a, view, [b, c]), receive(b, said)).replica;
   expect(step(refused, tick(1_000)).replica.leadership?.term).toBe(1);
@@ -134,7 +134,7 @@ function createClusterWithRevertedMandate(shown: ContractView): Cluster {
 }
 
 test.each([
-  { says: "an earlier one", shown: view },
+  { says: "an earlier mandate", shown: view },
   { says: "another roster", shown: makeView(makeRoster([a, b, d]), 2, a) },
 ])(
   "4.7 a leader whose mandate the chain reverted for $says keeps leading for ten times SUSPECT_AFTER_MS",

@@ -176,7 +176,7 @@ test("4.15 an empty log is not adopted for a genesis that the chain may revert",
 
 test.each([
   { of: "as many members as the genesis had", genesisSize: 3, stage: "starting" },
-  { of: "another number", genesisSize: 4, stage: "gathering" },
+  { of: "another number of members", genesisSize: 4, stage: "gathering" },
 ])(
   "4.15 a cold start of $of without a log leaves the leader in the stage $stage",
   ({ genesisSize, stage }) => {

@@ -28,8 +28,8 @@ function leadAlone(cluster: Cluster, one: Boot): void {
 }
 
 test.each([
-  { holding: "logs alone", snapshots: false },
-  { holding: "snapshots", snapshots: true },
+  { holding: "a log without a snapshot", snapshots: false },
+  { holding: "a snapshot", snapshots: true },
 ])(
   "10.5 members that have $holding keep it in a cold start to which one member brings a forged log",
   (of) => {

@@ -69,8 +69,8 @@ const findEquivocations = ({ signed, madeUp }: ReturnType<typeof signedInBoth>) 
   );
 
 test.each([
-  { own: [c2], who: "alone" },
-  { own: [b2, c2], who: "with another" },
+  { own: [c2], who: "by one member" },
+  { own: [b2, c2], who: "by two members" },
 ] as const)(
   "12.5 signatures over a forged log $who are not evidence of equivocation by any member",
   ({ own }) => {

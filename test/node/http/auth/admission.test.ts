@@ -100,8 +100,8 @@ test("an admission nonce is accepted only once, and a forged nonce is never acce
 });
 
 test.each<[string, KeyObject]>([
-  ["was signed by others", generateKeyPairSync("ed25519").privateKey],
-  ["was signed by its own key", keys.privateKey],
+  ["was signed by another authority", generateKeyPairSync("ed25519").privateKey],
+  ["is self-signed", keys.privateKey],
 ])(
   "a certificate that %s authenticates no user, and does not close the connection",
   async (_what, authority) => {

@@ -124,11 +124,11 @@ test("a web page cannot use the browser's client certificate", async () => {
 });
 
 test.each<[string, CertificateOptions]>([
-  ["has ended", { subject: "CN=root", endsInMs: -1_000 }],
-  ["is for servers", { subject: "CN=root", isForServers: true }],
-  ["names two users", { subject: "CN=ada, CN=root" }],
-  ["names nobody", { subject: "O=root" }],
-  ["names a wallet, which signs for itself", { subject: `CN=${wallet}` }],
+  ["has expired", { subject: "CN=root", endsInMs: -1_000 }],
+  ["is only for server authentication", { subject: "CN=root", isForServers: true }],
+  ["has two common names", { subject: "CN=ada, CN=root" }],
+  ["has no common name", { subject: "O=root" }],
+  ["has a wallet address as its common name", { subject: `CN=${wallet}` }],
 ])(
   "a client with a certificate that %s is treated as anonymous",
   async (_what, certificateOptions) => {

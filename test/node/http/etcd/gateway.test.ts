@@ -100,9 +100,9 @@ test("a connection accepts the next request after one that was too large", async
 });
 
 test.each([
-  ["that declares 60 MB, before it comes", "content-length: 60000000", "", 60_000_000],
+  ["that declares 60 MB and has not arrived yet", "content-length: 60000000", "", 60_000_000],
   [
-    "that is too large in chunks, before its end",
+    "that is chunked, too large and not complete yet",
     "transfer-encoding: chunked",
     "400000\r\n",
     0x400000,

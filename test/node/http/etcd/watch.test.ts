@@ -74,7 +74,7 @@ function deleteInOneRevision() {
   }
   deleteKeys(store.data, { from: key(0), to: null }, 3);
   const options = create(watchCreateRequest, { key: key(0), range_end: toBytes("\0") });
-  const resumed = { options, intervals: [{ from: key(0), to: null }], seen: 2 };
+  const resumed = { options, intervals: [{ from: key(0), to: null }], readRevision: 2 };
   return { store, steps: collectEvents(resumed, { data: store.data, revision: 3 }) };
 }
 

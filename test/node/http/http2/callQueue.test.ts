@@ -14,7 +14,7 @@ function open(perTurn?: number) {
   const send = (wire: Wire, names: readonly string[]) => {
     const calls = names.map((name) => ({
       stream: newStream(1, wire),
-      begin: () => void begun.push(name),
+      start: () => void begun.push(name),
     }));
     enter(calls);
     return calls.map(({ stream }) => stream);

@@ -89,9 +89,9 @@ async function callEcho(session: ClientHttp2Session, body: Buffer, headers = {})
 }
 
 test.each([
-  ["as they are", {}],
+  ["with default settings", {}],
   ["with padding", { paddingStrategy: constants.PADDING_STRATEGY_MAX }],
-  ["through small windows", { settings: { initialWindowSize: 1_000 } }],
+  ["with small flow-control windows", { settings: { initialWindowSize: 1_000 } }],
 ])("many concurrent calls get whole responses: %s", async (_how, options) => {
   const { port } = await serve(echo);
   const session = open(port, options);
@@ -238,27 +238,31 @@ const goAwayCode = (frames: readonly Frame[]) =>
 
 test.each<[string, readonly Buffer[], number]>([
   ["no preface", [Buffer.from("PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n")], codes.protocol],
-  ["a call before the settings", [preface, headersFrame(1)], codes.protocol],
+  ["HEADERS before SETTINGS", [preface, headersFrame(1)], codes.protocol],
   [
     "a frame that is too large",
     [prefaceAndSettings, encodeFrameHead(types.data, 0, 1, 16_385)],
     codes.frameSize,
   ],
-  ["a call of an even number", [prefaceAndSettings, headersFrame(2)], codes.protocol],
-  ["data of no call", [prefaceAndSettings, frame(types.data, 0, 1, head)], codes.protocol],
-  ["a reset of no call", [prefaceAndSettings, encodeFrame(types.reset, 1, 8)], codes.protocol],
+  ["an even stream id", [prefaceAndSettings, headersFrame(2)], codes.protocol],
+  ["DATA on an idle stream", [prefaceAndSettings, frame(types.data, 0, 1, head)], codes.protocol],
   [
-    "data after the end",
+    "RST_STREAM on an idle stream",
+    [prefaceAndSettings, encodeFrame(types.reset, 1, 8)],
+    codes.protocol,
+  ],
+  [
+    "DATA after END_STREAM",
     [prefaceAndSettings, headersFrame(1, flags.endStream), frame(types.data, 0, 1, head)],
     codes.streamClosed,
   ],
   [
-    "headers amid a request",
+    "a second HEADERS frame in the middle of a request",
     [prefaceAndSettings, headersFrame(1), headersFrame(1)],
     codes.protocol,
   ],
   [
-    "a frame amid headers",
+    "another frame inside a header block",
     [
       prefaceAndSettings,
       frame(types.headers, 0, 1, request),
@@ -267,22 +271,22 @@ test.each<[string, readonly Buffer[], number]>([
     codes.protocol,
   ],
   [
-    "another call's headers amid headers",
+    "another stream's CONTINUATION inside a header block",
     [prefaceAndSettings, frame(types.headers, 0, 1), frame(types.continuation, 4, 3)],
     codes.protocol,
   ],
   [
-    "a continuation of nothing",
+    "CONTINUATION without HEADERS",
     [prefaceAndSettings, frame(types.continuation, 4, 1, request)],
     codes.protocol,
   ],
   [
-    "headers that are no code",
+    "a header block that is not valid HPACK",
     [prefaceAndSettings, frame(types.headers, 4, 1, Buffer.from([0xbe]))],
     codes.compression,
   ],
   [
-    "headers without end",
+    "endless CONTINUATION frames",
     [
       prefaceAndSettings,
       frame(types.headers, 0, 1),
@@ -291,12 +295,12 @@ test.each<[string, readonly Buffer[], number]>([
     codes.enhanceYourCalm,
   ],
   [
-    "more padding than frame",
+    "padding that is longer than the frame",
     [prefaceAndSettings, headersFrame(1), frame(types.data, flags.padded, 1, Buffer.from([9, 1]))],
     codes.protocol,
   ],
   [
-    "more data than the window",
+    "DATA beyond the flow-control window",
     [
       prefaceAndSettings,
       headersFrame(1),
@@ -305,69 +309,77 @@ test.each<[string, readonly Buffer[], number]>([
     codes.flowControl,
   ],
   [
-    "a window that grows by nothing",
+    "a WINDOW_UPDATE of 0",
     [prefaceAndSettings, encodeFrame(types.windowUpdate, 0, 0)],
     codes.protocol,
   ],
   [
-    "a window that is too large",
+    "a WINDOW_UPDATE that overflows the window",
     [prefaceAndSettings, encodeFrame(types.windowUpdate, 0, 2 ** 31 - 1)],
     codes.flowControl,
   ],
   [
-    "a ping of another length",
+    "a PING of the wrong length",
     [prefaceAndSettings, frame(types.ping, 0, 0, head)],
     codes.frameSize,
   ],
-  ["settings of a call", [prefaceAndSettings, frame(types.settings, 0, 1)], codes.protocol],
   [
-    "settings that are cut off",
+    "SETTINGS on a stream other than 0",
+    [prefaceAndSettings, frame(types.settings, 0, 1)],
+    codes.protocol,
+  ],
+  [
+    "a truncated SETTINGS frame",
     [prefaceAndSettings, frame(types.settings, 0, 0, Buffer.alloc(5))],
     codes.frameSize,
   ],
   [
-    "settings that are acknowledged with more",
+    "a SETTINGS acknowledgement with a payload",
     [prefaceAndSettings, frame(types.settings, flags.ack, 0, Buffer.alloc(6))],
     codes.frameSize,
   ],
   [
-    "pushing that is neither on nor off",
+    "an invalid SETTINGS_ENABLE_PUSH",
     [frame(types.settings, 0, 0, Buffer.of(0, 2, 0, 0, 0, 2))],
     codes.protocol,
   ],
   [
-    "frames below the least size",
+    "a SETTINGS_MAX_FRAME_SIZE below the minimum",
     [frame(types.settings, 0, 0, Buffer.of(0, 5, 0, 0, 0, 9))],
     codes.protocol,
   ],
   [
-    "a call with a lower id than the last",
+    "a stream id below the previous one",
     [prefaceAndSettings, headersFrame(5), headersFrame(3)],
     codes.protocol,
   ],
   [
-    "a priority of no call",
+    "PRIORITY on stream 0",
     [prefaceAndSettings, frame(types.priority, 0, 0, Buffer.alloc(5))],
     codes.protocol,
   ],
   [
-    "a priority of another length",
+    "a PRIORITY frame of the wrong length",
     [prefaceAndSettings, frame(types.priority, 0, 1)],
     codes.frameSize,
   ],
   [
-    "a farewell of a call",
+    "GOAWAY on a stream other than 0",
     [prefaceAndSettings, encodeFrame(types.goAway, 1, 0, 0)],
     codes.protocol,
   ],
   [
-    "a farewell that is cut off",
+    "a truncated GOAWAY frame",
     [prefaceAndSettings, encodeFrame(types.goAway, 0, 0)],
     codes.frameSize,
   ],
-  ["a promise", [prefaceAndSettings, frame(types.pushPromise, 4, 1, request)], codes.protocol],
   [
-    "calls that are taken back, one after another",
+    "PUSH_PROMISE from a client",
+    [prefaceAndSettings, frame(types.pushPromise, 4, 1, request)],
+    codes.protocol,
+  ],
+  [
+    "a flood of streams that are reset immediately",
     [
       prefaceAndSettings,
       ...Array.from({ length: 1_200 }, (_, at) => [

@@ -52,10 +52,10 @@ test("a header of any length survives a round trip", () => {
 });
 
 test.each([
-  ["an entry that is not there", "be", "no entry 62"],
-  ["the entry 0", "80", "no entry 0"],
-  ["a text that is cut off", "0005 61", "end too early"],
-  ["a number without end", "ffff ffff ffff ff", "more than 28 bits"],
+  ["an index beyond the table", "be", "no entry 62"],
+  ["the index 0", "80", "no entry 0"],
+  ["a truncated string", "0005 61", "end too early"],
+  ["an overlong integer", "ffff ffff ffff ff", "more than 28 bits"],
   ["a table that is too large", "3fe2 1f", "a table of 4097 bytes"],
   ["a table size update after a header", "82 20", "after the first header"],
   ["invalid Huffman padding", "0081 00", "invalid Huffman code"],

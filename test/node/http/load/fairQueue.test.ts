@@ -28,7 +28,7 @@ test("a full queue refuses the requests of the client with the most queued reque
   const flood = Array.from({ length: 500 }, () => ask("gateway", "root").catch(String));
   const others = ["anna", "bert", "cleo"].map((name) => ask("gateway", name));
   await Promise.all([...others, ask("home", "root")]);
-  const refused = (await Promise.all(flood)).filter((each) => each?.includes("are waiting"));
+  const refused = (await Promise.all(flood)).filter((each) => each?.includes("are already queued"));
   expect(refused.length).toBeGreaterThan(480 - 5);
   expect(done.length).toBe(504 - refused.length);
 });

@@ -38,10 +38,10 @@ test("a request with an invalid token counts towards its address's rate limit", 
   expect(checkLimit(requestFrom("192.0.2.1"))).not.toBeNull();
 });
 
-const call = (remoteAddress: string, waits = false) => ({
+const call = (remoteAddress: string, waitsForRateLimit = false) => ({
   token: undefined,
   socket: { remoteAddress } as Socket,
-  waits,
+  waitsForRateLimit,
   signal: new AbortController().signal,
 });
 

@@ -154,7 +154,9 @@ test("a query with a body proposes no command", async () => {
     ({ body, chain }) => ({ sum: body.reduce((sum, one) => sum + one, 0), on: chain.chainId }),
   );
   const chain = { chainId: 7, contract: leaderUrl, confirmations: 1 };
-  const appOptions = fixture({ at: () => ({ chain }) as ReturnType<NodeApi["at"]> });
+  const appOptions = fixture({
+    getServiceContext: () => ({ chain }) as ReturnType<NodeApi["getServiceContext"]>,
+  });
   const app = createApp({ ...appOptions, services: [sums] });
   expect(await sendRequest(app, "POST /sum?consistency=local", [1, 2], "k")).toMatchObject({
     status: 200,
@@ -291,7 +293,7 @@ test("a schema or a query that never ends fails only that request, with 500", as
       status: 500,
       code: "command.failed",
       outcome: "definite",
-      detail: expect.stringMatching(/^endless: it was ended after \d+ ms/),
+      detail: expect.stringMatching(/^endless: it was terminated after \d+ ms/),
     });
   }
   const failures = counted.filter((one) => String(one).startsWith("service_failures_total"));

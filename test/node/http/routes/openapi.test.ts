@@ -107,6 +107,13 @@ test("an alias's OpenAPI entry has the input of its target route, under the alia
   });
 });
 
+test("an alias that reshapes its target's response does not claim the target's schema", async () => {
+  const { paths } = await fetchDocument();
+  expect(paths["/api/nodes/{address}"]?.get).toHaveProperty(["responses", "200", "content"], {
+    "application/json": {},
+  });
+});
+
 test("a recursive schema's references are relative to its place in the document", async () => {
   const document = await fetchDocument();
   const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/(paths[^"]+)"/g)];

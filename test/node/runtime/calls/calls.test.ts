@@ -113,10 +113,14 @@ test("a command in a replaced leader's log fails before its timeout", async () =
 });
 
 test.each([
-  ["nobody is known to lead", 500, null],
-  ["this boot leads on, in a term with other members", 500, makeLeader(term(3), true)],
-  ["what is known of another leader is older", 500, makeLeader(term(1))],
-  ["the leader may just be handing over", 499, makeLeader(term(3))],
+  ["no leader is known", 500, null],
+  [
+    "this node still leads, in a new term after a membership change",
+    500,
+    makeLeader(term(3), true),
+  ],
+  ["the only other known leader is from an earlier term", 500, makeLeader(term(1))],
+  ["the leader may be transferring leadership", 499, makeLeader(term(3))],
 ])("a command in the log waits while %s", async (_, waitedMs, serving) => {
   const { calls, clock, command, place } = setUp();
   const outcome = command();
@@ -149,7 +153,7 @@ test("a stopping node reports an unknown outcome for appended commands, and reje
   const inLog = command();
   place(7, term(2));
   const waiting = [command(), read()];
-  calls.abandon();
+  calls.rejectAll();
   expect(await inLog).toBe("leader.lost");
   expect(await Promise.all(waiting)).toEqual(["node.unavailable", "node.unavailable"]);
 });
@@ -162,8 +166,8 @@ test("calls beyond the limit are refused at once", async () => {
 
 test("a read waits until its index is applied, or times out", async () => {
   const { calls, clock } = setUp();
-  const soon = getOutcome(calls.applied(5));
-  const late = getOutcome(calls.applied(9));
+  const soon = getOutcome(calls.waitUntilApplied(5));
+  const late = getOutcome(calls.waitUntilApplied(9));
   calls.onApplied(5);
   expect(await soon).toBeUndefined();
   clock.nowMs = 500;

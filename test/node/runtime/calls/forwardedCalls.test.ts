@@ -38,8 +38,8 @@ test.each([
 
 test.each([
   ["no other leader is known", 5_000, null],
-  ["its leader goes on", 5_000, byA],
-  ["the leader may just be handing over", 499, byB],
+  ["its leader still leads", 5_000, byA],
+  ["the leader may be transferring leadership", 499, byB],
 ])("a forwarded call keeps waiting while %s", async (_, waitedMs, serving) => {
   const { clock, forwarded, answer, call } = setUp();
   clock.nowMs = waitedMs;

@@ -138,7 +138,7 @@ test("a pending node is admitted by its slot", async () => {
 
 test.each([
   { who: "a member", member: c, slot: 9 },
-  { who: "who waits to become one", member: d, slot: 8 },
+  { who: "a pending node", member: d, slot: 8 },
 ])("a removal of $who names its slot", async ({ member, slot }) => {
   const { sent } = await submit({ kind: "remove", mandate: mandate(5), member });
   expect(sent).toEqual([["remove", { mandate: 5, slot }]]);
@@ -189,11 +189,11 @@ test("a certificate goes to the chain with each signature at its member's slot",
 });
 
 test.each([
-  ["another's signature", signed(c, fakeSignature(a)), {}],
-  ["one over another root", signed(c, fakeSignature(c, otherRoot)), {}],
-  ["no signature", signed(c, "0x"), {}],
-  ["a stranger's", signed(d), {}],
-  ["a revoked member's", signed(c), { revoked: [c] }],
+  ["another member's signature", signed(c, fakeSignature(a)), {}],
+  ["a signature over another root", signed(c, fakeSignature(c, otherRoot)), {}],
+  ["an empty signature", signed(c, "0x"), {}],
+  ["a non-member's signature", signed(d), {}],
+  ["a revoked member's signature", signed(c), { revoked: [c] }],
 ])(
   "%s is left out of a certificate if the remaining signatures are still a quorum",
   async (_, wrong, changes) => {
@@ -213,7 +213,7 @@ test("a certificate without a quorum of valid signatures is not sent, and the in
   const { sent, warnings } = await submit(
     anchor([signed(a), signed(b, "0x"), signed(c, fakeSignature(a))]),
   );
-  const reason = `the certificate of index 12 lacks a quorum, the signatures for ${b}, ${c} left out`;
+  const reason = `the certificate of index 12 lacks a quorum; the signatures of ${b}, ${c} were excluded`;
   expect({ sent, warnings }).toMatchObject({ sent: [], warnings: [failure("anchor", reason)] });
 });
 

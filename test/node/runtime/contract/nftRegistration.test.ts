@@ -193,8 +193,8 @@ test("a failed address update is retried, and reported with both addresses and t
   expect(await outcome).toBe("earlier-boot");
   expect(sent).toHaveLength(2);
   const listed = `the chain: the contract lists ${published.peerEndpoint} as PEER_ENDPOINT`;
-  const updating = `${listed}, and is told of ${moved.peerEndpoint}`;
-  const failed = `${listed}, and cannot be told of ${moved.peerEndpoint}: no funds`;
+  const updating = `${listed}, and is being updated to ${moved.peerEndpoint}`;
+  const failed = `${listed}, and could not be updated to ${moved.peerEndpoint}: no funds`;
   expect(waiting).toEqual([updating, failed, updating, null]);
 });
 

@@ -22,7 +22,7 @@ test("a failed daemon is restarted, and stops with its node", async () => {
       reported.resolve([report.report, input]),
   } as unknown as AtMember;
   const log = { warn: (fields: object) => reasons.push(fields) };
-  startDaemons({ services: [probeService], at: () => at, log, signal: controller.signal });
+  startDaemons({ services: [probeService], getContext: () => at, log, signal: controller.signal });
   expect(await reported.promise).toEqual(["count", 2]);
   expect(reasons).toEqual([{ service: "probe", daemon: "counting", reason: "once" }]);
   controller.abort();

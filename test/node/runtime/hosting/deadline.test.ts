@@ -15,12 +15,15 @@ function loopAndCatch(): void {
 }
 
 test.each([
-  ["a loop without an end", loopAndCatch],
-  ["a pattern that goes back for ever", () => /^(a+)+$/.test(`${"a".repeat(60)}b`)],
+  ["an infinite loop", loopAndCatch],
+  [
+    "a regular expression with catastrophic backtracking",
+    () => /^(a+)+$/.test(`${"a".repeat(60)}b`),
+  ],
 ])("%s is terminated, and the error has the elapsed time", (_what, run) => {
   expect(() => withDeadline(20, run)).toThrow(DeadlineError);
   expect(() => withDeadline(20, run)).toThrow(
-    /^it was ended after \d+ ms: expected at most 20 ms$/,
+    /^it was terminated after \d+ ms: expected at most 20 ms$/,
   );
 });
 

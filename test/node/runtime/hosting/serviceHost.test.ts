@@ -92,7 +92,7 @@ test("a full store is not logged or counted as a failure of the service", () => 
 
 test("a terminated command is logged with its name and duration", () => {
   const { carryOut, noted } = createLeaderAndFollower(() => 5);
-  const reason = expect.stringMatching(/it was ended after \d+ ms: expected at most 5 ms/);
+  const reason = expect.stringMatching(/it was terminated after \d+ ms: expected at most 5 ms/);
   expect(carryOut("POST /endless")).toEqual({ code: "command.failed", reason });
   const failed = { service: "rows", what: "POST /endless", reason };
   expect(noted).toEqual([["service_failures_total", { service: "rows" }], failed]);

@@ -4,12 +4,12 @@ import { printable, printableLines } from "../../../../node/src/runtime/lib/prin
 
 test.each([
   ["clears the screen", "\u001b[2J", "\\u001b[2J"],
-  ["does so with a single character", "\u009b2J", "\\u009b2J"],
-  ["goes back over its line", "no\ryes", "no\\u000dyes"],
-  ["begins a line of its own", "no\nVerified", "no\\u000aVerified"],
-  ["separates lines in another way", "no\u2028Verified", "no\\u2028Verified"],
-  ["turns the text around it", "\u202edeifireV\u2066", "\\u202edeifireV\\u2066"],
-  ["is not to be seen", "a\u200bb\u{e0041}", "a\\u200bb\\udb40\\udc41"],
+  ["clears the screen with a one-character CSI", "\u009b2J", "\\u009b2J"],
+  ["contains a carriage return", "no\ryes", "no\\u000dyes"],
+  ["contains a line feed", "no\nVerified", "no\\u000aVerified"],
+  ["contains a Unicode line separator", "no\u2028Verified", "no\\u2028Verified"],
+  ["contains a right-to-left override", "\u202edeifireV\u2066", "\\u202edeifireV\\u2066"],
+  ["contains invisible characters", "a\u200bb\u{e0041}", "a\\u200bb\\udb40\\udc41"],
 ])("text that %s is escaped", (_, text, escaped) => {
   expect(printable(text)).toBe(escaped);
 });

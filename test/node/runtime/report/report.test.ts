@@ -215,7 +215,7 @@ test("a pending node reports its lag, and is unhealthy", () => {
     /^pending: it waits for the leader.*; it is 4 entries behind$/,
   );
   expect(getHealthReason(createNodeState(alone, [pending]))).toMatch(
-    /not in touch with any member$/,
+    /not connected to any member$/,
   );
 });
 
@@ -235,7 +235,7 @@ test("a revoked member reports that its wallet cannot register again", () => {
   const revoked = viewWith([makeRecord(selfMember, true), ...others]);
   const nodeState = createNodeState(alone, [revoked, viewWith(others)]);
   expect(getNodeStatus(nodeState, nowMs).waitingFor).toBe(
-    "nothing: this member was revoked, gone by mandate 2; its wallet cannot register again",
+    "nothing: this member was revoked, and is no longer listed in mandate 2; its wallet cannot register again",
   );
 });
 
@@ -274,7 +274,7 @@ test("a cold start that is refused as a rollback reports the anchor's index, the
   const forked = { ...leadership, rollback: { anchorIndex: 8, lastIndex: 10 } };
   expect(
     getHealthReason(createNodeState({ ...alone, leadership: forked }, [viewWith(all)])),
-  ).toMatch(/up to index 10, has another root at index 8 than the anchor/);
+  ).toMatch(/up to index 10, has a different root at index 8 than the anchor/);
 });
 
 /** The node in slot 0 with this status, and the nodes in other slots that respond. */
@@ -338,7 +338,7 @@ test("a node reports the members that it waits for after an outage, and the reme
     return reported;
   };
   const [, second, third] = all.map(({ slot, endpoint }) => `node${slot + 1} (${endpoint})`);
-  const twoOfThree = "of 3 members, 2 have to be in touch";
+  const twoOfThree = "a quorum (2 of 3 members) must be connected";
   expect(waitingFor(outage("recovering", []))).toBe(`${second} and ${third}: ${twoOfThree}`);
   expect(waitingFor(outage("normal", []))).toBe(`${second} and ${third}: ${twoOfThree}`);
   expect(waitingFor(outage("normal", [[2, "recovering"]]))).toBe(

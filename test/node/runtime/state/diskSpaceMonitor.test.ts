@@ -7,10 +7,10 @@ import { createRecordingLog } from "../../storage/sample.ts";
 function start(own: boolean, others: (boolean | null)[]) {
   let nowMs = 0;
   const boots = others.map((_, slot) => makeBoot(slot));
-  const hasOwnRoom = vi.fn(async () => own);
+  const hasLocalFreeSpace = vi.fn(async () => own);
   const room = createDiskSpaceMonitor({
-    others: () => boots,
-    hasLocalFreeSpace: hasOwnRoom,
+    listOtherMembers: () => boots,
+    hasLocalFreeSpace,
     hasFreeSpace: async (boot) => others[boots.indexOf(boot)] ?? null,
     nowMs: () => nowMs,
     log: createRecordingLog().log,
@@ -20,7 +20,7 @@ function start(own: boolean, others: (boolean | null)[]) {
     room.sweep();
     await nextTurn();
   }
-  return { room, hasOwnRoom, passSecond };
+  return { room, hasLocalFreeSpace, passSecond };
 }
 
 test.each<[string, boolean, (boolean | null)[], boolean]>([
@@ -41,11 +41,11 @@ test.each<[string, boolean, (boolean | null)[], boolean]>([
 
 test("free disk space is checked while the disks are full or being written to, and not in an idle cluster", async () => {
   const others = [false, false];
-  const { room, hasOwnRoom, passSecond } = start(true, others);
+  const { room, hasLocalFreeSpace, passSecond } = start(true, others);
   room.areFull();
   await passSecond();
   others[0] = true;
   for (let seconds = 0; seconds < 5; seconds += 1) await passSecond();
-  expect(hasOwnRoom).toHaveBeenCalledTimes(2);
+  expect(hasLocalFreeSpace).toHaveBeenCalledTimes(2);
   expect(room.areFull()).toBe(false);
 });

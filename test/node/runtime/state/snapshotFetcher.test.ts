@@ -21,7 +21,7 @@ test("a new leader's snapshot is fetched without waiting for an unresponsive for
         member === a ? new Promise(() => undefined) : Promise.resolve(Uint8Array.of(1)),
     },
     report: (fetched) => reports.push(fetched),
-    onDefect: () => expect.fail(),
+    onInternalError: () => expect.fail(),
   });
   const former: FetchFiles = { kind: "fetch-files", from: a, at: origin, state: Uint8Array.of(1) };
   const newer: FetchFiles = { ...former, from: b, state: Uint8Array.of(2) };

@@ -125,7 +125,7 @@ test("a rollback returns to the last healthy version, and keeps its running repl
 });
 
 test.each([
-  ["that is done stays so", 0, ["exited"]],
+  ["that has completed is not run again", 0, ["exited"]],
   ["that has failed runs again", 1, ["lost", "pending"]],
 ])("a task %s when its member is lost", async (_, exitCode, expected) => {
   const fleet = createFleet();

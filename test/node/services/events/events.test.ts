@@ -94,7 +94,7 @@ test("an event is confirmed once two of three members have seen it, and not befo
 });
 
 test.each([
-  ["two of three members after the first told of the block", 0, [1, 2]],
+  ["two of three members, after the first member has reported the block", 0, [1, 2]],
   ["all members, and a report is due", 500, [0, 1, 2]],
 ])("an event is not lost if its logs arrive late for %s", async (_, blocksBefore, late) => {
   const chain = plainChain();

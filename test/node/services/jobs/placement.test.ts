@@ -6,8 +6,8 @@ afterEach(() => {
 });
 
 test.each([
-  ["all are looked at", 1_000],
-  ["there are too many to look at", 20],
+  ["all rows are scanned", 1_000],
+  ["there are too many rows to scan", 20],
 ])("sampling eventually selects every row, where %s", (_, seenMost) => {
   const ids = Array.from({ length: 256 }, (_, at) => at.toString(16).padStart(2, "0"));
   const rows = {

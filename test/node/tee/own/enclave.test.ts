@@ -122,13 +122,18 @@ test("a malformed response from the guest agent is refused", async () => {
 
 test.each([
   [
-    "as it words a refusal",
+    "from a JSON error",
     400,
     '{\n  "error": "no key: KMS is away"\n}',
     "status 400: no key: KMS is away",
   ],
-  ["in plain text", 500, "out of \u001b[1mmemory\n", "status 500: out of \\u001b[1mmemory"],
-  ["without a word", 502, "", "status 502: no reason given"],
+  [
+    "from a plain text body",
+    500,
+    "out of \u001b[1mmemory\n",
+    "status 500: out of \\u001b[1mmemory",
+  ],
+  ["or the status if the body is empty", 502, "", "status 502: no reason given"],
 ])("the guest agent's own error message is passed on, %s", async (_, status, body, expected) => {
   expect(await readWaitReason(status, body)).toBe(
     `the guest agent did not respond to Info: ${expected}`,

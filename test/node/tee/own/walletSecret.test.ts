@@ -74,10 +74,10 @@ test("the secret's file is readable only by its owner, and the secret is never l
 });
 
 test.each([
-  ["nothing", ""],
-  ["half of it", "0a".repeat(16)],
-  ["a second one", `${"0a".repeat(32)}\n`.repeat(2)],
-  ["other characters", `${"0A".repeat(32)}\n`],
+  ["no content", ""],
+  ["half a secret", "0a".repeat(16)],
+  ["two secrets", `${"0a".repeat(32)}\n`.repeat(2)],
+  ["upper-case hex digits", `${"0A".repeat(32)}\n`],
 ])("a secret file with %s fails start-up and is left unchanged", async (_, content) => {
   const file = join(temporaryFolder(), "wallet");
   writeFileSync(file, content);

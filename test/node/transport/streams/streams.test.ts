@@ -153,15 +153,27 @@ test("many concurrent streams do not exceed the peer port's limit on unverified 
 
 type Pair = Awaited<ReturnType<typeof startPair>>;
 test.each<[string, (pair: Pair) => unknown, string]>([
-  ["the exit sees the other member removed", ({ b }) => b.boots.delete(alice), "not-a-member"],
   [
-    "the exit sees a new boot of the other",
+    "the receiving member sees the other member removed",
+    ({ b }) => b.boots.delete(alice),
+    "not-a-member",
+  ],
+  [
+    "the receiving member sees a new boot of the other member",
     ({ b }) => b.boots.set(alice, otherKey),
     "not-a-member",
   ],
-  ["the entrance sees the other member removed", ({ a }) => a.boots.delete(bob), "unreachable"],
-  ["the entrance sees itself replaced", ({ a }) => a.boots.set(alice, otherKey), "unreachable"],
-  ["their channel stays away", ({ a }) => a.peers.setRoster([]), "unreachable"],
+  [
+    "the connecting member sees the other member removed",
+    ({ a }) => a.boots.delete(bob),
+    "unreachable",
+  ],
+  [
+    "the connecting member sees itself replaced",
+    ({ a }) => a.boots.set(alice, otherKey),
+    "unreachable",
+  ],
+  ["the members' peer connection stays down", ({ a }) => a.peers.setRoster([]), "unreachable"],
 ])("streams end, and no new ones open, if %s", async (_, change, outcome) => {
   const pair = await startPair({ streamSilenceMs: 50 });
   const { a, b } = pair;

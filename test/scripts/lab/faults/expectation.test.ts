@@ -106,7 +106,7 @@ test("nothing is expected of a fault's targets, nor of nodes that were already p
 });
 
 test("a follower that only lagged before the leader was killed is expected to elect a new leader", () => {
-  const trouble = "the leader was heard last 2000 ms ago";
+  const trouble = "the leader was last heard from 2000 ms ago";
   expect(expectWithout([1], withNode(healthyObservation, 3, { trouble })).sides).toEqual([[2, 3]]);
 });
 

@@ -59,7 +59,9 @@ test("a node without a quorum must stop serving, also in a partition", () => {
   expect(findUnmetExpectation(elected, cut)).toBe(
     "node1 has not noticed yet that it has no quorum",
   );
-  const noticed = withNode(elected, 1, { trouble: "a quorum confirmed last 1200 ms ago" });
+  const noticed = withNode(elected, 1, {
+    trouble: "a quorum last confirmed this leader 1200 ms ago",
+  });
   expect(findUnmetExpectation(noticed, cut)).toBeNull();
 });
 

@@ -10,7 +10,7 @@ import {
 } from "../../commands/fault/observations.ts";
 
 const silent = { status: null, trouble: "does not answer (no answer in 5000 ms)" };
-const lagging = { trouble: "the leader was heard last 1200 ms ago" };
+const lagging = { trouble: "the leader was last heard from 1200 ms ago" };
 const attemptsMax = 5;
 
 /** @param observations the result of each attempt; the last one repeats */

@@ -26,7 +26,7 @@ test("targets resolve to the nodes that have the role now, without duplicates", 
 
 test("the target `follower` prefers a healthy follower", () => {
   const unhealthy = withNode(healthyObservation, 2, {
-    trouble: "the leader was heard last 2000 ms ago",
+    trouble: "the leader was last heard from 2000 ms ago",
   });
   expect(resolveTargets(["follower"], unhealthy)).toEqual([3]);
   const both = withNode(unhealthy, 3, { trouble: "no active leader is known" });

@@ -24,7 +24,7 @@ const createSamples = (change: (seconds: number) => Partial<Sample>): Sample[] =
 const outcome = { acknowledged: 100, retries: 3, open: 2 };
 const passingAudit = auditWrites({ ...outcome, open: 0 }, 5, 105);
 
-test("a run passes if all series stay level", () => {
+test("a soak run passes if no series grows", () => {
   const findings = analyzeSamples(
     createSamples(() => ({})),
     10,
@@ -65,7 +65,7 @@ test("acknowledged writes must count exactly once, and unacknowledged ones may c
   expect(hasPassed([], auditWrites(outcome, 5, 108))).toBe(false);
 });
 
-test("the warm-up is a share of a short run, and half an hour of a long one", () => {
+test("the warm-up is a fraction of a short run, and half an hour of a long run", () => {
   expect(computeWarmUpSeconds(20)).toBe(5);
   expect(computeWarmUpSeconds(86_400)).toBe(1_800);
 });

@@ -8,7 +8,7 @@ import { temporaryFolder } from "../../../support/folders.ts";
 const whole = JSON.stringify({ block: { number: 12 } });
 const torn = whole.slice(0, 9);
 
-test("a torn state is set aside and replaced by its last intact copy", async () => {
+test("a torn chain state file is renamed, and replaced by its last intact copy", async () => {
   const state = join(temporaryFolder(), "state.json");
   await writeFile(state, whole);
   await copyChainState(state);
@@ -20,7 +20,7 @@ test("a torn state is set aside and replaced by its last intact copy", async () 
   expect(await readFile(`${state}.torn`, "utf8")).toBe(torn);
 });
 
-test("a torn state never replaces an intact copy", async () => {
+test("a torn chain state file never replaces an intact copy", async () => {
   const state = join(temporaryFolder(), "state.json");
   await writeFile(state, whole);
   await copyChainState(state);
@@ -32,7 +32,7 @@ test("a torn state never replaces an intact copy", async () => {
   expect(await readFile(state, "utf8")).toBe(whole);
 });
 
-test("a torn state without a copy is set aside, and the loss is reported", async () => {
+test("a torn chain state file without a copy is renamed, and the loss is reported", async () => {
   const state = join(temporaryFolder(), "state.json");
   await writeFile(state, torn);
 
@@ -40,7 +40,7 @@ test("a torn state without a copy is set aside, and the loss is reported", async
   expect(existsSync(state)).toBe(false);
 });
 
-test("an intact or missing state is left alone", async () => {
+test("an intact or missing chain state file is left unchanged", async () => {
   const state = join(temporaryFolder(), "state.json");
   expect(repairChainState(state)).toBeNull();
   await writeFile(state, whole);

@@ -52,7 +52,7 @@ async function readAddress(contract: string, data: `0x${string}`): Promise<strin
   return `0x${word.slice(-40)}`;
 }
 
-test("the operator holds every token, and each names one node's wallet", async () => {
+test("the operator holds every membership token, and each token is assigned to one node's wallet", async () => {
   const { contract, nodes, deployed } = await run(3, null);
   expect(deployed).toBe(true);
   const operator = await readAddress(contract, AbiFunction.encodeData(getters.owner));
@@ -70,7 +70,7 @@ test("the operator holds every token, and each names one node's wallet", async (
   }
 });
 
-test("the operator owns the contract, and a vote can accept its ownership", async () => {
+test("the operator owns the contract, and governance can take over its ownership by a vote", async () => {
   const { contract } = await run(1, null);
   const [operator] = await anvil.rpc<readonly string[]>("eth_accounts");
   expect(await readAddress(contract, AbiFunction.encodeData(getters.owner))).toBe(operator);
@@ -127,7 +127,7 @@ test("a reclaimed token is no longer assigned to its node", async () => {
   expect((await createReader(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(0n);
 });
 
-test("a reclaimed token is lent again to the node with its name", async () => {
+test("a reclaimed token is assigned again to the node of the same name", async () => {
   const { contract } = await run(2, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);
@@ -139,7 +139,7 @@ test("a reclaimed token is lent again to the node with its name", async () => {
   expect(await reader.tokenCount()).toBe(2n);
 });
 
-test("a node gets a new token with its own name, and not an unused one with another name", async () => {
+test("a node gets a new token with its own name, not an unused token with another name", async () => {
   const { contract } = await run(2, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);

@@ -5,7 +5,7 @@ import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { openEndpoints } from "../../../../scripts/local/network/endpoints.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
-test("a node's endpoint can be over its limit, still indexing, or late with logs", async () => {
+test("a node's RPC endpoint can be made to exceed its quota, to be still indexing, or to return logs late", async () => {
   const logs = [{ blockNumber: "0x5" }, { blockNumber: "0xa" }];
   const forwarded: string[] = [];
   const chain = createServer(async (request, response) => {

@@ -47,7 +47,7 @@ test("single links are cut one after the other, each in its own direction", () =
   ]);
 });
 
-test("a link combines the worse delay and the worse loss of its two ends", () => {
+test("a link has the larger delay and the larger loss rate of its two ends", () => {
   const faults = createLinkFaults();
   faults.slow([1], slowed(200));
   faults.slow([2], { ...slowed(300), jitterMs: 40 });

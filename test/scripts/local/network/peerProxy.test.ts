@@ -60,7 +60,7 @@ function trackSocket(socket: Socket): Side {
   return { socket, received: () => text, ended: () => isClosed };
 }
 
-test("a node that is added later is proxied, and connections to it pass a link", async () => {
+test("a node that is added later is proxied, and connections to it go through a simulated link", async () => {
   const { proxy, dial } = await startFixture(() => 7);
   const front = createServer();
   const free = await listen(front, host);
@@ -84,7 +84,7 @@ test("bytes pass both ways over an open link", async () => {
   await vi.waitFor(() => expect(dialler.received()).toBe("back"), patience);
 });
 
-test("a cut holds back one direction, and healing it delivers everything in order", async () => {
+test("a cut link holds back one direction, and healing it delivers everything in order", async () => {
   const { proxy, dial } = await startFixture();
   const { dialler, listener } = await dial();
   proxy.link(0, 1).set(cut);
@@ -178,7 +178,7 @@ test("delivery listeners are called before the bytes arrive", async () => {
   expect(seen[0]).toMatch(/^3, (undefined)?$/);
 });
 
-test("a lost chunk is delayed by timeouts that double", () => {
+test("a lost chunk is delayed by retransmission timeouts that double", () => {
   const draws =
     (...values: number[]) =>
     () =>

@@ -65,7 +65,7 @@ test("the members' app can write its own keys from the start, and other keys thr
   expect(await put("shop")).toBe("stored");
 });
 
-test("connect --own signs in once permissions are on, and again when its certificate is revoked", async () => {
+test("connect --own signs in once authentication is enabled, and again when its certificate is revoked", async () => {
   const { put, asRoot } = await open(null);
   expect(await put("shop")).toBe("stored");
   await asRoot("etcdserverpb.Auth/UserAdd", { name: "root", options: { no_password: true } });
@@ -77,7 +77,7 @@ test("connect --own signs in once permissions are on, and again when its certifi
   await signedIn();
 });
 
-test("a secret depends only on the app and the secret's name", async () => {
+test("a derived secret depends only on the app and the secret's name", async () => {
   async function secret(agent: string | undefined, name: string): Promise<string> {
     await writeSecrets({ agent, secrets: [name], secretsDir });
     return readFile(join(secretsDir, name), "utf8");
@@ -95,6 +95,6 @@ test.each([
   ["--own 8080 https://node.example", "cannot be used with https://node.example"],
   ["--secret postgres", "requires --own"],
   ["--own 8080 --secret ../postgres", "Expected a name such as postgres"],
-])("%s is refused", (line, problem) => {
+])("connect %s is refused", (line, problem) => {
   expect(() => parseConnectOptions(line.split(" "))).toThrow(problem);
 });

@@ -28,13 +28,16 @@ test.each<readonly [change: Partial<Allowlists>, expected: string]>([
   [{ allowAnyDevice: false, devices: [makeHash("d2")] }, `--device ${makeHash("d1")}`],
   [{ restrictsOsImages: true, osImages: [makeHash("06")] }, `--os-image ${makeHash("05")}`],
   [{ composeHashes: [makeHash("c2")] }, `--compose-hash ${makeHash("c1")}`],
-])("the change %j would remove a member that runs something else", (change, expected) => {
-  expect(losses(change)).toEqual([
-    `node1 would be removed from the cluster: expected ${expected} as well`,
-  ]);
-});
+])(
+  "the allowlist change %j is reported as removing a member that runs something else",
+  (change, expected) => {
+    expect(losses(change)).toEqual([
+      `node1 would be removed from the cluster: expected ${expected} as well`,
+    ]);
+  },
+);
 
-test("allowlists that grow, or still allow what runs, remove no member", () => {
+test("allowlists that grow, or still allow what the members run, remove no member", () => {
   expect(losses({ composeHashes: [...open.composeHashes, makeHash("c3")] })).toEqual([]);
   expect(losses({ allowAnyDevice: false, devices: [makeHash("d1")] })).toEqual([]);
   expect(losses({ restrictsOsImages: true, osImages: [makeHash("05")] })).toEqual([]);
@@ -48,7 +51,7 @@ test("a member that does not report what it runs is at risk only if an allowlist
   ]);
 });
 
-test("a machine that measures no OS image passes only while none is listed", () => {
+test("a machine without an OS image measurement passes only while no OS image is listed", () => {
   const unmeasured = { ...run, osImageHash: null };
   expect(findMissingEntries(unmeasured, open)).toEqual([]);
   expect(findMissingEntries(unmeasured, { ...open, restrictsOsImages: true })).toHaveLength(1);

@@ -66,7 +66,7 @@ test("a member's environment file lists all allowed variables in order, and is i
   expect(await readFile(join(folder, ".gitignore"), "utf8")).toBe("*.env\n");
 });
 
-test("a new gateway replaces the previous one and fills empty values, but keeps the user's own", async () => {
+test("a new gateway domain replaces the previous one and fills empty values, but keeps values that the user set", async () => {
   const folder = await writeDeploymentFiles(31_337);
   const file = join(folder, "node1.env");
   const next = async (before: string) => {
@@ -114,7 +114,7 @@ test("the CVM is large enough for the limits, unless variables choose its size",
 });
 
 test.each(["vmm.sh", "phala.sh"])(
-  "%s names the variable that a member's file lacks",
+  "%s names the variable that is missing from a member's environment file",
   async (script) => {
     const none = await writeDeploymentFiles(8_453, { gateway: null });
     await expect(captureToolCalls(none, script)).rejects.toThrow(
@@ -136,7 +136,7 @@ test.each(["vmm.sh", "phala.sh"])(
 );
 
 test.each(["a#b", "a b", "a\\", "a'b", '#"', '"a#b"', "'a b'", '"ab"'])(
-  "no CVM starts with the password %s, which would arrive altered",
+  "no CVM is started with the password %s, which would be altered on its way to the CVM",
   async (password) => {
     const folder = await writeDeploymentFiles(31_337);
     const file = join(folder, "node1.env");
@@ -160,19 +160,22 @@ test.each([
     (text: string) => text.replace(/^(GATEWAY_DOMAIN=).*/m, "$1").replaceAll("\n", "\r\n"),
     "GATEWAY_DOMAIN is not set",
   ],
-])("no machine starts with %s in its file", async (_, change, message) => {
+])("no machine is started with %s in its environment file", async (_, change, message) => {
   const folder = await writeDeploymentFiles(31_337);
   const file = join(folder, "node1.env");
   await writeFile(file, change(await readFile(file, "utf8")));
   await expect(captureToolCalls(folder, "vmm.sh")).rejects.toThrow(message);
 });
 
-test.each(["v1.1.18+d27a321", "1.1.22", "0.9.0"])("phala %s is too old", async (phala) => {
-  const result = captureToolCalls(await writeDeploymentFiles(8_453), "phala.sh", { phala });
-  await expect(result).rejects.toThrow(/expected 1.2.0 or newer/);
-});
+test.each(["v1.1.18+d27a321", "1.1.22", "0.9.0"])(
+  "phala CLI version %s is refused as too old",
+  async (phala) => {
+    const result = captureToolCalls(await writeDeploymentFiles(8_453), "phala.sh", { phala });
+    await expect(result).rejects.toThrow(/expected 1.2.0 or newer/);
+  },
+);
 
-test("if Phala Cloud refuses the app, the script names the wait for finality", async () => {
+test("if Phala Cloud refuses the app, the script explains the wait for finality", async () => {
   const refused = captureToolCalls(await writeDeploymentFiles(8_453), "phala.sh", { STATUS: "1" });
   await expect(refused).rejects.toThrow(/some 20 minutes after it was mined.*doctor --wait/s);
 });

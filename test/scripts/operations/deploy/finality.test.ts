@@ -61,7 +61,7 @@ test("doctor warns about a new contract until it is final, and reports how long 
   });
 });
 
-test("deploy waits until the hash that it allowed is final, and not when nothing has changed", async () => {
+test("deploy waits until the transaction that allowed a compose hash is final, and does not wait when nothing has changed", async () => {
   await finalize();
   const args = [...options, "--wait", "--compose-hash", makeHash("c1")];
   const child = spawn(process.execPath, ["scripts/main.ts", "deploy", ...args]);

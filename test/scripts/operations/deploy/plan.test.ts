@@ -135,7 +135,7 @@ test("a new release adds its compose hash, and only --prune removes the old one"
   ]);
 });
 
-test("a spare token is lent before another is minted", async () => {
+test("an unused membership token is assigned before another is minted", async () => {
   const desired = await createDesiredState();
   await sendSteps(rpc, (await planMissingSteps(desired)).steps, {
     signer: chainSigner(),
@@ -153,7 +153,7 @@ test("a spare token is lent before another is minted", async () => {
   ]);
 });
 
-test("a replaced member's token is taken back and lent again", async () => {
+test("a replaced member's token is reclaimed and assigned again", async () => {
   const desired = await createDesiredState();
   const { deployment } = desired;
   const [old, next] = [makeAddress("a1"), makeAddress("a3")];
@@ -271,7 +271,7 @@ test("no vote to mint a token is proposed while a member that has one is being r
   expect(last.steps).toEqual([removal, ["mint token 3, for node2", timelock]]);
 });
 
-test("a creation that leaves no contract stops all later steps", async () => {
+test("a contract creation that leaves no contract stops all later steps", async () => {
   const desired = await createDesiredState();
   const { steps } = await planMissingSteps(desired);
   const elsewhere = steps.map((step) =>

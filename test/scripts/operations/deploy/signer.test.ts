@@ -107,7 +107,7 @@ test("a password file with a byte-order mark is reported as the cause", async ()
   await expect(signerAt(gwei, { keystore, passwordFile })).rejects.toThrow("byte-order mark");
 });
 
-test("a keystore signs typed data as the chain does for the same account", async () => {
+test("a keystore's typed-data signature equals the development chain's signature for the same account", async () => {
   const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
   const governor = { chainId: 31_337, governor: wallet };

@@ -59,7 +59,7 @@ test("a reachable node reports its wallet, and a node behind a gateway needs its
   });
 });
 
-test("an instance id without a URL reports what the member's file lacks", async () => {
+test("an instance id without a URL gives an error that says what the member's environment file lacks", async () => {
   const folder = temporaryFolder();
   await writeFile(join(folder, "node1.env"), "ENDPOINT=https://{instanceId}.{gatewayDomain}\n");
   const { unknown } = await find(null, { node1: instance }, folder);

@@ -113,7 +113,7 @@ test.each([
   [{ restart: "on-failure:3" }, "web.restart: not supported, except for no, always"],
   [{ depends_on: { web: {} } }, "web depend on each other"],
   [{ image: undefined }, "services.web.image: expected one"],
-])("%j is refused by name", (overrides, why) => {
+])("the unsupported Compose setting %j is refused, and named in the error", (overrides, why) => {
   const services = {
     db: { image: "db:1", volumes: [data] },
     web: { image: "web:1", ...overrides },
@@ -121,7 +121,7 @@ test.each([
   expect(() => parseComposeProject({ services })).toThrow(why);
 });
 
-test("settings that a Compose file omits are dropped unless it cannot express them, and the diff shows it", async () => {
+test("settings that a Compose file omits are dropped, unless Compose cannot express them, and the diff shows this", async () => {
   const spec = deploymentSpec.parse({
     image: "web:1",
     entrypoint: ["old"],

@@ -18,13 +18,13 @@ test.each([
 });
 
 test.each(["db", "db.cluster:9000", "http://db.cluster", "postgres://db:1234@other/db", "my-db:1"])(
-  "the value %s is not taken for that host",
+  "the value %s is not mistaken for another service's host name",
   (VALUE) => {
     expect(findWarnings({ env: { VALUE }, uses: ["db"] })).toEqual([]);
   },
 );
 
-test("a project without fronts gets the advice, and a single service does not", () => {
+test("a project without fronts (load balancers) gets advice on reaching other services, and a single service does not", () => {
   expect(findWarnings({}).join(" ")).toMatch(/Compose names.*--uses api/);
   expect(findWarnings({}, [])).toEqual([]);
 });

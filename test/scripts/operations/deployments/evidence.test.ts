@@ -24,7 +24,7 @@ function judge(overrides: object) {
   return { results: steps.map(({ result }) => result), count };
 }
 
-test("a replica counts by its image's digest, whatever the name, and other deployments do not count", () => {
+test("a replica is matched by its image's digest, whatever the image's name, and replicas of other deployments do not count", () => {
   const other = { replica: "web-2/9-0", image: "sha256:2", digests: [], template };
   expect(judge({ runs: [run, other] })).toEqual({ results: ["ok"], count: 1 });
   expect(judge({ runs: [other] })).toEqual({ results: ["ok"], count: 0 });
@@ -34,15 +34,15 @@ test.each([
   ["another cluster's", { contract: "0xd" }],
   ["another chain's", { chainId: 2 }],
   ["another member's", { member: "0xb" }],
-  ["an old one", { nonce: "bb" }],
+  ["stale", { nonce: "bb" }],
   ["newer than a proof of fewer replicas", { deployment: { ...deployment, replicas: 2 } }],
-  ["newer than a proof of what was removed", { deployment: null }],
+  ["newer than a proof that the deployment was removed", { deployment: null }],
   ["about another deployment", { deployment: { ...deployment, name: "web-2" } }],
-  ["one with another image", { runs: [{ ...run, digests: ["shop/web@sha256:2"] }] }],
-  ["one with another template", { runs: [{ ...run, template: "5b".repeat(32) }] }],
-  ["one that names no template", { runs: [{ ...run, template: "" }] }],
+  ["about another image", { runs: [{ ...run, digests: ["shop/web@sha256:2"] }] }],
+  ["about another template", { runs: [{ ...run, template: "5b".repeat(32) }] }],
+  ["missing its template", { runs: [{ ...run, template: "" }] }],
   ["not a statement", { runs: null }],
-])("a quoted text that is %s fails", (_, overrides) => {
+])("evidence fails verification if its attested statement is %s", (_, overrides) => {
   expect(judge(overrides)).toEqual({ results: ["failed"], count: 0 });
 });
 
@@ -55,7 +55,7 @@ test.each([
     ],
   ],
   ["names no member", []],
-])("a response that %s is refused", async (_, members) => {
+])("an evidence response that %s is refused", async (_, members) => {
   const text = async () => JSON.stringify({ desired: {}, members });
   const steps = await verifyDeployment({ text }, "web", {} as VerificationContext);
   expect(steps).toEqual([expect.objectContaining({ result: "failed", step: "answer" })]);

@@ -71,7 +71,7 @@ test("a new deployment keeps no settings, and has its secrets sealed", async () 
   expect([fullSpec, kept]).toEqual([{ ...request.settings, sealedEnv: "sealed" }, []]);
 });
 
-test("a service that the members would refuse is named before any is changed", async () => {
+test("a Compose service that the members would refuse is reported before any service is changed", async () => {
   const requests = [{ name: "web", fullSpec: { image: "web:2" } }];
   await requireAccepted(clusterWith({}), requests);
   await expect(requireAccepted(clusterWith(null), requests)).rejects.toThrow(

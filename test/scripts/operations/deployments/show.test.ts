@@ -41,7 +41,7 @@ test.each([
   expect(formatDeployment(view as unknown as DeploymentView, names)).toContain(line);
 });
 
-test("fronts, used deployments and volumes are shown", () => {
+test("a deployment's fronts (load balancers), dependencies and volumes are shown", () => {
   const volumes = [{ name: "data", path: "/data" }];
   const spec = { command: [], front: [{ at: 9_000, port: 80 }], uses: ["api"], volumes };
   const view = { name: "web", image: "web:3", waiting: null, replicas: [], spec };

@@ -39,13 +39,13 @@ test("only the given options are sent", async () => {
   expect(secrets).toEqual({ C: "4" });
 });
 
-test("a front names the members' port first", async () => {
+test("--front takes the members' port first, then the container's port", async () => {
   const { settings } = await parseRequest("web:1", "--front", "9000:80", "--uses", "api");
   expect(settings).toEqual({ image: "web:1", front: [{ at: 9000, port: 80 }], uses: ["api"] });
   expect(() => parseRequest("web:1", "--front", "9000")).toThrow("9000:8000");
 });
 
-test("a front is for one service of a Compose project", async () => {
+test("--front with a Compose project requires --name to select one service", async () => {
   const folder = temporaryFolder();
   const file = join(folder, "project.json");
   writeFileSync(
@@ -97,7 +97,7 @@ test("`deploy --help` points to `run` for containers, before its own options", (
   expect(() => parseDeployOptions(["--help"])).toThrow(/run --help.*Options:/s);
 });
 
-test("volumes and a stop grace period are sent, and a member's own folder is refused", async () => {
+test("volumes and a stop grace period are sent, and a bind mount of a member's folder is refused", async () => {
   const { settings } = await parseRequest("db:1", "--volume", "data:/db", "--stop-grace", "30");
   expect(settings).toMatchObject({
     volumes: [{ name: "data", path: "/db" }],
@@ -127,9 +127,12 @@ test.each([
   [["--account", "operator", "--dry-run"], false],
   [["--member", "node1=4f0c"], false],
   [[], false],
-])("deploy %j deploys an image to a running cluster: %s", (args, expected) => {
-  expect(isImageDeployment(args)).toBe(expected);
-});
+])(
+  "`deploy` with the arguments %j is treated as deploying an image to a running cluster: %s",
+  (args, expected) => {
+    expect(isImageDeployment(args)).toBe(expected);
+  },
+);
 
 test.each([
   ["exec:sh -c 'test -d /tmp'", { kind: "exec", command: ["sh", "-c", "test -d /tmp"] }],

@@ -37,7 +37,7 @@ function endpoint(name: string, behaviour: EndpointBehaviour = {}): Endpoint {
 const diagnose = async (endpoints: readonly Endpoint[]) =>
   (await checkChain(endpoints, 2, 0)).map(({ check, result, found }) => [result, check, found]);
 
-test("endpoints that agree pass, even if they lack old states", async () => {
+test("RPC endpoints that agree pass the check, even if they lack historical state", async () => {
   const [one, , agreement, clock] = await diagnose([
     endpoint("a", { forgets: true }),
     endpoint("b"),

@@ -35,7 +35,7 @@ test("a database fails the check if members could not write their mirror there",
   expect(await diagnose(server.url)).toMatch(/^ill: .* is read-only$/);
 });
 
-test("an unreachable database is a failure only on the nodes' network", async () => {
+test("an unreachable database is a failure only if doctor runs on the nodes' network", async () => {
   const url = `postgres://user:hunter2@127.0.0.1:${await freePort()}/mirror`;
   expect(await diagnose(url, true)).toMatch(/^ill: .*ECONNREFUSED/);
   expect(await diagnose(url)).toMatch(/^doubtful: (?!.*hunter2)/);

@@ -14,13 +14,13 @@ test("a folder without a cluster fails the check, with the command that starts o
   });
 });
 
-test("a deployment that is named is never replaced by the local cluster", async () => {
+test("a deployment given with --dir is never replaced by the local cluster", async () => {
   const folder = temporaryFolder();
   await expect(main(["--dir", folder])).rejects.toThrow(`there is no deployment in ${folder}`);
   await expect(main(["--dir", folder, "--data-dir", folder])).rejects.toThrow("expected one of");
 });
 
-test("processes missing from the record are reported as ended", () => {
+test("processes that are missing from cluster.json are reported as ended", () => {
   const own = identifyProcess(process.pid) ?? expect.unreachable();
   const processes = ["chain", "node1"].map((name) => ({ ...own, name }));
   const nodes = [1, 2].map((number) => ({ number, wallet: null, leaving: false }));
@@ -30,7 +30,7 @@ test("processes missing from the record are reported as ended", () => {
   });
 });
 
-test("a socket without an engine fails the check, with its path", async () => {
+test("a Docker socket without an engine fails the check, and the error gives its path", async () => {
   const socket = join(temporaryFolder(), "docker.sock");
   expect(await checkEngine(socket)).toMatchObject([
     { check: "container engine", result: "ill", found: expect.stringContaining(socket) },

@@ -141,7 +141,7 @@ test("result files are also written under their names, unless the name is hidden
 });
 
 test.for(["creator.key", "creator.key/a", "link/a", "dangling", "é".repeat(200)])(
-  "a name that cannot be written (%#) does no harm, and its file is still written by CID",
+  "a result file name that cannot be written (%#) does no harm, and the file is still written under its CID",
   async (name) => {
     const [dir, outside] = [temporaryFolder(), temporaryFolder()];
     await writeFile(join(dir, "creator.key"), "mine");

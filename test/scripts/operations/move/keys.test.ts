@@ -43,7 +43,7 @@ test("a service's tables are copied, unless they are guarded or bound to the old
   for (const etcd of [old, next]) etcd.close();
 });
 
-test("a leased key of the target counts as replaced, and loses its lease", async () => {
+test("move overwrites a leased key in the target cluster, reports it as replaced, and detaches its lease", async () => {
   const [old, next] = [await storeWith(["a"]), await storeWith([])];
   await next.request("lease/grant", { ID: "7", TTL: "3600" });
   for (const key of ["a", "lock"]) {

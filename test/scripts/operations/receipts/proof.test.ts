@@ -25,10 +25,14 @@ const value = (text: string) => ({ base64: Buffer.from(text).toString("base64"),
 test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>([
   ["another key", { ...present, key: value("none") }, ["state"]],
   ["another value", { ...present, held: { ...held, value: value("6") } }, ["state"]],
-  ["text that its bytes are not", { ...present, key: { ...present.key, text: "a" } }, ["format"]],
+  [
+    "a text field that does not match its bytes",
+    { ...present, key: { ...present.key, text: "a" } },
+    ["format"],
+  ],
   ["a salt that is shorter", { ...present, held: { ...held, salt: "0x12" } }, ["format"]],
-  ["a key that is there as absent", { ...present, held: null }, ["state"]],
-  ["an absent key as there", { ...absent, held }, ["state"]],
+  ["an existing key shown as absent", { ...present, held: null }, ["state"]],
+  ["an absent key shown as existing", { ...absent, held }, ["state"]],
   ["a shorter path", { ...present, path: present.path.slice(1) }, ["state"]],
   ["a longer path", { ...present, path: [otherHash, ...present.path] }, ["state"]],
   ["another revision", { ...present, revision: present.revision + 1 }, ["state"]],
@@ -37,7 +41,7 @@ test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>(
     { ...present, checkpoint: { ...present.checkpoint, stateHash: otherHash } },
     ["state", ...signatures],
   ],
-  ["fewer than a quorum", await sampleProof(counterKey, [0, 1]), ["quorum"]],
+  ["fewer signatures than a quorum", await sampleProof(counterKey, [0, 1]), ["quorum"]],
   ["a repeated signer", repeatFirstSigner(present), ["format"]],
 ])("a proof with %s fails at the matching step", async (_what, tampered, steps) => {
   expect(await listFailedSteps(tampered)).toEqual(steps);

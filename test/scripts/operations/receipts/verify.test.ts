@@ -51,13 +51,13 @@ test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>(
   ["an extra field", { ...receipt, note: "trust me" }, ["format"]],
   ["an entry of half a byte", { ...receipt, entry: `${receipt.entry}0` }, ["format"]],
   ["a repeated signer", { ...receipt, signatures: [signatures[0], ...signatures] }, ["format"]],
-  ["a list in its place", [receipt], ["format"]],
+  ["an array instead of an object", [receipt], ["format"]],
   ["other values", { ...receipt, entry: `${receipt.entry}31` }, ["entry"]],
   ["bytes that are not an entry", { ...receipt, entry: "0x99" }, ["entry", "Merkle path"]],
   ["another index", { ...receipt, index: 8 }, ["entry", "Merkle path"]],
   ["an index beyond the log", { ...receipt, index: 31 }, ["entry", "Merkle path"]],
   ["another term", { ...receipt, term: 3 }, ["entry"]],
-  ["another hash before it", { ...receipt, prevHash: otherHash }, ["Merkle path"]],
+  ["another previous hash", { ...receipt, prevHash: otherHash }, ["Merkle path"]],
   ["another path", { ...receipt, path: [otherHash, ...receipt.path.slice(1)] }, ["Merkle path"]],
   ["a shorter path", { ...receipt, path: receipt.path.slice(1) }, ["Merkle path"]],
   ["a longer path", { ...receipt, path: [...receipt.path, otherHash] }, ["Merkle path"]],
@@ -125,7 +125,7 @@ test("changing any single digit fails the receipt", async () => {
   );
 });
 
-test("no signature counts against a roster with other wallets in its slots", async () => {
+test("no signature is counted if the roster has other wallets in the signers' slots", async () => {
   const strangers = roster.members.map((member) => ({
     ...member,
     wallet: walletForSlot(member.slot + 100).address as `0x${string}`,
@@ -161,7 +161,7 @@ test('a roster from after a cold start fails the "beginning" step', async () => 
   expect(listFailedSteps(await check(receipt, later))).toEqual(["beginning"]);
 });
 
-test("a log that continued despite a cold start is named by both beginnings", async () => {
+test("a receipt from a log that continued despite a cold start identifies the log by both beginnings", async () => {
   const newest = hash("c0".repeat(32));
   const name = nameOfLog(newest, genesis, sha256Chain);
   const signed = await sampleReceipt(7, [0, 1, 2], { beginnings: [genesis, newest], name });
@@ -176,7 +176,7 @@ test("a log that continued despite a cold start is named by both beginnings", as
   expect(listFailedSteps(await check(signed, without))).toEqual(["beginning"]);
 });
 
-test("a format 1 roster belongs to a version 1 contract, and verifies what was signed for it", async () => {
+test("a roster in format 1 belongs to a contract of version 1, and verifies receipts that were signed for that contract", async () => {
   const { contractVersion: _, formerBeginnings: __, ...fields } = roster;
   const saved: SavedRoster = { ...fields, format: 1 };
   const signed = await sampleReceipt(7, [0, 1, 2], { contractVersion: 1 });
@@ -188,6 +188,6 @@ test("a format 1 roster belongs to a version 1 contract, and verifies what was s
   ]);
 });
 
-test("no quorum counts before mandate 1", async () => {
+test("no quorum of signatures is accepted before mandate 1", async () => {
   expect(listFailedSteps(await check(receipt, { ...roster, mandate: 0 }))).toEqual(["quorum"]);
 });

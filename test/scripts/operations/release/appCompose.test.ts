@@ -76,7 +76,7 @@ test.each<readonly [string, number]>([
   expect(() => buildTemplate(text, image)).toThrow(message);
 });
 
-test("a cluster's file equals its release's template, except for the values", () => {
+test("a cluster's app-compose.json equals its release's template, except for the configured values", () => {
   const values = { ...cluster, PCCS_URL: `https://pccs.example/"$A\${B}'` };
   const file = renderAppCompose(bytes(template), values);
   const readEnvironment = (text: string) =>
@@ -102,13 +102,13 @@ test("the engine's socket is mounted for nodes that run deployments, and for no 
   expect(readVolumes({ ...cluster, DOCKER_SOCKET: socket })).toContain(`${socket}:${socket}`);
 });
 
-test("the front ports of deployments are published", () => {
+test("the load balancer ports of deployments (FRONT_PORTS) are published", () => {
   const file = renderAppCompose(bytes(template), { ...cluster, FRONT_PORTS: "9000-9009" });
   const { ports } = parse(read(file).docker_compose_file).services.node;
   expect(ports).toEqual(["8080:8080", "8181:8181", "9000-9009:9000-9009"]);
 });
 
-test("neither the order of the values nor a default that is given changes the file", () => {
+test("app-compose.json does not depend on the order of the values, or on whether a default is given explicitly", () => {
   const { RPC_URLS, CONTRACT_ADDRESS } = cluster;
   const others = { COLD_START: "all", CONTRACT_ADDRESS, RPC_QUORUM: "", RPC_URLS };
   expect(renderAppCompose(bytes(template), others)).toBe(
@@ -145,7 +145,7 @@ test("every variable is in the release's file, or is refused with a reason", () 
   );
 });
 
-test("quotas and the container's memory limit go into the measured text", () => {
+test("quotas and the container's memory limit are included in the measured compose file", () => {
   const readNodeService = (values: Record<string, string>) => {
     expect(findValueProblems({ ...cluster, ...values })).toEqual([]);
     const file = read(renderAppCompose(bytes(template), { ...cluster, ...values }));

@@ -12,7 +12,7 @@ function findUnpinnedInLines(...lines: readonly string[]): readonly string[] {
 }
 
 // Computed with `printf '…' | sha256sum`.
-test("the hash covers bytes: odd whitespace, key order, letters beyond ASCII, no final newline", () => {
+test("the compose hash covers the exact bytes: odd whitespace, key order, non-ASCII letters, no final newline", () => {
   const file = '{\r\n\t"name" :  "clé-日本",\n "b":1,"a":[ ],  "manifest_version": 2.0 }  ';
   expect(computeComposeHash(bytes(file))).toBe(
     "0a75575fac87bc7d83a3da6c76d4b1b4841365784ea21aa948e70a35e3ac4717",
@@ -50,7 +50,7 @@ test.each<readonly [line: string, openEnd: RegExp]>([
   ["    build: .", /^line 2 builds an image: expected image: name@sha256:…, made beforehand$/],
   ["    build:", /^line 2 builds an image/],
   ["  a: { build: . }", /^line 2 builds an image/],
-])("%s is reported", (line, problem) => {
+])("the Compose line %s is reported as not pinning an image", (line, problem) => {
   expect(findUnpinnedInLines("services:", line)[0]).toMatch(problem);
 });
 
@@ -92,10 +92,10 @@ test("a file that names no image is reported", () => {
 });
 
 test.each<readonly [string, Uint8Array, RegExp]>([
-  ["no JSON", bytes("services:"), /^it is not an app-compose\.json: .*JSON/],
-  ["no object", bytes("[]"), /^it is not an app-compose\.json: expected a JSON object$/],
-  ["no UTF-8", new Uint8Array([0x22, 0xff, 0x22]), /^it is not an app-compose\.json: .*utf-8/i],
+  ["not JSON", bytes("services:"), /^it is not an app-compose\.json: .*JSON/],
+  ["not an object", bytes("[]"), /^it is not an app-compose\.json: expected a JSON object$/],
+  ["not UTF-8", new Uint8Array([0x22, 0xff, 0x22]), /^it is not an app-compose\.json: .*utf-8/i],
   ["a byte order mark", bytes("\uFEFF{}"), /^it is not an app-compose\.json: .*JSON/],
-])("%s is refused", (_, file, message) => {
+])("an app-compose.json is refused: %s", (_, file, message) => {
   expect(() => findUnpinnedInputs(file)).toThrow(message);
 });

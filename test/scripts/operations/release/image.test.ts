@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { findBaseImage, pinBaseImage } from "../../../../scripts/operations/release/image.ts";
 import { digest } from "../../commands/release/samples.ts";
 
-test("the base image is the Dockerfile's default, and one by digest stays as it is", async () => {
+test("the base image is the Dockerfile's default, and an image that is pinned by digest is left unchanged", async () => {
   expect(findBaseImage(`# x\nARG NODE_IMAGE=node:24-slim\nFROM \${NODE_IMAGE}\n`)).toBe(
     "node:24-slim",
   );

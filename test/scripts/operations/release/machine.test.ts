@@ -75,7 +75,7 @@ test("PostgreSQL's services share the node's network, and give the host no furth
   });
 });
 
-test("the local file has the machine and the shared ports that CVMs get", async () => {
+test("the local Compose file has the same machine service and shared ports that CVMs get", async () => {
   const { machine, node } = parseCompose(await renderWithServices(postgres)).services;
   const local = parse(await readFile("compose/postgres.yaml", "utf8"), { logLevel: "silent" });
   const { image: _, ports: __, ...same } = machine;
@@ -84,7 +84,7 @@ test("the local file has the machine and the shared ports that CVMs get", async 
   expect(node.environment).toMatchObject(environment);
 });
 
-test("a service's ports are published by the machine, and values stay what Compose reads", async () => {
+test("an added service's ports are published by the machine service, and its values keep their meaning for Compose", async () => {
   const fields = `ports: ["443:8443"], command: "echo $$HOME", configs: [{ source: c, mode: 0440 }]`;
   const text = `name: mine\n${serviceWith(fields)}\nconfigs: { c: { content: no } }`;
   const { services, configs } = parseCompose(await renderWithServices(text));
@@ -93,7 +93,7 @@ test("a service's ports are published by the machine, and values stay what Compo
   expect(configs).toEqual({ c: { content: "no" } });
 });
 
-test("deploy keeps the services until --no-with, and app-compose makes the same bytes", async () => {
+test("deploy keeps the added services until --no-with, and app-compose produces the same bytes", async () => {
   const dir = join(folder, "deployment");
   async function deploy(...args: readonly string[]) {
     const options = parseDeployOptions(["--rpc", "http://127.0.0.1:8545", ...args]);
@@ -144,7 +144,7 @@ test.each<readonly [text: string, problem: string]>([
   [serviceWith("x-shared-ports: [0]"), "a.x-shared-ports.0"],
   [serviceWith("x-shared-ports: [8080]"), "the node listens there"],
   [serviceWith("x-shared-ports: [1]").replace("a:", "A_:"), "with x-shared-ports, SHARED_PORTS"],
-])("file %# is refused", async (text, problem) => {
+])("the invalid file of added services number %# is refused", async (text, problem) => {
   await expect(renderWithServices(text)).rejects.toThrow(problem);
 });
 
@@ -159,7 +159,7 @@ test("only the node gets the engine's socket, and no service may impersonate the
   );
 });
 
-test("further services are refused with a release that has no connect image", async () => {
+test("added services are refused with a release that has no `connect` image", async () => {
   const earlier = join(folder, "earlier.json");
   const releases = await readReleases(record);
   await writeReleases(

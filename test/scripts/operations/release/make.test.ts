@@ -54,7 +54,7 @@ const make = (options: { version?: string; image?: string; revision?: string } =
     log: (text) => notes.push(text),
   });
 
-test("a release records commit, image, and the hash of the file that it writes", async () => {
+test("a release records its commit, its image, and the hash of the template that it writes", async () => {
   const head = await git("rev-parse", "HEAD");
   const { release, isNew } = await make();
 

@@ -31,7 +31,7 @@ async function save(name: string, blobs: readonly Uint8Array[]): Promise<string>
   return saved;
 }
 
-test("the digest is that of a manifest over uncompressed layers, by the OCI specification", async () => {
+test("the image digest is the digest of an OCI manifest over uncompressed layers", async () => {
   const layout = join(folder, "layout");
   const { digest, imageId } = await writeLayout(await save("saved", layers), layout);
 

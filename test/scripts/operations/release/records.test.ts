@@ -44,11 +44,11 @@ test("the error for an unknown version lists the recorded ones", () => {
 });
 
 test.each<readonly [string, string]>([
-  ["no JSON", "["],
-  ["no list", "{}"],
+  ["not JSON", "["],
+  ["not a list", "{}"],
   ["an invalid digest", JSON.stringify([{ ...sampleRelease("1.0.0"), imageDigest: "sha256:1" }])],
   ["a field of another format", JSON.stringify([{ ...sampleRelease("1.0.0"), note: "x" }])],
-])("%s is not a record of releases, and is not overwritten", async (_, text) => {
+])("an invalid record of releases is refused, and is not overwritten: %s", async (_, text) => {
   const file = join(folder, "bad.json");
   await writeFile(file, text);
   await expect(readReleases(file)).rejects.toThrow(/bad\.json is not a record of releases: /);

@@ -19,7 +19,7 @@ async function write(path: string, text: string): Promise<void> {
   await writeFile(join(root, path), text);
 }
 
-test("types become blanks, so that every line and column stays where it was", () => {
+test("types are replaced by spaces, so that every line and column number is preserved", () => {
   const source =
     'import type { A } from "./a.ts";\nexport const twice = (n: number): number => 2 * n;';
   const { code } = stripModule("b.ts", source);
@@ -71,7 +71,7 @@ test("copied programs run, and files that they do not import are not copied", as
   expect(await readFile(join(root, "out/lib/name.js"), "utf8")).not.toContain(": string");
 });
 
-test("browser files that a module names are copied unchanged, without their neighbours", async () => {
+test("browser files that a module references are copied unchanged, without the other files in their folder", async () => {
   const page = "const shown = 1; // ./a.ts";
   await write("page/app.js", page);
   await write("page/untracked.js", "junk");

@@ -104,7 +104,7 @@ test("an interrupted restore resumes, and counts nothing twice", async () => {
   expect(await raise(1, "after all")).toMatchObject({ value: 242 });
 });
 
-test("increments without a key are merged, up to the limit of one call", () => {
+test("increments without an idempotency key are merged, up to the limit of one call", () => {
   const keys = [{ key: "a", by: 3, value: 2 ** 31 + 9, index: 7 }];
   expect(planIncrements({ count: 2 ** 31 + 10, keys })).toEqual([
     { by: 2 ** 31 - 1, key: null, value: 2 ** 31 - 1 },
@@ -140,7 +140,7 @@ test.each([
   );
 });
 
-test("a missing segment is a loss that has to be accepted, unless another member is intact", async () => {
+test("a missing segment is data loss that has to be accepted, unless another member's directory is intact", async () => {
   const node = await copyReleasedDirectory("2ec4a629");
   await Promise.all(["snapshot", "00000001.segment"].map((file) => rm(join(node, file))));
   const save = (name: string, ...more: readonly string[]) =>
@@ -163,7 +163,7 @@ test.each(["00000002.segment", "snapshot"])(
   },
 );
 
-test("one intact directory beside two damaged ones is refused, since it may have lagged", async () => {
+test("a restore from one intact directory and two damaged ones is refused, because the intact member may have lagged", async () => {
   const node = await copyReleasedDirectory("2ec4a629");
   for (const name of ["node2", "node3"]) {
     await cp(node, join(node, "..", name), { recursive: true });
@@ -225,7 +225,7 @@ test("a directory whose snapshot is a manifest is saved and restored, and stays 
   expect(await readFiles(node)).toEqual(before);
 });
 
-test("a damaged value is refused by its key before anything is put, or left out if that is accepted", async () => {
+test("a damaged value is refused with its key before anything is put, or is skipped if the loss is accepted", async () => {
   const node = await copyReleasedDirectory("state-3");
   await damageValue(node, "other ");
   const { store } = await startCluster();
@@ -245,7 +245,7 @@ test("a damaged old version of a key does not count as a loss", async () => {
   expect(await readValues(`${node}.jsonl`)).toEqual(inState3);
 });
 
-test("a missing file of the index counts as a damaged snapshot", async () => {
+test("a missing index file counts as a damaged snapshot", async () => {
   const node = await copyReleasedDirectory("state-3");
   await rm(await findFile(node, ".index"));
   await expect(main(["restore", node])).rejects.toThrow(/snapshot is damaged.* --accept-loss/);

@@ -76,13 +76,13 @@ async function find(
 const unanimousRosters = (key: BootKey): readonly MembersResponse[] =>
   slots.map(() => membersResponse({ 5: key }));
 
-test("the contract's boot key counts while no member knows of another", async () => {
+test("the contract's boot key is accepted while no member reports a different one", async () => {
   const { result, actual } = await find(sampleBootKey(5));
   expect(result).toBe("ok");
   expect(actual).toBe("the contract's; 3 of 3 responding members agree");
 });
 
-test("a newer boot key counts by the receipt of the entry that names it", async () => {
+test("a newer boot key is accepted with the receipt of the log entry that records it", async () => {
   const { node, pages } = nodeWith(receipt);
   const { result, actual } = await find(rejoined, { node });
   expect(result).toBe("ok");
@@ -94,7 +94,7 @@ test("a newer boot key counts by the receipt of the entry that names it", async 
   ]);
 });
 
-test("a boot key that a quorum of the members does not name fails", async () => {
+test("a boot key that no quorum of the members reports fails verification", async () => {
   const rosters = [membersResponse(), membersResponse(), membersResponse({ 5: rejoined })];
   expect(await find(rejoined, { rosters })).toMatchObject({
     result: "failed",
@@ -146,14 +146,14 @@ test("a boot key without a valid receipt is reported as unproven, even if the me
   }
 });
 
-test("an entry that the log does not hold any more cannot be proven", async () => {
+test("a boot key whose log entry was compacted cannot be proven", async () => {
   const { node } = nodeWith(receipt, 1_400);
   const { result, actual } = await find(rejoined, { node });
   expect(result).toBe("skipped");
   expect(actual).toMatch(/^not proven: no entry from 1400 on names it; /);
 });
 
-test("a member that the last cold start did not name has no key from the contract", async () => {
+test("a member that the last cold start did not list has no boot key in the contract", async () => {
   const unnamed = { ...member, bootKey: bootKey("00".repeat(32)) };
   expect(await find(rejoined, { of: unnamed })).toMatchObject({ result: "ok" });
 });

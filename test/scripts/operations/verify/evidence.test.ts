@@ -115,7 +115,7 @@ const admissionCases: readonly (readonly [string, Partial<Admission>, string])[]
   ["KMS root", { kmsRoot: memberId(`0x${"ab".repeat(20)}`) }, "roster: KMS root"],
 ];
 test.each(admissionCases)(
-  "a %s that the contract does not allow fails alone",
+  "a %s that the contract does not allow fails only that check",
   async (_, admission, name) => {
     const failures = toCheckNames(await listFailures({}, { admission }));
     // The KMS's signature covers the app id.
@@ -152,14 +152,14 @@ const policyCases: readonly (readonly [string, () => Partial<AttestationPolicy>,
     "roster: report data",
   ],
 ];
-test.each(policyCases)("%s fails, and is named", async (_, change, name) => {
+test.each(policyCases)("verification fails and names the check for %s", async (_, change, name) => {
   const failures = toCheckNames(await listFailures({}, change()));
   // If the signature covers something else, it cannot be verified either.
   const also = name === "roster: report data" ? ["roster: wallet signature"] : [];
   expect(failures).toEqual([name, ...also]);
 });
 
-test("the compose hash that the caller names passes", async () => {
+test("a compose hash that the caller lists passes the check", async () => {
   const { composeHash } = simulator;
   const composeHashes = ["ab".repeat(32), composeHash];
   expect(await listFailures({}, { composeHashes })).toEqual([]);
@@ -178,7 +178,7 @@ test("OS images are compared with the caller's measurements", async () => {
   ]);
 });
 
-test("a boot of another contract does not pass by naming that contract in its response", async () => {
+test("a boot of another contract does not pass by claiming that contract in its response", async () => {
   const elsewhere = { chainId: 1, contract: `0x${"c1".repeat(20)}` };
   const present = createPresenter({
     cluster: elsewhere,
@@ -237,7 +237,7 @@ test("another instance's key proof fails", async () => {
   expect(failures).toEqual(["roster: derived key", "roster: app key"]);
 });
 
-test("an event log that does not replay fails", async () => {
+test("an event log whose replay does not match the quote fails", async () => {
   const log = JSON.parse(response.eventLog) as { event: string; event_payload: string }[];
   const changed = log.map((event) =>
     event.event === "key-provider" ? { ...event, event_payload: "00" } : event,
@@ -252,7 +252,7 @@ test.each<readonly [string, (input: Attestation) => unknown]>([
   ["a field that is missing", ({ signature: _, ...rest }) => rest],
   ["a quote that is cut short", (input) => ({ ...input, quote: input.quote.slice(0, 1_000) })],
   ["an invalid event log", (input) => ({ ...input, eventLog: "{}" })],
-])("%s leaves nothing to check", async (_, change) => {
+])("%s fails the attestation check, and the other checks are skipped", async (_, change) => {
   const { findings, proof } = await judge({ response: change(response) });
   expect(proof).toBeNull();
   expect(findings.map(({ check, result }) => `${check}: ${result}`)).toEqual([
@@ -308,12 +308,12 @@ test("collateral that is unavailable, or from another root, leaves the chain of 
   }
 });
 
-test("collateral expires by the time that the caller gives", async () => {
+test("collateral expiry is checked against the time that the caller gives", async () => {
   const nowMs = Date.now() + 31 * 86_400_000;
   expect(toCheckNames(await listFailures({}, { nowMs }))).toEqual(["chain of trust: collateral"]);
 });
 
-test("a platform that lacks updates fails at its TCB status alone", async () => {
+test("a platform that lacks security updates fails only the TCB status checks", async () => {
   await simulator.setFaults(["out-of-date"]);
   const served = parseCollateral(await attestation(enclave, chain, { simulator }));
   await simulator.setFaults([]);
@@ -326,7 +326,7 @@ test("a platform that lacks updates fails at its TCB status alone", async () => 
   expect(failures[0]).toMatchObject({ expected: "UpToDate", actual: "OutOfDate" });
 });
 
-test("a debug machine fails", async () => {
+test("a debuggable machine fails verification", async () => {
   const debuggable = await startSimulator({ instances: 1, faults: ["debug"] });
   try {
     const own = await openSimulatedEnclave(debuggable);

@@ -76,7 +76,7 @@ test("members that signed the same root at their highest common index have the s
   expect(laggards).toEqual([addressForSlot(0), addressForSlot(2)]);
 });
 
-test("two roots at one index fail the members that no quorum confirms, and both signatures are shown", () => {
+test("with two roots at one index, members whose root no quorum confirms fail, and both signatures are shown", () => {
   const words = [
     signedCheckpoint(0, 9),
     signedCheckpoint(1, 9),
@@ -119,7 +119,7 @@ test("a member that signed two roots fails, even if others confirm one of them",
   expect([0, 1, 2].map(resultsOf)).toEqual([same, other, same]);
 });
 
-test("equal roots over different states are a fork as well", () => {
+test("equal log roots with different state hashes are also a fork", () => {
   const words = [
     signedCheckpoint(0, 9),
     signedCheckpoint(1, 9),
@@ -191,7 +191,7 @@ test("the contract's anchor is compared like another checkpoint", () => {
   expect(laggards).toEqual([addressForSlot(2)]);
 });
 
-test("a member that stands alone at the anchor's index is compared with the anchor", () => {
+test("a member that alone signed a checkpoint at the anchor's index is compared with the anchor", () => {
   const { resultsOf } = compare(
     [signedCheckpoint(0, 9), signedCheckpoint(1, 12), signedCheckpoint(2, 12)],
     { anchor: anchorAt(9) },

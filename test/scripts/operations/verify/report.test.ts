@@ -135,7 +135,7 @@ test("a verbose table shows details where they are useful", () => {
   expect(table).toMatch(/^ {2}chain of trust +FAIL +expected a root, got another$/m);
 });
 
-test("one failing member fails the cluster, unless a quorum is enough", () => {
+test("one failing member fails the cluster, unless --quorum is given", () => {
   const members = withFailures(5);
   const failure = "2 of 3 members pass; token-6 fails at chain of trust.";
   expect(isAccepted(createReport({ members }))).toBe(false);
@@ -147,7 +147,7 @@ test("one failing member fails the cluster, unless a quorum is enough", () => {
   expect(isAccepted(createReport({ members: withFailures(0, 5) }, true))).toBe(false);
 });
 
-test("a fork fails the cluster, even if a quorum would be enough", () => {
+test("a fork fails the cluster, even with --quorum", () => {
   const signedCheckpoint = (root: string) => ({
     wallet: addressForSlot(5),
     checkpoint: { beginning: "be", index: 9, logRoot: root, stateHash: "55" },
@@ -177,7 +177,7 @@ test("a cluster before mandate 1, or without members, is not verified", () => {
   expect(isAccepted(createReport({ members: [] }))).toBe(false);
 });
 
-test("the given node must pass, even if all members do", () => {
+test("the node given by URL must pass, even if all members pass", () => {
   const endpoint = "http://elsewhere:8080";
   const reason = "it answers for a stranger";
   const unknown = createReport({ given: { endpoint, reason } }, true);
@@ -212,7 +212,7 @@ test("pinning a TLS key is suggested only for a passing member of a verified clu
   expect(formatReport(createReport({ members: failing }, true))).toContain("'sha256//1'");
 });
 
-test("a cluster is not verified against a contract that only the node names", () => {
+test("a cluster is not verified against a contract address that only the node itself reports", () => {
   const nodeUrl = "http://10.0.0.1:8080";
   for (const members of [passing, withFailures(5)]) {
     const { target, ...report } = createReport({ members }, true);
@@ -277,7 +277,7 @@ test("the suggested curl command contains nothing of a registered endpoint's pat
   ]);
 });
 
-test("the JSON output contains the whole verdict", () => {
+test("the JSON output contains the whole verification result", () => {
   const document = JSON.parse(
     JSON.stringify(reportToJson(createReport({ members: withFailures(1) }))),
   );

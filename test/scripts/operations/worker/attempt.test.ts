@@ -74,7 +74,7 @@ async function runFailingJob({ reward, exitCode, ...options }: FailingJobOptions
   return sentErrors;
 }
 
-test("a paid job that fails gives its creator nothing of its output", async () => {
+test("a paid job that fails reveals none of its output to its creator", async () => {
   expect(await runFailingJob({ reward: "1", exitCode: 1 })).toEqual(["exit code 1"]);
   const [sentErrors] = await runFailingJob({ reward: "1", exitCode: 0 });
   expect(sentErrors).toContain("could not be submitted");
@@ -124,7 +124,7 @@ async function runSuccessfulJob(reward: string, options: { readonly shareOutput?
   return calls;
 }
 
-test("a paid job's output is streamed only if the worker opts in, and a result is submitted without names if they are refused", async () => {
+test("a paid job's output is streamed only if the worker opts in, and a result is submitted without file names if the names are refused", async () => {
   const submissions = [["file"], "no names"];
   expect(await runSuccessfulJob("1")).toEqual(submissions);
   expect(await runSuccessfulJob("1", { shareOutput: true })).toEqual([

@@ -14,7 +14,7 @@ function logTo(failures: Error[]) {
 
 const unknown = { outcome: "indefinite", idempotencyKey: null } as const;
 
-test("an unacknowledged piece is sent again unchanged", async () => {
+test("an unacknowledged chunk of job output is sent again unchanged", async () => {
   const { log, sent } = logTo([new UnansweredError("no leader", unknown)]);
   for (const text of ["one", "two"]) {
     log.add(text);
@@ -24,7 +24,7 @@ test("an unacknowledged piece is sent again unchanged", async () => {
   expect(sent).toEqual([first, first, { offset: 3, text: "two" }]);
 });
 
-test("a flood of output is cut to its end, after a note", async () => {
+test("a flood of job output is truncated to its end, after a note that says so", async () => {
   const { log, sent } = logTo([]);
   log.add(`${"x".repeat(100_000)}end`);
   await log.flush();

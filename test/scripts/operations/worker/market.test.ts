@@ -7,7 +7,7 @@ const publicRoutes = ["/status", "/members"];
 const status = JSON.stringify({ chain: { id: 1, contract: `0x${"33".repeat(20)}` } });
 const signer = `0x${"17".repeat(32)}`;
 
-test("a token goes with every call that may need one", async () => {
+test("the authentication token is sent with every call that may need one", async () => {
   const requests: unknown[] = [];
   const member = await serveHttp(({ url, headers }, response) => {
     const [path = ""] = url?.split("?") ?? [];
@@ -75,7 +75,7 @@ test("a signed call continues after a nonce that was used while the clock was ah
   expect(nonces).toEqual([expect.any(Number), used + 1]);
 });
 
-test("a file comes from the next member if one accepts the request and stops serving", async () => {
+test("a file is fetched from the next member if one member accepts the request and then hangs", async () => {
   const stuck = await serveHttp(({ url = "" }, response) => {
     if (publicRoutes.includes(url)) response.end(status);
     else if (url === "/health") response.writeHead(503).end();

@@ -9,7 +9,7 @@ import {
 } from "../../../../scripts/operations/worker/output.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
-test("a result is the regular files, including those in folders, sorted by path", async () => {
+test("a job's result consists of the regular files, including those in folders, sorted by path", async () => {
   const [folder, elsewhere] = [temporaryFolder(), temporaryFolder()];
   await mkdir(join(folder, "frames/empty"), { recursive: true });
   const paths = ["Bericht März.txt", "frames/a.txt", "z"];
@@ -31,7 +31,7 @@ test("a result is the regular files, including those in folders, sorted by path"
   ]);
 });
 
-test("a job's text stays as it is for one file, and within its limit for the most files", () => {
+test("a job's output text is unchanged for one result file, and stays within its limit for the maximum number of files", () => {
   const file = { path: "a\n".repeat(1_000), bytes: new Uint8Array() };
   expect(appendFileList("4", { files: [file], leftOut: 0 }, ["c1"])).toBe("4");
   const files = Array.from({ length: outputMax.files }, () => file);

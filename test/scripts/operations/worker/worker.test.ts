@@ -29,14 +29,14 @@ function runTestWorker(calls: unknown[], options: Pick<WorkerOptions, "jobsMax" 
   });
 }
 
-test("a worker reports that it is not free as soon as it has claimed its last job", async () => {
+test("a worker reports itself as busy as soon as it has claimed its last job", async () => {
   const calls: unknown[] = [];
   const finishing = new AbortController().signal;
   expect(await runTestWorker(calls, { jobsMax: 1, drainSignal: finishing })).toEqual(["lost"]);
   expect(calls).toEqual(["register", "claim", { free: false }]);
 });
 
-test("a finishing worker reports that it is not free", async () => {
+test("a worker that is shutting down reports itself as busy", async () => {
   const calls: unknown[] = [];
   const finishing = AbortSignal.abort();
   expect(await runTestWorker(calls, { jobsMax: null, drainSignal: finishing })).toEqual([]);

@@ -21,7 +21,11 @@ test.each([
   ["a gap", [[put(2)], [put(4)]], "watch 0 received revision 4 after 2"],
   ["a duplicate", [[put(2)], [put(2), put(3)]], "watch 0 received revision 2 after 2"],
   ["a revision in two responses", [[put(2)], [put(2, "b")]], "watch 0 received revision 2 after 2"],
-  ["an older one", [[put(2), put(3), put(2)]], "watch 0 received revision 2 after 3"],
+  [
+    "a revision that goes backwards",
+    [[put(2), put(3), put(2)]],
+    "watch 0 received revision 2 after 3",
+  ],
 ])("the watch checker detects %s", (_what, responses, text) => {
   expect(findViolations(responses)).toContain(text);
 });

@@ -21,8 +21,8 @@ test.each([
   ["it is unplugged", { isOnMains: false }, {}, "it runs on its battery"],
   ["its battery is low", { isOnMains: false, battery: 49 }, { batteryMin: 50 }, "at 49 %"],
   ["it is hot", { celsius: 81 }, {}, "81 °C"],
-  ["it is not the time", {}, { hours: { from: 22, to: 7 } }, "from 22 to 7"],
-  ["it is not the time yet", {}, { hours: { from: 13, to: 20 } }, "from 13 to 20"],
+  ["the hour is outside an overnight range", {}, { hours: { from: 22, to: 7 } }, "from 22 to 7"],
+  ["its allowed hours have not started", {}, { hours: { from: 13, to: 20 } }, "from 13 to 20"],
 ])("a device stops at once when %s, and reports why", (_, readings, limits, why) => {
   const state = nextState(free, { ...idle, ...readings }, { ...policy, ...limits }, noon);
   expect(state).toMatchObject({ isFree: false, reason: expect.stringContaining(why) });
@@ -34,11 +34,11 @@ test.each([
   ["a low battery that is charging", { battery: 3 }, { batteryMin: 50 }],
   ["an hour within the allowed range", {}, { hours: { from: 12, to: 13 } }],
   ["an hour within an overnight range", {}, { hours: { from: 22, to: 13 } }],
-])("%s is fine", (_, readings, limits) => {
+])("a device keeps working with %s", (_, readings, limits) => {
   expect(nextState(free, { ...idle, ...readings }, { ...policy, ...limits }, noon)).toEqual(free);
 });
 
-test("a device starts at the first reading without an objection", () => {
+test("a device starts working at the first reading that is within all limits", () => {
   expect(nextState(initialState(0), idle, policy, noon)).toEqual(free);
   expect(nextState(initialState(0), { ...idle, busy: 1 }, policy, noon)).toMatchObject({
     isFree: false,
@@ -58,7 +58,7 @@ test("a load near the limit does not make the device flap", () => {
 
 const sample = fc.record({ busy: fc.double({ min: 0, max: 1, noNaN: true }), ms: fc.nat(20_000) });
 
-test("a device is free only after a calm minute, and gives back jobs that waited too long, for any readings", () => {
+test("a device is available only after a minute within its limits, and releases jobs that were paused too long, for any readings", () => {
   fc.assert(
     fc.property(fc.array(sample, { minLength: 1, maxLength: 60 }), (samples) => {
       let state: State = free;

@@ -25,15 +25,10 @@ const battery = { type: "Battery", status: "Discharging", capacity: "41" };
 const mouse = { type: "Battery", scope: "Device", status: "Discharging", capacity: "3" };
 
 test.each([
-  [
-    "a notebook without its cable",
-    { BAT0: battery, AC: { type: "Mains", online: "0" } },
-    false,
-    41,
-  ],
-  ["one with it", { BAT0: battery, AC: { type: "Mains", online: "1" } }, true, 41],
+  ["a laptop on battery", { BAT0: battery, AC: { type: "Mains", online: "0" } }, false, 41],
+  ["a laptop on mains power", { BAT0: battery, AC: { type: "Mains", online: "1" } }, true, 41],
   ["a machine with a wireless mouse", { mouse }, null, null],
-  ["one without any of it", {}, null, null],
+  ["a machine that lists no power supply", {}, null, null],
 ])("the power state of %s is read", async (_, supplies, isOnMains, charge) => {
   expect(await readPower(await folderWith(supplies))).toEqual({ isOnMains, battery: charge });
 });
@@ -52,7 +47,7 @@ test("the output of macOS's pmset is parsed", () => {
   expect(parsePmset("")).toEqual({ isOnMains: null, battery: null });
 });
 
-test("processor time used by jobs does not count as the owner's", () => {
+test("processor time used by jobs does not count as the device owner's activity", () => {
   const cpu = (user: number, idle: number) => ({ times: { user, idle, nice: 0, sys: 0, irq: 0 } });
   const [before, now] = [
     [cpu(0, 0), cpu(0, 0)],
