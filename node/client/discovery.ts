@@ -27,7 +27,7 @@ export function createDiscovery(
       const serving = (rows as MemberRow[]).filter(({ role }) => role !== "pending");
       // A member that has just started knows no other members yet. Keep the known list in that case.
       if (serving.length === 0) throw new Error(`${member} returned no members`);
-      members.learn(serving.map(({ endpoint }) => endpoint));
+      members.setDiscovered(serving.map(({ endpoint }) => endpoint));
     } catch {
       // Try again with the next call.
       nextDiscoveryMs = Number.NEGATIVE_INFINITY;

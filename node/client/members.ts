@@ -4,14 +4,14 @@
  */
 export type Members = {
   /** @returns the best member to call, and how many milliseconds to wait before calling it */
-  next(): { readonly url: string; readonly inMs: number };
-  answered(url: string): void;
+  next(): { readonly url: string; readonly waitMs: number };
+  markSucceeded(url: string): void;
   /** @param backoffMs how long to avoid the member, if it sent `Retry-After` */
-  failed(url: string, backoffMs?: number): void;
+  markFailed(url: string, backoffMs?: number): void;
   /** Records that another member has reported this URL as the leader. */
-  leads(url: string): void;
+  markLeader(url: string): void;
   /** Replaces the discovered members. The configured members are always kept. */
-  learn(urls: readonly string[]): void;
+  setDiscovered(urls: readonly string[]): void;
   all(): readonly string[];
 };
 
@@ -58,10 +58,10 @@ export function createMembers(
       const url = all.reduce((best, candidate) =>
         inMs(candidate) < inMs(best) ? candidate : best,
       );
-      return { url, inMs: inMs(url) };
+      return { url, waitMs: inMs(url) };
     },
-    answered: prefer,
-    failed(url, backoffMs) {
+    markSucceeded: prefer,
+    markFailed(url, backoffMs) {
       const failures = (backoffs.get(url)?.failures ?? 0) + 1;
       const exponentialMs = Math.min(backoffMsMax, backoffMsMin * 2 ** (failures - 1));
       backoffs.set(url, { untilMs: nowMs() + (backoffMs ?? exponentialMs), failures });
@@ -69,10 +69,10 @@ export function createMembers(
       // would otherwise alternate between two unresponsive members forever.
       if (all.includes(url)) all = [...all.filter((candidate) => candidate !== url), url];
     },
-    leads(url) {
+    markLeader(url) {
       if (isUsable(url)) prefer(parseBaseUrl(url));
     },
-    learn(urls) {
+    setDiscovered(urls) {
       const known = new Set([...configured, ...urls.filter(isUsable).map(parseBaseUrl)]);
       all = [...new Set([...all.filter((url) => known.has(url)), ...known])];
     },

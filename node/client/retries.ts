@@ -38,7 +38,7 @@ type AttemptResult<Result> =
       readonly kind: "failed";
       readonly outcome: Outcome;
       /** The error with which the attempt failed. */
-      readonly why: unknown;
+      readonly cause: unknown;
       /** How long to wait before calling any member again. */
       readonly pauseMs: number;
       /** Whether a retry at this member would fail too. */
@@ -73,7 +73,7 @@ export async function callWithRetries<Result>(
     });
   try {
     for (;;) {
-      const { url, inMs } = connection.members.next();
+      const { url, waitMs: inMs } = connection.members.next();
       const waitMs = Math.max(inMs, pauseMs);
       await pause(waitMs * (1 + jitter * Math.random()), timeout.signal);
       pauseMs = 0;
@@ -93,7 +93,7 @@ export async function callWithRetries<Result>(
       if (attemptResult.kind === "refused")
         throw toRefusedError(attemptResult.problem, { outcome, idempotencyKey });
       if (idempotencyKey !== null && attemptResult.outcome === "indefinite") outcome = "indefinite";
-      ({ why: cause, pauseMs } = attemptResult);
+      ({ cause, pauseMs } = attemptResult);
       // An attempt that the timeout cut off is less informative than the previous one.
       if (!timeout.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(cause));
       if (attemptResult.isFinal) permanentlyFailed.add(url);
@@ -161,25 +161,25 @@ async function attemptCall<Result>(
     const response = await send(member, path, init);
     if (response.ok) {
       const result = await read(response, member);
-      members.answered(member);
+      members.markSucceeded(member);
       return { kind: "succeeded", result };
     }
     const problem = await readProblem(response);
     if (!isRetryable(problem)) return { kind: "refused", problem };
     const { outcome, code, title, detail = title, leader } = problem;
     const backoffMs = parseRetryAfterMs(response);
-    members.failed(member, backoffMs);
-    if (typeof leader === "string") members.leads(leader);
+    members.markFailed(member, backoffMs);
+    if (typeof leader === "string") members.markLeader(leader);
     const cause = new Error(`${code}: ${detail}`);
     // Back off from all members, because they would forward the call to the same overloaded leader.
     const pauseMs = code === "overloaded" ? (backoffMs ?? 0) : 0;
-    return { kind: "failed", outcome, why: cause, pauseMs, isFinal: false };
+    return { kind: "failed", outcome, cause, pauseMs, isFinal: false };
   } catch (error) {
     const relayError = error instanceof RelayError ? error : null;
-    members.failed(member, relayError?.backoffMs);
+    members.markFailed(member, relayError?.backoffMs);
     const isFinal = error instanceof DoNotRetryError;
     const outcome = isFinal ? "definite" : (relayError?.outcome ?? "indefinite");
-    return { kind: "failed", outcome, why: error, pauseMs: 0, isFinal };
+    return { kind: "failed", outcome, cause: error, pauseMs: 0, isFinal };
   } finally {
     timeout.clear();
   }

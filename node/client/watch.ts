@@ -48,7 +48,7 @@ export async function* watch<Row>(
       isFirstEvent = false;
     }
     options.signal?.throwIfAborted();
-    connection.members.failed(member, reconnectDelayMs);
+    connection.members.markFailed(member, reconnectDelayMs);
   }
 }
 

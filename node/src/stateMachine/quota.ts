@@ -18,7 +18,7 @@ export type Quota = {
 
 /** `liveBytes` counts only live keys, without replaced versions and deletions. */
 export type Usage = {
-  readonly all: number;
+  readonly totalBytes: number;
   readonly liveBytes: number;
   readonly quotaBytes: number;
 };
@@ -36,12 +36,12 @@ const unlimited = Number.POSITIVE_INFINITY;
 
 /** Until snapshots are manifests, each snapshot contains all values, so values in files count as memory too. */
 export function measureMemory(store: Store, { quotaBytes = unlimited }: Quota): Usage {
-  const { all: totalBytes, liveBytes } = memoryUsage(store);
+  const { totalBytes, liveBytes } = memoryUsage(store);
   const { fileBytes, historyFileBytes } = store.data;
   if (fileBytes === 0 || readClusterVersion(store) >= manifestsVersion)
-    return { all: totalBytes, liveBytes, quotaBytes };
+    return { totalBytes, liveBytes, quotaBytes };
   return {
-    all: totalBytes + fileBytes,
+    totalBytes: totalBytes + fileBytes,
     liveBytes: liveBytes + fileBytes - historyFileBytes,
     quotaBytes,
   };
@@ -49,7 +49,11 @@ export function measureMemory(store: Store, { quotaBytes = unlimited }: Quota): 
 
 export function measureDisk({ data }: Store, { diskQuotaBytes = unlimited }: Quota): Usage {
   const { fileBytes, historyFileBytes } = data;
-  return { all: fileBytes, liveBytes: fileBytes - historyFileBytes, quotaBytes: diskQuotaBytes };
+  return {
+    totalBytes: fileBytes,
+    liveBytes: fileBytes - historyFileBytes,
+    quotaBytes: diskQuotaBytes,
+  };
 }
 
 /** Whether puts of clients' keys are refused. */
@@ -89,6 +93,6 @@ export function findCompaction(store: Store, quota: Quota, compacted: number): n
   return shouldCompact && isCompactionDone(store) ? revision - Math.floor(retained / 2) : compacted;
 }
 
-function isNearlyFull({ all: totalBytes, liveBytes, quotaBytes }: Usage): boolean {
+function isNearlyFull({ totalBytes, liveBytes, quotaBytes }: Usage): boolean {
   return quotaBytes - totalBytes < quotaBytes / 4 && totalBytes - liveBytes > quotaBytes / 8;
 }

@@ -241,7 +241,7 @@ function* propose(
     externalAuth: machine,
     quota: machine,
     sha256,
-    guarded: decoded !== null && isService(decoded) ? [] : (machine.guarded ?? []),
+    guardedIntervals: decoded !== null && isService(decoded) ? [] : (machine.guarded ?? []),
   });
   const outcome: Outcome =
     decoded === null

@@ -124,7 +124,7 @@ export type TransactionOptions = {
   readonly quota: Quota;
   readonly sha256: Sha256;
   /** The clients' keys that this command may not change, whoever the caller is. */
-  readonly guarded: readonly Interval[];
+  readonly guardedIntervals: readonly Interval[];
 };
 
 export function beginTransaction(
@@ -139,7 +139,7 @@ export function beginTransaction(
     externalAuth,
     quota,
     sha256,
-    guarded: guardedIntervals,
+    guardedIntervals,
   }: TransactionOptions,
 ): Transaction {
   const startMoment = currentMoment(store);

@@ -66,9 +66,9 @@ function registerStoreGauges({ gauge }: Metrics, nodeState: NodeState): void {
       ) ?? null,
   );
   gauge("etcd_server_quota_backend_bytes", () => size()?.quotaBytes ?? null);
-  gauge("etcd_mvcc_db_total_size_in_bytes", () => size()?.all ?? null);
+  gauge("etcd_mvcc_db_total_size_in_bytes", () => size()?.totalBytes ?? null);
   gauge("etcd_mvcc_db_total_size_in_use_in_bytes", () => size()?.liveBytes ?? null);
-  gauge("etcd_debugging_mvcc_db_total_size_in_bytes", () => size()?.all ?? null);
+  gauge("etcd_debugging_mvcc_db_total_size_in_bytes", () => size()?.totalBytes ?? null);
   gauge("store_memory_bytes", () => size()?.memory.liveBytes ?? null);
   gauge("store_memory_quota_bytes", () => size()?.memory.quotaBytes ?? null);
   gauge("store_disk_bytes", () => size()?.disk.liveBytes ?? null);

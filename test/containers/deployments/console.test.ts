@@ -160,7 +160,7 @@ test("a finished task shows as done, and an unhealthy replica shows its reason",
   const state = getRows(task).getByText("done, exit code 0");
   expect(await state.getAttribute("data-tone")).toBe("good");
   await deploy(1, { name: deaf, command: ["sleep", "600"], health: { kind: "tcp", port: 8000 } });
-  await getRows(deaf).getByText("not healthy yet: port 8000: no answer").waitFor();
+  await getRows(deaf).getByText("not healthy yet: port 8000: no response").waitFor();
 });
 
 test.each(["light", "dark"] as const)(

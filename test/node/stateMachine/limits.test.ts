@@ -80,7 +80,7 @@ test("a store that is full of keys with empty values accepts writes again once t
   await ask("etcdserverpb.KV/DeleteRange", { key: base64("k"), range_end: base64("l") });
   expect(store.size().liveBytes).toBe(0);
   for (let count = 0; count < 20; count += 1) await put("again");
-  expect(store.size().all).toBeLessThan(100_000);
+  expect(store.size().totalBytes).toBeLessThan(100_000);
 });
 
 test("the largest entry fits into a frame between members", () => {

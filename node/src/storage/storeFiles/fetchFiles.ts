@@ -16,7 +16,7 @@ import { matchesPiece } from "./readIndex.ts";
 export type FetchFilesOptions = {
   readonly directory: string;
   readonly disk: Disk;
-  readonly from: FetchPiece;
+  readonly fetchPiece: FetchPiece;
   /** For each value file, the length up to which no write can be torn. Fetching updates it. */
   readonly intactBytesByFile: Map<string, number>;
   readonly onFetched: (bytes: number) => void;
@@ -97,7 +97,7 @@ async function fetchPieces(
   missing: readonly MissingPiece[],
   options: FetchFilesOptions,
 ): Promise<boolean> {
-  const { directory, disk, from: fetchPiece, intactBytesByFile, onFetched } = options;
+  const { directory, disk, fetchPiece, intactBytesByFile, onFetched } = options;
   const [first] = missing;
   if (first === undefined) return true;
   let writtenCount = 0;

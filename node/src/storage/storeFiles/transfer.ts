@@ -75,7 +75,7 @@ export function createTransfer(options: TransferOptions): Transfer {
       intactBytesByFile = new Map(manifest.values.map(({ name }) => [name, intactBytes(name)]));
       const isComplete = await fetchFiles(manifest, {
         ...options,
-        from: fetchPiece,
+        fetchPiece,
         intactBytesByFile,
         onFetched,
       });

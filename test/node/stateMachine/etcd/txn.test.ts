@@ -31,7 +31,7 @@ function putOnLease(rights: Rights): number {
     externalAuth: {},
     quota: {},
     sha256: sha256Bytes,
-    guarded: [],
+    guardedIntervals: [],
   });
   const lease = encodeLeaseId(7n);
   grant(transaction, lease, 60);

@@ -26,7 +26,7 @@ async function startCold(values: readonly string[]): Promise<TestMember> {
   const member = await openMember();
   for (const [at, value] of values.entries()) await member.put(`k${100 + at}`, value);
   const restarted = await restart(member);
-  vi.spyOn(FileReader.prototype, "readNow").mockImplementation(() => expect.fail("it blocks"));
+  vi.spyOn(FileReader.prototype, "readBlocking").mockImplementation(() => expect.fail("it blocks"));
   return restarted;
 }
 
