@@ -51,12 +51,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   const rpc = usesUnlockedAccount ? await findChain(options, signTimeoutMs) : null;
   const signer = await openTextSigner({ ...options, calldata: false }, rpc);
   if (signer === null) throw new UsageError("expected --account, or another way to sign");
-  const { message } = challengeSchema.parse(
-    await postPinned(url, { address: signer.address }, { pin }),
-  );
+  const { message } = await postPinned(url, { address: signer.address }, { pin }, challengeSchema);
   requireMessageFromNode(message, url, contract);
   const signature = await signer.sign(message);
-  const { token } = tokenSchema.parse(await postPinned(url, { message, signature }, { pin }));
+  const { token } = await postPinned(url, { message, signature }, { pin }, tokenSchema);
   return { exitCode: exitCodes.success, document: { token, user: signer.address }, text: token };
 }
 
@@ -73,7 +71,7 @@ function requireMessageFromNode(message: string, { host, origin }: URL, contract
     const [uri = ""] = /(?<=^URI: ).*$/m.exec(message) ?? [];
     throw new Error(
       `this node identifies itself as ${JSON.stringify(uri)}, not ${origin}; ` +
-        "expected that URL, with --pin if its certificate is self-signed",
+        "login does not work through `connect` or a proxy, so use that URL, with --pin if its certificate is self-signed",
     );
   }
   if (!message.toLowerCase().includes(contract)) {

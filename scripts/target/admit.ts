@@ -34,15 +34,13 @@ export async function admit(
   { agent, contract, user }: AdmissionRequest,
 ): Promise<Admitted> {
   const url = new URL("/admission", node);
-  const { nonce, ...cluster } = challengeSchema.parse(await postPinned(url, {}, { pin: anyKey }));
+  const { nonce, ...cluster } = await postPinned(url, {}, { pin: anyKey }, challengeSchema);
   if (contract !== undefined && contract !== cluster.contract) {
     throw new Error(`${url.origin} belongs to the cluster of ${cluster.contract}, not ${contract}`);
   }
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const der = publicKey.export({ type: "spki", format: "der" }).toString("hex");
   const proof = await proveWorkload(agent, cluster, { publicKey: der, nonce });
-  const issued = certificateSchema.parse(
-    await postPinned(url, { ...proof, user }, { pin: anyKey }),
-  );
+  const issued = await postPinned(url, { ...proof, user }, { pin: anyKey }, certificateSchema);
   return { ...issued, key: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }

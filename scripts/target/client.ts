@@ -1,69 +1,63 @@
-/**
- * Calls a cluster through any of its members, to use its services, transfer files, or read the address of its contract.
- */
+/** Calls a cluster through any of its members, to use its services or to transfer files. */
 import { DoNotRetryError } from "../../node/client/errors.ts";
 import { type Cluster, createClient } from "../../node/client/index.ts";
 import { isRetryable, readProblem } from "../../node/client/problem.ts";
-import type { Domain } from "../../node/src/services/typedCall.ts";
 import { describeError } from "../lib/failure.ts";
-import { createFailover, type Failover, MemberError, NoMemberError } from "./failover.ts";
-import { get } from "./request.ts";
+import { type Failover, MemberError, NoMemberError } from "./failover.ts";
+import { isIdentified, requireMember } from "./identify.ts";
+import { NotMemberError } from "./request.ts";
 import { isSelfSigned } from "./tls.ts";
-import { defaultTransport } from "./transport.ts";
+import { defaultTransport, isConnectionRefused } from "./transport.ts";
 
 export type TransferOptions = { readonly body?: Uint8Array; readonly signal?: AbortSignal };
-
-const statusMsMax = 5_000;
 
 /**
  * Creates a client of the client library that uses the commands' transport. It retries a write only with the same
  * idempotency key.
  */
 export function openClient(members: readonly string[], token: string | undefined): Cluster {
-  return createClient({
-    members,
-    fetch: (...args) => defaultTransport.fetch(...args).catch(explainSelfSigned),
-    ...(token !== undefined && { token }),
-  });
-}
-
-/** A retry would reject a member's self-signed certificate too, so that member is not called again. */
-function explainSelfSigned(error: unknown): never {
-  if (!isSelfSigned(error)) throw error;
-  const advice = "self-signed certificate; expected the --url that `dstack-cluster connect` prints";
-  throw new DoNotRetryError(advice);
-}
-
-/**
- * Reads the cluster's chain id and contract from a member.
- *
- * @param contract the expected contract, or null to accept the contract of the member that responds
- */
-export async function domainAt(
-  members: readonly string[],
-  contract: string | null,
-): Promise<Domain> {
-  async function readDomain(member: string): Promise<Domain> {
+  async function fetchFromMember(...[input, init]: Parameters<typeof fetch>): Promise<Response> {
+    // The client discovers further members from the contract's list, so only the given URLs can be wrong.
+    const member = members.find((url) => String(input).startsWith(withTrailingSlash(url)));
     try {
-      const { text } = await get(new URL("/status", member), statusMsMax);
-      const { chain } = JSON.parse(text) as {
-        chain: { id: number | null; contract: string | null };
-      };
-      if (chain.id === null || chain.contract === null) throw new Error("it knows no contract yet");
-      if (contract !== null && chain.contract !== contract) {
-        throw new Error(`it is of the cluster ${chain.contract}, expected ${contract}`);
-      }
-      return { chainId: chain.id, contract: chain.contract };
-    } catch (cause) {
-      throw new MemberError(`${member}: ${describeError(cause)}`, { cause, isTemporary: false });
+      return await fetchChecked(member, input, init);
+    } catch (error) {
+      throw toPermanentError(error, members) ?? error;
     }
   }
 
-  return createFailover(members)
-    .send(readDomain)
-    .catch((cause: unknown) => {
-      throw new Error(`no member answers: ${describeError(cause)}`, { cause });
-    });
+  return createClient({ members, fetch: fetchFromMember, ...(token !== undefined && { token }) });
+}
+
+function withTrailingSlash(url: string): string {
+  return new URL(url).href.replace(/\/*$/, "/");
+}
+
+/** @throws NotMemberError if the response is successful, but `member` turns out not to be a member */
+async function fetchChecked(
+  member: string | undefined,
+  ...request: Parameters<typeof fetch>
+): Promise<Response> {
+  const response = await defaultTransport.fetch(...request);
+  if (!response.ok || member === undefined) return response;
+  await requireMember(member).catch(async (error: unknown) => {
+    await response.body?.cancel();
+    throw error;
+  });
+  return response;
+}
+
+/** @returns null if a retry at the same member may succeed */
+function toPermanentError(error: unknown, members: readonly string[]): DoNotRetryError | null {
+  if (isSelfSigned(error)) {
+    return new DoNotRetryError(
+      "self-signed certificate; expected the --url that `dstack-cluster connect` prints",
+    );
+  }
+  // Once the cluster has responded, a refused connection means that a member is restarting.
+  const isWrongAddress = isConnectionRefused(error) && !members.some(isIdentified);
+  const isPermanent = isWrongAddress || error instanceof NotMemberError;
+  return isPermanent ? new DoNotRetryError(describeError(error)) : null;
 }
 
 /** How long a file transfer waits for members that are unreachable or have no leader. */
@@ -86,12 +80,14 @@ export async function exchange(
   const [pathname] = path.split("?");
 
   async function transfer(member: string, signal: AbortSignal): Promise<Uint8Array> {
-    const result = await defaultTransport
-      .fetch(new URL(path, member), { ...init, signal })
+    const result = await fetchChecked(member, new URL(path, member), { ...init, signal })
       .then(async (response) =>
         response.ok ? new Uint8Array(await response.arrayBuffer()) : readProblem(response),
       )
       .catch((cause: unknown) => {
+        if (cause instanceof NotMemberError) {
+          throw new MemberError(cause.message, { cause, isTemporary: false });
+        }
         throw new MemberError(`${member}: ${describeError(cause)}`, { cause, isTemporary: true });
       });
     if (result instanceof Uint8Array) return result;

@@ -11,7 +11,8 @@ import { ChangeError, describeError } from "../lib/failure.ts";
 import { createRetryingEndpoint } from "../lib/patientEndpoint.ts";
 import { printError } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
-import { orderByHealth } from "./health.ts";
+import { type HealthOptions, orderByHealth } from "./health.ts";
+import { fetchDomain, WrongClusterError } from "./identify.ts";
 import { createLayout } from "./layout.ts";
 import {
   type ClusterOptions,
@@ -126,17 +127,20 @@ export async function findComposeProjects(
   return (await import("./compose.ts")).listComposeProjects();
 }
 
+export type MemberChoice = ClusterChoice & MemberOptions & Pick<HealthOptions, "pin">;
+
 /** The members that `--cluster` or `--url` names, or else the local cluster's members. A healthy member comes first. */
-export async function findMembers(
-  options: ClusterChoice & MemberOptions,
-): Promise<readonly string[]> {
-  return orderByHealth(namedMembers(options) ?? (await findLocalCluster(options)).members);
+export async function findMembers(options: MemberChoice): Promise<readonly string[]> {
+  return orderByHealth(namedMembers(options) ?? (await findLocalCluster(options)).members, {
+    pin: options.pin,
+    onNotMember: (message) => printError(`warning: ${message}`),
+  });
 }
 
 /**
  * For commands that talk to a single member. Returns the first healthy member, or the first member if none is healthy.
  */
-export async function findMember(options: ClusterChoice & MemberOptions): Promise<string> {
+export async function findMember(options: MemberChoice): Promise<string> {
   const [member] = await findMembers(options);
   if (member === undefined) throw new ChangeError("the local cluster has no nodes");
   return member;
@@ -156,7 +160,7 @@ export async function findChain(
  * contract's address is never taken from a node, because a man in the middle could name another contract.
  *
  * @throws ChangeError if the local cluster is needed and is not running; UsageError if the given members do not belong
- * to it
+ * to it; Error if no member responds, or `--contract` is wrong
  */
 export async function findContract(
   options: ClusterOptions,
@@ -171,16 +175,22 @@ export async function findContract(
       : cause;
   });
   const contract = options.contract ?? (await local.readContract());
-  if (members !== undefined) await requireMembersOf(contract, members);
-  return { rpc: rpc ?? local.openChain(timeoutMs), contract };
+  if (members !== undefined) {
+    await fetchDomain(members, contract).catch((cause: unknown) => {
+      const isOtherCluster = cause instanceof WrongClusterError && options.contract === undefined;
+      throw isOtherCluster ? notLocalError(members, cause) : cause;
+    });
+  }
+  const chain = rpc ?? local.openChain(timeoutMs);
+  if (options.contract !== undefined) await requireDeployed(chain, contract);
+  return { rpc: chain, contract };
 }
 
-async function requireMembersOf(contract: string, members: readonly string[]): Promise<void> {
-  // Loaded only when it is needed.
-  const { domainAt } = await import("./client.ts");
-  await domainAt(members, contract).catch((cause: unknown) => {
-    throw notLocalError(members, cause);
-  });
+async function requireDeployed(localChain: Endpoint, contract: string): Promise<void> {
+  if ((await localChain.call("eth_getCode", [contract, "latest"])) !== "0x") return;
+  throw new Error(
+    `the local cluster's chain has no contract at ${contract}; check --contract, or name its chain with --rpc`,
+  );
 }
 
 function notLocalError(members: readonly string[], cause: unknown): UsageError {

@@ -9,7 +9,8 @@ import { z } from "zod";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { describeError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
-import { get, type TextResponse } from "./request.ts";
+import { get, NotMemberError, parseResponse, type TextResponse } from "./request.ts";
+import { anyKey } from "./tls.ts";
 
 /** Time for a member to respond to `GET /health`. */
 export const healthMsMax = 3_000;
@@ -19,14 +20,36 @@ const graceMs = 500;
 const checkIntervalMs = 2_000;
 
 const problemSchema = z.object({ detail: z.string() });
+/** Members send both fields, and etcd sends `health`. */
+const healthySchema = z.union([
+  z.object({ health: z.literal("true") }),
+  z.object({ ok: z.literal(true) }),
+]);
+
+export type HealthOptions = {
+  /** If given, only a member with this TLS key counts as healthy. */
+  readonly pin?: string | undefined;
+  /** Called with a message if the server returns 200, but is not a member. */
+  readonly onNotMember?: (message: string) => void;
+};
 
 /** @returns why the member is unhealthy; null if it is healthy */
-export function checkHealth(member: string): Promise<string | null> {
-  const url = `${member.replace(/\/+$/, "")}/health`;
-  return get(url, healthMsMax).then(readHealth, describeError);
+export async function checkHealth(
+  member: string,
+  { pin = anyKey, onNotMember }: HealthOptions = {},
+): Promise<string | null> {
+  try {
+    const url = new URL(`${member.replace(/\/+$/, "")}/health`);
+    const response = await get(url, healthMsMax, { pin });
+    if (response.status === 200) parseResponse(url, response.text, healthySchema);
+    return readHealth(response);
+  } catch (error) {
+    if (error instanceof NotMemberError) onNotMember?.(error.message);
+    return describeError(error);
+  }
 }
 
-/** Like `checkHealth`, for a response to `GET /health`. */
+/** Like `checkHealth`, for the response to `GET /health` of a server that is known to be a member. */
 export function readHealth({ status, text }: Pick<TextResponse, "status" | "text">): string | null {
   if (status === 200) return null;
   const problem = readJson(text, problemSchema);
@@ -37,9 +60,12 @@ export function readHealth({ status, text }: Pick<TextResponse, "status" | "text
  * Moves the first healthy member to the front, and the members before it to the end. Keeps the order if no member is
  * healthy.
  */
-export async function orderByHealth(members: readonly string[]): Promise<readonly string[]> {
+export async function orderByHealth(
+  members: readonly string[],
+  options: HealthOptions = {},
+): Promise<readonly string[]> {
   if (members.length < 2) return members;
-  const checks = members.map(async (member) => (await checkHealth(member)) === null);
+  const checks = members.map(async (member) => (await checkHealth(member, options)) === null);
   if (!(await isAnyTrue(checks))) return members;
   const graceExpired = pause(graceMs, false, { ref: false });
   for (const [index, check] of checks.entries()) {

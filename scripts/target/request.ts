@@ -2,9 +2,11 @@
 import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
+import type { z } from "zod";
 import { readResponseBody } from "../../node/src/runtime/calls/httpResponse.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { describeError } from "../lib/failure.ts";
+import { readJson } from "../lib/readJson.ts";
 import { anyKey, hashKey, pinAdvice, readPeerCertificate, type TlsOptions } from "./tls.ts";
 import { createTransport, type HttpRequest } from "./transport.ts";
 
@@ -26,6 +28,17 @@ export type TlsPeer = {
 /** The whole response did not arrive in time. */
 export class ResponseTimeoutError extends Error {
   override readonly name = "ResponseTimeoutError";
+}
+
+/** A server returned 200 with a body that no member would send. */
+export class NotMemberError extends Error {
+  override readonly name = "NotMemberError";
+
+  constructor({ origin, pathname }: URL) {
+    super(
+      `${origin} is not a member of a cluster (unexpected response to ${pathname}); check the URL`,
+    );
+  }
 }
 
 const responseBytesMax = 8 * 1_048_576;
@@ -59,9 +72,15 @@ export function post(url: URL | string, body: object, timeoutMs: number): Promis
  * Posts data that no intermediary may see. The node's TLS key is checked before anything is sent.
  *
  * @returns the JSON document in the response
- * @throws Error that names the node, if the node is unreachable, has a different key, or refuses the request
+ * @throws Error that names the node, if the node is unreachable, has a different key, or refuses the request;
+ * NotMemberError if the response does not match the schema
  */
-export async function postPinned(url: URL, body: object, tls: TlsOptions): Promise<unknown> {
+export async function postPinned<Body>(
+  url: URL,
+  body: object,
+  tls: TlsOptions,
+  schema: z.ZodType<Body>,
+): Promise<Body> {
   const { status, text } = await sendAndRead(
     url,
     jsonRequest("POST", body),
@@ -70,8 +89,15 @@ export async function postPinned(url: URL, body: object, tls: TlsOptions): Promi
   ).catch((cause: unknown) => {
     throw new Error(`${url.origin}: ${describeError(cause)}${pinAdvice(cause)}`, { cause });
   });
-  if (status === 200) return JSON.parse(text);
+  if (status === 200) return parseResponse(url, text, schema);
   throw new Error(`${url.origin} answered ${status}: ${printable(readErrorDetail(text))}`);
+}
+
+/** Parses the body of a successful response. @throws NotMemberError if it does not match the schema */
+export function parseResponse<Body>(url: URL, text: string, schema: z.ZodType<Body>): Body {
+  const parsed = readJson(text, schema);
+  if (parsed.ok) return parsed.value;
+  throw new NotMemberError(url);
 }
 
 function jsonRequest(method: string, body: object): HttpRequest {

@@ -93,6 +93,11 @@ export function createTransport({ keepAlive = false, ...tls }: TransportOptions)
 /** For nodes that speak plain HTTP, as through `connect`, or whose certificate an authority has signed. */
 export const defaultTransport = createTransport({ pin: null, keepAlive: true });
 
+/** Whether nothing listens on the port, so that the request was not sent. */
+export function isConnectionRefused(error: unknown): boolean {
+  return error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
+}
+
 function toResponse(incoming: IncomingMessage): Response {
   const { statusCode: status = 0, headersDistinct } = incoming;
   const headers = Object.entries(headersDistinct).flatMap(([name, values = []]) =>

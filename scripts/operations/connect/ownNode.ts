@@ -8,8 +8,10 @@
  * Safety assumes: only programs of the measured compose file listen on the loopback interface. The node is therefore
  * not verified.
  */
+
 import type { Server, Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { z } from "zod";
 import { EtcdError } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { ownApp, ownAppPrefix } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -93,10 +95,8 @@ export async function connectToOwn(
 async function isAccepted(node: URL, identity: Identity | null): Promise<boolean> {
   const range = { key: btoa(ownAppPrefix), serializable: true, count_only: true };
   try {
-    await postPinned(new URL("/v3/kv/range", node), range, {
-      pin: anyKey,
-      secureContext: identity?.secureContext,
-    });
+    const tls = { pin: anyKey, secureContext: identity?.secureContext };
+    await postPinned(new URL("/v3/kv/range", node), range, tls, z.object({}));
     return true;
   } catch (error) {
     if (describeError(error).endsWith(new EtcdError("userEmpty").message)) return false;

@@ -1,9 +1,10 @@
 /** Opens the cluster that a command addresses. This is the local cluster unless the options name another. */
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
-import { domainAt, exchange, openClient } from "../../target/client.ts";
+import { exchange, openClient } from "../../target/client.ts";
 import { createFailover } from "../../target/failover.ts";
 import { findContract, findMembers } from "../../target/find.ts";
+import { fetchDomain } from "../../target/identify.ts";
 import type { ClusterOptions } from "../../target/options.ts";
 import { type SealingKey, verifyKeyAndSeal } from "../jobs/seal.ts";
 import { parseMemberNames } from "./memberName.ts";
@@ -18,7 +19,7 @@ const callMsMax = 30_000;
 export async function openCluster(options: OpenClusterOptions) {
   const { token } = options;
   const members = await findMembers(options);
-  if (options.contract !== undefined) await domainAt(members, options.contract);
+  if (options.contract !== undefined) await fetchDomain(members, options.contract);
   const { call } = openClient(members, token).service<typeof deployments>();
   const failover = createFailover(members);
   /** Fetches from the members' own routes, for which the client has no types. */
@@ -38,7 +39,7 @@ export async function openCluster(options: OpenClusterOptions) {
      */
     async seal(env: Env, owner: string): Promise<string> {
       const { contract, rpc } = await findContract(options, callMsMax);
-      const domain = await domainAt(members, contract);
+      const domain = await fetchDomain(members, contract);
       const scope = { ...domain, service: "deployments", owner } as const;
       const key = JSON.parse(await text("/api/v1/deployments/env-key")) as SealingKey;
       return verifyKeyAndSeal(key, rpc, env, scope);

@@ -10,8 +10,9 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { printProgress } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { pollUntil } from "../../lib/wait.ts";
-import { domainAt, openClient } from "../../target/client.ts";
+import { openClient } from "../../target/client.ts";
 import { findChain, findMembers } from "../../target/find.ts";
+import { fetchDomain } from "../../target/identify.ts";
 import { confirm } from "../deploy/confirm.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import type { JobsOptions } from "../jobs/open.ts";
@@ -34,7 +35,7 @@ export async function followGovernance(
 ): Promise<Result> {
   const { token, contract = null } = options;
   const members = await findMembers(options);
-  const cluster = await domainAt(members, contract);
+  const cluster = await fetchDomain(members, contract);
   const rpc = await findChain(options, callMsMax);
   await requireSameChain(cluster, rpc);
   const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));

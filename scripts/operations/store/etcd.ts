@@ -6,7 +6,12 @@ import { readPem } from "../../../node/src/textFile.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../target/failover.ts";
 import { pinAdvice } from "../../target/tls.ts";
-import { createTransport, defaultTransport, type Transport } from "../../target/transport.ts";
+import {
+  createTransport,
+  defaultTransport,
+  isConnectionRefused,
+  type Transport,
+} from "../../target/transport.ts";
 
 export type Member = {
   readonly url: string;
@@ -31,8 +36,7 @@ export type Etcd = {
   /**
    * Calls etcd's JSON API. If a member fails, a read is retried at another member, but a write is not.
    *
-   * @throws Error with the server's message; UnknownOutcomeError for a write whose member failed, if there are several
-   * members
+   * @throws Error with the server's message; UnknownOutcomeError for a write whose member failed
    */
   request(path: string, body: object): Promise<Readonly<Record<string, unknown>>>;
   /**
@@ -46,7 +50,7 @@ export type Etcd = {
 const callTimeoutMs = 60_000;
 /** The maximum length of a JavaScript string. */
 const responseBytesMax = 512 * 1_024 * 1_024 - 32;
-/** How long to wait for a leader, if there are several members. */
+/** How long to wait for a new leader. */
 const electionMsMax = 30_000;
 const unauthorized = 401;
 /** Statuses that mean that the member, or a proxy in front of it, cannot serve now. */
@@ -59,7 +63,16 @@ type Call = {
   /** Whether it does no harm if it is executed twice. */
   readonly isRepeatable: boolean;
 };
-type HttpResponse = { readonly url: string; readonly status: number; readonly text: string };
+type Failure = { readonly cause?: unknown; readonly isTemporary: boolean };
+
+type HttpResponse = {
+  readonly url: string;
+  readonly status: number;
+  /** null if it is not a JSON object. */
+  readonly body: JsonObject | null;
+};
+
+type JsonObject = Readonly<Record<string, unknown>>;
 
 export async function openEtcd(access: Access): Promise<Etcd> {
   const { user, others = [] } = access;
@@ -67,7 +80,11 @@ export async function openEtcd(access: Access): Promise<Etcd> {
     [access, ...others].map((member) => [member.url, openTransport(member, access)]),
   );
   const failover = createFailover([...transports.keys()]);
-  const canFailOver = transports.size > 1;
+  /**
+   * A single URL may have several members behind it, as with `connect` or a load balancer, so its failures are retried
+   * too. But until it has served a request the URL may simply be wrong, and the first failure is final.
+   */
+  let hasServed = false;
   let { token = "" } = access;
 
   async function post(url: string, call: Call, signal: AbortSignal): Promise<HttpResponse> {
@@ -80,28 +97,36 @@ export async function openEtcd(access: Access): Promise<Etcd> {
         ...(token && { authorization: token }),
         ...call.headers,
       },
-      signal: AbortSignal.any([signal, AbortSignal.timeout(callTimeoutMs)]),
+      signal,
     });
     const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
-    return { url, status: response.statusCode ?? 0, text };
+    return { url, status: response.statusCode ?? 0, body: parseJsonObject(text) };
   }
 
   async function sendTo(url: string, call: Call, signal: AbortSignal): Promise<HttpResponse> {
-    function fail(message: string, cause: NodeJS.ErrnoException | null): never {
-      if (!canFailOver) throw new Error(message, { cause });
-      if (call.isRepeatable || cause?.code === "ECONNREFUSED") {
-        throw new MemberError(message, { cause, isTemporary: cause === null });
+    function fail(message: string, { cause, isTemporary }: Failure): never {
+      if (!hasServed && transports.size === 1) throw new Error(message, { cause });
+      if (call.isRepeatable || isConnectionRefused(cause)) {
+        throw new MemberError(message, { cause, isTemporary });
       }
       throw new UnknownOutcomeError(message, { cause });
     }
 
-    const response = await post(url, call, signal).catch((error: NodeJS.ErrnoException) => {
-      const reason = describeError(signal.aborted ? signal.reason : error);
-      return fail(`${url}: ${reason}${pinAdvice(error)}`, error);
-    });
-    return unavailableStatuses.includes(response.status)
-      ? fail(describeRefusal(response), null)
-      : response;
+    const timeout = AbortSignal.timeout(callTimeoutMs);
+    const response = await post(url, call, AbortSignal.any([signal, timeout])).catch(
+      (cause: unknown) => {
+        if (timeout.aborted) return fail(describeTimeout(url), { cause, isTemporary: false });
+        const reason = describeError(signal.aborted ? signal.reason : cause);
+        const isTemporary = hasServed && isDisconnection(cause);
+        return fail(`${url}: ${reason}${pinAdvice(cause)}`, { cause, isTemporary });
+      },
+    );
+    if (unavailableStatuses.includes(response.status)) {
+      fail(describeRefusal(response), { isTemporary: true });
+    }
+    if (!isFromEtcd(response, call)) fail(describeWrongServer(response), { isTemporary: false });
+    hasServed = true;
+    return response;
   }
 
   function send(call: Call): Promise<HttpResponse> {
@@ -148,8 +173,29 @@ function isRead(path: string, body: object): boolean {
   return [...success, ...failure].every((operation) => "request_range" in operation);
 }
 
+function isDisconnection(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === "ECONNRESET" || code === "EPIPE";
+}
+
+/** Every successful response of etcd's API has a `header`. */
+function isFromEtcd(response: HttpResponse, { path }: Call): boolean {
+  const fields = response.body;
+  if (fields === null) return ![200, 404, 405].includes(response.status);
+  if (response.status !== 200 || "error" in fields) return true;
+  return !path.startsWith("/v3/") || "header" in fields;
+}
+
+function describeWrongServer({ url, status }: HttpResponse): string {
+  return `${url} is not a member of a cluster (unexpected response with status ${status}); expected an etcd client URL`;
+}
+
+function describeTimeout(url: string): string {
+  return `${url}: no response in ${callTimeoutMs / 1_000} s; check that the member is running, or name several members with --cluster`;
+}
+
 function requireSuccess(response: HttpResponse): Readonly<Record<string, unknown>> {
-  const fields = parseJsonBody(response);
+  const fields = response.body;
   const { error } = fields ?? {};
   if (fields !== null && response.status === 200 && error === undefined) return fields;
   throw new Error(describeRefusal(response));
@@ -157,19 +203,18 @@ function requireSuccess(response: HttpResponse): Readonly<Record<string, unknown
 
 function describeRefusal(response: HttpResponse): string {
   const { url, status } = response;
-  const fields = parseJsonBody(response);
-  if (fields === null)
-    return `${url} responded with status ${status} and no JSON: is it an etcd client URL?`;
+  const fields = response.body;
+  if (fields === null) return `${url} responded with status ${status} and no JSON: is it an etcd client URL?`;
   const { error, message, detail } = fields;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);
   const isUnauthenticated = reason.includes("user name is empty");
   return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token" : ""}`;
 }
 
-/** @returns null if it is not JSON */
-function parseJsonBody({ text }: HttpResponse): Readonly<Record<string, unknown>> | null {
+function parseJsonObject(text: string): JsonObject | null {
   try {
-    return JSON.parse(text);
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" ? (value as JsonObject | null) : null;
   } catch {
     return null;
   }

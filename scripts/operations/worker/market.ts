@@ -6,8 +6,9 @@ import type { Account } from "../../../node/client/index.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { type Signer, signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
-import { domainAt, exchange, openClient, type TransferOptions } from "../../target/client.ts";
+import { exchange, openClient, type TransferOptions } from "../../target/client.ts";
 import { createFailover } from "../../target/failover.ts";
+import { fetchDomain } from "../../target/identify.ts";
 
 /** `contract`: the cluster's membership contract. */
 export type Market = Domain & {
@@ -49,7 +50,7 @@ export async function openMarket({
   contract,
   token,
 }: MarketOptions): Promise<Market> {
-  const domain = await domainAt(members, contract);
+  const domain = await fetchDomain(members, contract);
   // The member that responds checks the routes: the services come from the cluster, not from this program.
   const client = openClient(members, token);
   const { call } = client.service<never>() as unknown as {

@@ -95,7 +95,7 @@ test("a WebSocket goes to the next member if one refuses it", async () => {
 test("streams end when their member becomes unhealthy, and new ones go to another", async () => {
   async function startMember(name: string, health: number): Promise<string> {
     const server = createHttpServer(({ url }, response) => {
-      if (url === "/health") response.writeHead(health).end();
+      if (url === "/health") response.writeHead(health).end('{"health":"true"}');
       else response.writeHead(200, { "content-type": "text/event-stream" }).write(name);
     });
     new WebSocketServer({ server }).on("connection", (client) => client.send(`"${name}"`));

@@ -1,5 +1,5 @@
 /** Commands prefer healthy members, and move on when one fails. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import {
   createFailover,
   MemberError,
@@ -9,7 +9,7 @@ import {
 import { checkHealth, orderByHealth } from "../../../scripts/target/health.ts";
 import { serveHttp } from "../../support/servers.ts";
 
-const healthy = () => serveHttp((_request, response) => response.end("{}"));
+const healthy = () => serveHttp((_request, response) => response.end('{"health":"true"}'));
 const cutOff = () =>
   serveHttp((_request, response) => response.writeHead(503).end('{"detail":"no leader"}'));
 const paused = () => serveHttp(() => undefined);
@@ -25,6 +25,21 @@ test("a healthy member is tried before members that are dead, paused or partitio
   const good = await healthy();
   expect(await orderByHealth([...unhealthy, good])).toEqual([good, ...unhealthy]);
 });
+
+test.each(["{}", "<html></html>"])(
+  "a server that returns 200 with %s is reported, and comes last",
+  async (body) => {
+    const [wrong, good] = [
+      await serveHttp((_request, response) => response.end(body)),
+      await healthy(),
+    ];
+    const problem = `${wrong} is not a member of a cluster`;
+    const onNotMember = vi.fn();
+    expect(await checkHealth(wrong, { onNotMember })).toContain(problem);
+    expect(onNotMember).toHaveBeenCalledWith(expect.stringContaining(problem));
+    expect(await orderByHealth([wrong, good])).toEqual([good, wrong]);
+  },
+);
 
 test("the order of members is unchanged if no member is healthy", async () => {
   const members = [await cutOff(), await dead()];
@@ -90,7 +105,7 @@ test("a stream stays at an unhealthy member until another one is healthy", async
   let checks = 0;
   const other = await serveHttp((_request, response) => {
     checks += 1;
-    response.writeHead(checks === 1 ? 503 : 200).end();
+    response.writeHead(checks === 1 ? 503 : 200).end('{"health":"true"}');
   });
   const member = await cutOff();
   const failover = createFailover([member, other]);

@@ -43,7 +43,9 @@ async function startMember() {
   const url = await serveHttp(({ url = "" }, response) => {
     paths.push(url);
     const isServed = url === "/health" || url === "/status";
-    response.writeHead(isServed ? 200 : 400).end(JSON.stringify({ chain: { id: 1, contract } }));
+    response
+      .writeHead(isServed ? 200 : 400)
+      .end(JSON.stringify({ ok: true, chain: { id: 1, contract } }));
   });
   return { url, paths };
 }

@@ -3,6 +3,7 @@ import { createServer } from "node:https";
 import { createServer as createTcpServer } from "node:net";
 import { text as readText } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { get, postPinned } from "../../../scripts/target/request.ts";
 import { OtherKeyError } from "../../../scripts/target/tls.ts";
@@ -14,9 +15,9 @@ test("a member that accepts the connection and never responds is named in the er
   const timeout = vi.spyOn(AbortSignal, "timeout").mockReturnValue(late.signal);
   onTestFinished(() => timeout.mockRestore());
   const member = await serveHttp(() => late.abort());
-  await expect(postPinned(new URL("/login", member), {}, { pin: null })).rejects.toThrow(
-    `${member}: no answer in`,
-  );
+  await expect(
+    postPinned(new URL("/login", member), {}, { pin: null }, z.unknown()),
+  ).rejects.toThrow(`${member}: no answer in`);
 });
 
 test("a pinned transport reuses its connection, and a transport with another pin never uses that connection", async () => {

@@ -1,7 +1,9 @@
 /** `store` fails over to another member if one fails in the middle of its work. */
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { openEtcd } from "../../../../scripts/operations/store/etcd.ts";
 import { writeSaved } from "../../../../scripts/operations/store/file.ts";
@@ -10,7 +12,7 @@ import { readKeys } from "../../../../scripts/operations/store/save.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
-import { serveHttp } from "../../../support/servers.ts";
+import { listenLocally, serveHttp } from "../../../support/servers.ts";
 
 /** `dies`: it executes the request, and the response is lost. */
 type Fault = "dies" | "is cut off" | "hangs";
@@ -27,7 +29,8 @@ async function startMembers(fault: Fault, isFatal: (body: string) => boolean) {
   let hasFailed = false;
   const first = await serveHttp(async (request, response) => {
     const body = await text(request);
-    if (request.url === "/health") return void response.writeHead(hasFailed ? 503 : 200).end();
+    if (request.url === "/health")
+      return void response.writeHead(hasFailed ? 503 : 200).end('{"health":"true"}');
     hasFailed ||= isFatal(body);
     if (hasFailed && fault === "hangs") return;
     if (hasFailed && fault === "is cut off") {
@@ -81,5 +84,72 @@ test("--cluster fails over, and --url uses only that member", async () => {
   expect(restored).toMatchObject({ document: { put: 40 } });
   await expect(main(["restore", file, "--url", first])).rejects.toThrow(
     `${first}: etcdserver: no leader`,
+  );
+});
+
+test.each(["dies", "is cut off"] as const)(
+  "a restore through a load balancer puts each key once if the leader %s at a write",
+  async (fault) => {
+    const { first, second } = await startMembers(fault, (body) => body.includes("request_put"));
+    let failures = 0;
+    // The write and the first read after it fail. Then the load balancer switches to the other member.
+    const url = await serveHttp(async (request, response) => {
+      const init = { method: "POST", body: await text(request) };
+      const reply = await fetch((failures < 2 ? first : second) + request.url, init).catch(
+        () => null,
+      );
+      if (reply?.ok !== true) failures += 1;
+      if (reply === null) response.destroy();
+      else response.writeHead(reply.status).end(await reply.text());
+    });
+    const etcd = await openEtcd({ url, pin: null, user: null });
+    onTestFinished(etcd.close);
+    expect(await restoreKeys(etcd, keys, "refuse")).toMatchObject({ put: 40 });
+    expect(failures).toBe(2);
+    const { kvs } = await etcd.request("kv/range", { key: btoa("k"), range_end: btoa("l") });
+    expect(kvs).toMatchObject(keys.map((saved) => ({ ...saved, version: "1" })));
+  },
+);
+
+test("a single URL that starts to refuse connections is not retried", async () => {
+  const server = createServer((_request, response) => {
+    response.setHeader("connection", "close").end('{"header":{}}');
+  });
+  const url = `http://${host}:${await listenLocally(server)}`;
+  const etcd = await openEtcd({ url, pin: null, user: null });
+  await etcd.request("kv/range", {});
+  await once(server.close(), "close");
+  await expect(etcd.request("kv/range", {})).rejects.toMatchObject({
+    message: expect.stringContaining("ECONNREFUSED"),
+    cause: { isTemporary: false },
+  });
+});
+
+test.each(["{}", "<html></html>"])(
+  "a server that returns 200 with %s is reported, or skipped",
+  async (body) => {
+    const url = await serveHttp((_request, response) => response.end(body));
+    await expect(main(["save", "-", "--url", url])).rejects.toThrow(
+      `${url} is not a member of a cluster`,
+    );
+    const { second } = await startMembers("dies", () => false);
+    const etcd = await openEtcd({
+      url,
+      pin: null,
+      user: null,
+      others: [{ url: second, pin: null }],
+    });
+    onTestFinished(etcd.close);
+    expect(await restoreKeys(etcd, keys, "refuse")).toMatchObject({ put: 40 });
+  },
+);
+
+test("a timeout is reported with its length and a remedy", async () => {
+  const expired = new AbortController();
+  const timeout = vi.spyOn(AbortSignal, "timeout").mockReturnValue(expired.signal);
+  onTestFinished(() => timeout.mockRestore());
+  const url = await serveHttp(() => expired.abort());
+  await expect(main(["save", "-", "--url", url])).rejects.toThrow(
+    `${url}: no response in 60 s; check that the member is running`,
   );
 });

@@ -80,7 +80,10 @@ test("a file is fetched from the next member if one member accepts the request a
     if (publicRoutes.includes(url)) response.end(status);
     else if (url === "/health") response.writeHead(503).end();
   });
-  const serving = await serveHttp((_request, response) => response.end("file"));
+  const serving = await serveHttp(({ url }, response) => {
+    if (url === "/health") response.end('{"health":"true"}');
+    else response.end(url === "/status" ? status : "file");
+  });
   const market = await openMarket({ members: [stuck, serving], signer, contract: null });
   expect(Buffer.from(await market.raw("GET", "/ipfs/any", {})).toString()).toBe("file");
 });

@@ -1,0 +1,53 @@
+/** Calls to a cluster's services tell a wrong URL from a member that is unavailable for a moment. */
+import { expect, test } from "vitest";
+import { DoNotRetryError } from "../../../node/client/errors.ts";
+import { exchange, openClient } from "../../../scripts/target/client.ts";
+import { createFailover } from "../../../scripts/target/failover.ts";
+import { fetchDomain } from "../../../scripts/target/identify.ts";
+import { serveHttp } from "../../support/servers.ts";
+
+const [contract, otherContract] = [`0x${"11".repeat(20)}`, `0x${"22".repeat(20)}`];
+const refused = "http://127.0.0.1:1";
+
+function startMember(): Promise<string> {
+  return serveHttp(({ url }, response) => {
+    response.end(JSON.stringify(url === "/status" ? { chain: { id: 1, contract } } : "served"));
+  });
+}
+
+function listDeployments(members: readonly string[]): Promise<unknown> {
+  return openClient(members, undefined).service().call("GET /api/v1/deployments");
+}
+
+function download(members: readonly string[]): Promise<Uint8Array> {
+  return exchange({ failover: createFailover(members) }, "GET", "/ipfs/any", {});
+}
+
+test.each(["{}", "<html></html>"])(
+  "a server that returns 200 with %s is reported, or skipped",
+  async (body) => {
+    const wrong = await serveHttp((_request, response) => response.end(body));
+    const problem = `${wrong} is not a member of a cluster`;
+    await expect(listDeployments([wrong])).rejects.toThrow(problem);
+    await expect(download([wrong])).rejects.toThrow(problem);
+    await expect(fetchDomain([wrong], null)).rejects.toThrow(problem);
+
+    const members = [wrong, await startMember()];
+    expect(await listDeployments(members)).toBe("served");
+    expect(Buffer.from(await download(members)).toString()).toBe('"served"');
+    expect(await fetchDomain(members, null)).toEqual({ chainId: 1, contract });
+  },
+);
+
+test("a refused connection is not retried if no member has responded yet", async () => {
+  await expect(listDeployments([refused])).rejects.toMatchObject({
+    cause: expect.any(DoNotRetryError),
+  });
+});
+
+test("a member of another cluster is not reported as unavailable", async () => {
+  const member = await startMember();
+  await expect(fetchDomain([refused, member], otherContract)).rejects.toMatchObject({
+    message: `${member} belongs to the cluster of the contract ${contract}, expected ${otherContract}; check --contract and the URL`,
+  });
+});
