@@ -75,7 +75,7 @@ test("a cold start that needs every member reports which one is missing", async 
   await fault("kill", "1", "2");
   const lonely = await fault("restart", "1");
   expect(lonely.output).toContain("a cold start needs every member: node2 is down");
-  expect(lonely.after[0]).toContain("runs recovering");
+  expect(lonely.after[0]).toContain("running recovering");
   const whole = await fault("restart", "2");
   expect(await increment(getUrl(plainBasePort, findLeader(whole)))).toBe(1);
   expect(await refused("clock", "1", "+1h")).toContain("`npx dstack-cluster start --faults`");

@@ -76,7 +76,7 @@ test("a job is funded on the Compose project's chain, and a worker completes it"
   ];
   await succeedInProject(["job", "post", ...job, "--reward", "1"]);
   const work = ["work", "--wasm", "--jobs", "1"];
-  expect((await succeedInProject(work)).stdout).toContain("1 jobs completed");
+  expect((await succeedInProject(work)).stdout).toContain("1 job completed");
 });
 
 test("a proposal on the Compose project's chain reaches the nodes", async () => {

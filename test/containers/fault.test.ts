@@ -65,7 +65,7 @@ test("a partitioned leader is reachable for clients, but does not serve", async 
 
 test("no leader is elected until the chain is back", async () => {
   const stopped = await fault("chain", "stop");
-  expect(stopped.output).toMatch(/after +does not answer/);
+  expect(stopped.output).toMatch(/after +unreachable/);
   await count(stopped);
   const headless = await fault("kill", "leader");
   expect(headless.output).toContain("the chain is down, and an election needs it");

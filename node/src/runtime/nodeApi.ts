@@ -228,7 +228,7 @@ export type StoreAccess = {
 };
 
 /**
- * Approximate bytes in memory and in files together. `held` excludes replaced versions and deletions. When `held`
+ * Approximate bytes in memory and in files together. `liveBytes` excludes replaced versions and deletions. When `liveBytes`
  * exceeds the quota, the leader refuses to write keys, but still deletes them.
  */
 export type StoreSize = Usage & {

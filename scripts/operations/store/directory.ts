@@ -81,7 +81,7 @@ export function readDirectory(path: string, acceptLoss: boolean): DirectoryState
     throw new UsageError(
       `${path} has no log: expected a node's data directory, with files such as 00000001.segment, or a folder with several`,
     );
-  const stored = { ...newest.load(), others: others.map(loadOnce) };
+  const stored = { ...newest.load(), otherKeyspaces: others.map(loadOnce) };
   for (const { damage } of others) {
     if (damage !== null) printError(`warning: ${damage}; ${stored.directory} is read instead`);
   }

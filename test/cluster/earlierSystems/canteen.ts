@@ -51,7 +51,10 @@ export const canteen: readonly Row[] = [
       await callDeploymentBook("remove", "shop");
       await expectEventually("/api/v1/deployments/shop", { status: 404 });
     },
-    elsewhere("test/cluster/deploymentBook.test.ts", "members apply the book owner's deploy"),
+    elsewhere(
+      "test/cluster/deploymentBook.test.ts",
+      "members apply the deploy, scale and remove calls",
+    ),
   ),
   row(
     "C3",
@@ -85,7 +88,7 @@ export const canteen: readonly Row[] = [
       const { wallet } = (await read("/status", third)).node;
       expect(await read("/members")).toEqual(having({ wallet, endpoint: getUrl(third) }));
     },
-    elsewhere("test/node/config/aliases.test.ts", "options win over variables"),
+    elsewhere("test/node/config/aliases.test.ts", "command-line options override variables"),
     elsewhere(
       "test/node/services/deployments/member/engine.test.ts",
       "a member with 1024 MB and the capacity setting %j offers %i MB",

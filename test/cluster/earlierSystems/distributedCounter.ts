@@ -172,7 +172,7 @@ export const distributedCounter: readonly Row[] = [
   row(
     "D21",
     "a release is deployed to dstack machines, which are simulated here",
-    elsewhere("test/cluster/deploy.test.ts", "a release becomes three members"),
+    elsewhere("test/cluster/deploy.test.ts", "deploying a release starts three members"),
   ),
   row("D22", "followers also serve reads, and there is only one leader at a time", async () => {
     const { value } = await call("POST /increment");
@@ -185,7 +185,7 @@ export const distributedCounter: readonly Row[] = [
   row(
     "D23",
     "start-up time, latency and memory are measured",
-    elsewhere("test/cluster/commands/bench.test.ts", "a short run measures every load"),
+    elsewhere("test/cluster/commands/bench.test.ts", "a short benchmark measures every workload"),
   ),
   row(
     "D24",

@@ -306,10 +306,13 @@ export const fogCompute: readonly Row[] = [
   row(
     "F25",
     "docker compose starts nodes with PostgreSQL beside them",
-    elsewhere("test/compose/mirror.test.ts", "gets the URL and the password of a database"),
+    elsewhere(
+      "test/compose/mirror.test.ts",
+      "is configured with the URL and the password of a database",
+    ),
     elsewhere(
       "test/containers/postgres.test.ts",
-      "the databases follow the primary through their nodes",
+      "the standbys replicate from the primary through their nodes",
     ),
   ),
   row("F26", "Fog Compute's environment variables configure a node", async () => {
@@ -354,7 +357,7 @@ export const fogCompute: readonly Row[] = [
       expect(await burst((nth) => `192.0.2.${nth}`)).not.toContain(429);
       await soon(() => burst(() => "192.0.2.99")).toContain(429);
     },
-    elsewhere("test/cluster/commands/start.test.ts", "a cluster started with TLS keeps it"),
+    elsewhere("test/cluster/commands/start.test.ts", "a cluster started with TLS still uses TLS"),
   ),
   row(
     "F31",
@@ -367,7 +370,7 @@ export const fogCompute: readonly Row[] = [
       expect(files).toContain("/console/app.js");
       for (const file of files) expect(await read(file)).not.toBe("");
     },
-    elsewhere("test/cluster/console.test.ts", "a job is followed from its funding"),
+    elsewhere("test/cluster/console.test.ts", "the console shows a job from its funding"),
   ),
   row(
     "F32",

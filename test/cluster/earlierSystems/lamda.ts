@@ -121,7 +121,7 @@ export const lamda: readonly Row[] = [
     async () => {
       expect(readNodeLog(third)).toContain("NATS_URL: ignored; ");
     },
-    elsewhere("test/node/config/aliases.test.ts", "gets one warning"),
+    elsewhere("test/node/config/aliases.test.ts", "causes one warning"),
   ),
   row("L11", "services can be disabled individually", async () => {
     expect(await sendRequest("GET /flags")).toMatchObject({ status: 404 });
@@ -258,7 +258,10 @@ export const lamda: readonly Row[] = [
       };
       await soon(burst).toContain("429 1");
     },
-    elsewhere("test/node/http/tls.test.ts", "a key made in the enclave is served with TLS 1.3"),
+    elsewhere(
+      "test/node/http/tls.test.ts",
+      "a key generated in the enclave is served with TLS 1.3",
+    ),
   ),
   row(
     "L21",

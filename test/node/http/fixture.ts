@@ -155,7 +155,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
   const logged: string[] = [];
   const service: NodeApi = {
     store: loneStore(),
-    at() {
+    getServiceContext() {
       const reason = "no service here serves anything itself";
       throw new CallError({ code: "node.unavailable", reason }, reason);
     },

@@ -22,7 +22,10 @@ function startMember() {
       state.writes += 1;
     },
   };
-  const app = createApp({ ...fixture({ at: () => here as never }), services: [benchmark] });
+  const app = createApp({
+    ...fixture({ getServiceContext: () => here as never }),
+    services: [benchmark],
+  });
   return {
     cluster,
     member,

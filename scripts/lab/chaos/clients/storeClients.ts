@@ -106,14 +106,14 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
       stopping.abort();
       await Promise.all(watching);
       const { operations, refused, leases } = state;
-      const { observed, violations: wrong } = changes;
+      const { observed, violations } = changes;
       return {
         prefix,
         operations,
         refused,
         leases,
         observed,
-        violations: wrong,
+        violations,
         watchGap: finalCheck.watchGap,
       };
     },

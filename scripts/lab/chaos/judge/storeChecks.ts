@@ -27,8 +27,8 @@ export function checkTransactions(store: StoreEvidence): Findings {
   };
 }
 
-export function checkWatches({ violations: wrong, watchGap }: StoreEvidence): Findings {
-  return { violations: wrong, unknown: watchGap === null ? [] : [watchGap] };
+export function checkWatches({ violations, watchGap }: StoreEvidence): Findings {
+  return { violations, unknown: watchGap === null ? [] : [watchGap] };
 }
 
 export function checkLeases(store: StoreEvidence): Findings {

@@ -135,7 +135,10 @@ test("a table row cannot point outside the content folder", async () => {
 
 test("workers upload results with a signature, and anyone can read by CID, while authentication is enabled", async () => {
   const store = loneStore({ rootPassword: "its hash" });
-  const app = createApp({ ...fixture({ store, at: () => at(a) as never }), services: [content] });
+  const app = createApp({
+    ...fixture({ store, getServiceContext: () => at(a) as never }),
+    services: [content],
+  });
   const upload = async (query: string, body = "a result") =>
     (await app.request(`/api/v1/content?${query}`, { method: "POST", body })).status;
   const key = `0x${"a7".repeat(32)}`;
@@ -200,7 +203,10 @@ test("an upload over the quota is refused with 413 and is not left on disk", asy
 
 test("an upload that too few members store returns 503, and can be retried", async () => {
   const here = { ...at(a), ask: async () => expect.unreachable("they are away") };
-  const app = createApp({ ...fixture({ at: () => here as never }), services: [content] });
+  const app = createApp({
+    ...fixture({ getServiceContext: () => here as never }),
+    services: [content],
+  });
   const upload = () => app.request("/api/v1/content", { method: "POST", body: "for two" });
   const response = await upload();
   expect(response.status).toBe(503);
@@ -278,7 +284,7 @@ test("a download may be larger than the limit on unsent bytes for all clients", 
   const { cid } = await uploadFile(a, bytes);
   const limits = { ...httpLimits, unsentBytesMax: 4_000_000, checkMs: 5 };
   const serving = { services: [content], limits };
-  const { server } = await start({ at: () => at(a) as never }, serving);
+  const { server } = await start({ getServiceContext: () => at(a) as never }, serving);
   const response = await fetch(`http://127.0.0.1:${server.port}/ipfs/${cid}`);
   expect(Buffer.from(await response.arrayBuffer()).equals(bytes)).toBe(true);
 });

@@ -20,7 +20,10 @@ function appAtOneMember() {
   const content = createContentService(kubo.url);
   const { cluster, at } = inMemory([content]);
   const here = at(content, cluster.members[0] ?? "", () => expect.unreachable("no chain"));
-  const app = createApp({ ...fixture({ at: () => here as never }), services: [content] });
+  const app = createApp({
+    ...fixture({ getServiceContext: () => here as never }),
+    services: [content],
+  });
   const upload = (body: string | Buffer<ArrayBuffer>) =>
     app.request("/api/v1/content", { method: "POST", body });
   return { upload, download: (cid: string) => app.request(`/ipfs/${cid}`) };

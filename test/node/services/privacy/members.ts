@@ -43,7 +43,7 @@ export function startMembers(): readonly Member[] {
       serve: async (request: Request): Promise<Response> => app.fetch(request),
     };
     const services = [privacy, echo(), counter];
-    const app = createApp({ ...fixture({ at: () => context as never }), services });
+    const app = createApp({ ...fixture({ getServiceContext: () => context as never }), services });
     const handlePeerRequest = async (payload: Uint8Array) =>
       privacy.answering.run?.(payload, context as never) ?? expect.fail();
     return { app, wallet, url, tell: setRelaying, answer: handlePeerRequest };

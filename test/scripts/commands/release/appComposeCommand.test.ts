@@ -32,7 +32,7 @@ function run(...args: readonly string[]) {
 
 test("app-compose writes a cluster's app-compose.json, and prints its hash", async () => {
   const { code, output, complaint } = await run(...release, RPC_URLS, CONTRACT_ADDRESS);
-  expect(complaint).toBe(`${written} is written; its compose hash:\n`);
+  expect(complaint).toBe(`wrote ${written}; its compose hash:\n`);
   const file = await readFile(written);
   expect(code).toBe(0);
   expect(output).toBe(`${createHash("sha256").update(file).digest("hex")}\n`);
@@ -40,7 +40,7 @@ test("app-compose writes a cluster's app-compose.json, and prints its hash", asy
     '      RPC_URLS: "https://eth.example/v2/{key},https://other.example"\n',
   );
   const again = await run(...release, RPC_URLS, CONTRACT_ADDRESS, "COLD_START=majority");
-  expect(again.complaint).toContain(`is written, in place of ${output.trim()}; its compose hash:`);
+  expect(again.complaint).toContain(`, replacing ${output.trim()}; its compose hash:`);
   await rm(written);
 });
 

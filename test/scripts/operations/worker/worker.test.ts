@@ -6,7 +6,7 @@ import { runWorker, type WorkerOptions } from "../../../../scripts/operations/wo
 const capabilities = { cpu: 1, memoryMb: 64, docker: false, wasm: true, network: false };
 
 /** Offers two jobs, which somebody else has already taken. */
-function runTestWorker(calls: unknown[], options: Pick<WorkerOptions, "jobsMax" | "finishing">) {
+function runTestWorker(calls: unknown[], options: Pick<WorkerOptions, "jobsMax" | "drainSignal">) {
   const signedCall = async (route: string, body: { readonly free?: boolean }) => {
     const [act = ""] = route.split("/").slice(-1);
     calls.push(body.free === undefined ? act : { free: body.free });
