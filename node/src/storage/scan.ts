@@ -134,7 +134,7 @@ function scanFrames(
   for (;;) {
     const span =
       check.kind === "frame"
-        ? { at: end, end: check.end }
+        ? { offset: end, end: check.end }
         : findFrameAfterDamage(source, { before: spans.at(-1), marker, coveredIndex });
     if (span === null) break;
     if (span.at !== end) skipped.push(end);
