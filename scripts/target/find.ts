@@ -1,9 +1,13 @@
 /**
  * Finds the cluster that a command applies to. All commands search in the same order:
  *
- * 1. the members, chain or Compose project that an option of `options.ts` names; 2. the cluster that `start` runs on
- * the data directory; 3. the Compose project of this folder, unless the user chose a data directory.
+ * 1. The members, chain or Compose project that an option of `options.ts` names.
+ * 2. The cluster that `start` is running in the data directory.
+ * 3. The Compose project of this folder, unless the user chose a data directory.
+ *
+ * A command that needs different rules sets them in `SearchRules`.
  */
+import { existsSync } from "node:fs";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../lib/arguments.ts";
 import { UsageError } from "../lib/command.ts";
@@ -13,7 +17,7 @@ import { printError } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
 import { type HealthOptions, orderByHealth } from "./health.ts";
 import { fetchDomain, WrongClusterError } from "./identify.ts";
-import { createLayout } from "./layout.ts";
+import { createLayout, type Layout } from "./layout.ts";
 import {
   type ClusterOptions,
   type LocalOptions,
@@ -24,10 +28,24 @@ import { getNodePorts, host } from "./ports.ts";
 import { openProcessCluster } from "./processes.ts";
 import { type ClusterRecord, readRecord } from "./record.ts";
 
-export type ClusterChoice = LocalOptions & {
-  /** Whether a Compose project may be selected. By default this is true only with the default data directory. */
+export type ClusterChoice = LocalOptions & Pick<SearchRules, "allowsCompose">;
+
+export type SearchRules = {
+  /** Whether to look for a Compose project. By default this is true only with the default data directory. */
   readonly allowsCompose?: boolean;
+  /** Also look for a Compose project if the chosen data directory holds no cluster. For read-only commands. */
+  readonly allowsComposeIfDataDirIsEmpty?: boolean;
+  /**
+   * A node's URL, or a contract's address in lower case. A cluster matches only if its own files or containers list
+   * this value. The node is not asked, so it cannot claim to belong to a local cluster.
+   */
+  readonly mustInclude?: string | undefined;
 };
+
+/** A Compose project, or a data directory whose cluster may be stopped. */
+export type ClusterLocation =
+  | ComposeCluster
+  | { readonly kind: "dataDirectory"; readonly layout: Layout };
 
 /** A command may look up its cluster several times, but prints the project's name only once. */
 const announcedProjects = new Set<string>();
@@ -55,12 +73,30 @@ export async function findLocalCluster(
 }
 
 /**
- * For commands that treat a Compose cluster differently from a cluster of `start`.
+ * Searches like `findLocalCluster`, but finally accepts a stopped cluster in the data directory. It is for commands that
+ * can work from a cluster's files.
  *
+ * @returns `null` if there is no such cluster
+ */
+export async function locateLocalCluster(
+  search: LocalOptions & SearchRules,
+): Promise<ClusterLocation | null> {
+  const { mustInclude } = search;
+  const compose = await findComposeCluster(search, mustInclude);
+  if (compose !== null) return compose;
+  const layout = createLayout(search.dataDir);
+  const matches =
+    mustInclude === undefined
+      ? existsSync(layout.record)
+      : isInRecord(findRecord(search), mustInclude);
+  return matches ? { kind: "dataDirectory", layout } : null;
+}
+
+/**
  * @param target a node's URL or a contract's address, which must belong to the cluster
  * @returns `null` if no Compose project is selected
  */
-export async function findComposeCluster(
+async function findComposeCluster(
   choice: ClusterChoice,
   target?: string,
 ): Promise<ComposeCluster | null> {
@@ -92,26 +128,26 @@ export async function findComposeCluster(
  * Opens the named project. `target` is checked only if it is a contract, because any URL may lead to the project's
  * members, for example through `connect`.
  */
-export async function openNamedProject(project: string, target?: string): Promise<ComposeCluster> {
+async function openNamedProject(project: string, target?: string): Promise<ComposeCluster> {
   const cluster = await (await import("./compose.ts")).openComposeCluster(project);
   if (target?.startsWith("0x") !== true || (await belongsTo(cluster, target))) return cluster;
   throw new UsageError(`${target} is not the contract of the Compose project ${project}`);
 }
 
-/**
- * The record of the cluster in the data directory, whether it is running or not.
- *
- * @param target a node's URL or a contract's address, which must belong to the cluster, because another cluster may be
- * on another chain
- */
-export function findRecord({ dataDir }: LocalOptions, target?: string): ClusterRecord | null {
+/** The record of the cluster in the data directory, running or not; `null` until its contract is deployed. */
+export function findRecord({ dataDir }: LocalOptions): ClusterRecord | null {
   const record = readRecord(createLayout(dataDir).record);
-  if (record?.deployment == null) return null;
-  if (target === undefined || target === record.deployment.contract.toLowerCase()) return record;
+  return record?.deployment == null ? null : record;
+}
+
+/** @param target a node's URL or a contract's address */
+function isInRecord(record: ClusterRecord | null, target: string): boolean {
+  if (record === null) return false;
+  if (target === record.deployment?.contract.toLowerCase()) return true;
   const url = URL.parse(target);
   const isLoopback = url?.hostname === host || url?.hostname === "localhost";
   const ports = record.nodes.map(({ number }) => getNodePorts(record.basePort, number).http);
-  return isLoopback && ports.includes(Number(url?.port)) ? record : null;
+  return isLoopback && ports.includes(Number(url?.port));
 }
 
 /**
@@ -200,8 +236,11 @@ function notLocalError(members: readonly string[], cause: unknown): UsageError {
   });
 }
 
-function allowsCompose(choice: ClusterChoice): boolean {
-  return choice.allowsCompose ?? choice.dataDir === defaultDataDir;
+function allowsCompose(search: LocalOptions & SearchRules): boolean {
+  const { dataDir, allowsComposeIfDataDirIsEmpty = false } = search;
+  if (search.allowsCompose !== undefined) return search.allowsCompose;
+  if (dataDir === defaultDataDir) return true;
+  return allowsComposeIfDataDirIsEmpty && !existsSync(createLayout(dataDir).record);
 }
 
 async function runsAsProcesses(dataDir: string, target: string | undefined): Promise<boolean> {

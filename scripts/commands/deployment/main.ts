@@ -42,7 +42,7 @@ import {
 import { formatSteps, withSignerNames } from "../../operations/receipts/report.ts";
 import { readRoster } from "../../operations/receipts/roster.ts";
 import {
-  findComposeTarget,
+  findLocalDefaults,
   loadTrust,
   resolveTarget,
   resolveVerifyTarget,
@@ -285,8 +285,8 @@ async function showEvidence(
     ...(members !== undefined && { cluster: members }),
     ...(contract !== undefined && { contract }),
   });
-  const composeTarget = await findComposeTarget(options);
-  const location = await resolveVerifyTarget(options, composeTarget);
+  const localDefaults = await findLocalDefaults(options);
+  const location = await resolveVerifyTarget(options, localDefaults);
   if (!location.pinned) {
     const advice = `expected --contract; the node reports ${location.contract}, but a man in the middle could forge that`;
     throw new UsageError(advice);
@@ -295,7 +295,7 @@ async function showEvidence(
   if (chain === undefined)
     throw new UsageError("expected --rpc, the RPC URL of the contract's chain");
   const [policy, roster] = await Promise.all([
-    loadAttestationPolicy(options, location, loadTrust(options, composeTarget)),
+    loadAttestationPolicy(options, location, loadTrust(options, localDefaults)),
     readRoster(chain, location.contract),
   ]);
   const names = await readMemberNames(chain, location.contract, policy.cluster);

@@ -2,11 +2,10 @@
  * Finds the cluster to check. On a laptop, a deployment's folder names it. In a CVM, a node's
  * environment does, and the guest agent can be asked as well. Without either, it is the local cluster.
  */
-import { existsSync } from "node:fs";
 import { type Config, readConfig } from "../../../node/src/config/config.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
-import { findComposeCluster, openNamedProject } from "../../target/find.ts";
+import { locateLocalCluster } from "../../target/find.ts";
 import { createLayout, type Layout } from "../../target/layout.ts";
 import type { LocalOptions } from "../../target/options.ts";
 import { type Deployment, readDeployment } from "../deploy/deployment.ts";
@@ -28,23 +27,21 @@ export async function findTarget(
   {
     dir: folder,
     dataDir,
-    compose: project,
+    compose,
     selectedBy,
   }: Pick<DoctorOptions, "dir" | "selectedBy" | keyof LocalOptions>,
   environment: Environment,
 ): Promise<Target> {
-  const local = createLayout(dataDir);
-  if (selectedBy === "dataDir") return { local };
-  if (project !== undefined) return { compose: await openNamedProject(project) };
+  if (selectedBy === "dataDir") return { local: createLayout(dataDir) };
   const { CONTRACT_ADDRESS } = environment;
-  if (CONTRACT_ADDRESS !== undefined) {
+  if (compose === undefined && CONTRACT_ADDRESS !== undefined) {
     return { config: requireConfig(environment, "the environment"), deployment: null };
   }
-  const deployment = await readDeployment(folder);
+  const deployment = compose === undefined ? await readDeployment(folder) : null;
   if (deployment === null) {
-    const compose = selectedBy === null ? await findComposeCluster({ dataDir }) : null;
-    if (compose !== null) return { compose };
-    if (selectedBy === null && existsSync(local.record)) return { local };
+    const local = selectedBy === "dir" ? null : await locateLocalCluster({ dataDir, compose });
+    if (local !== null)
+      return local.kind === "compose" ? { compose: local } : { local: local.layout };
     throw new UsageError(
       `there is no deployment in ${folder}: expected one of \`dstack-cluster deploy\`, a local cluster, or a node's environment`,
     );

@@ -5,11 +5,10 @@ import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/o
 import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
-import { defaultDataDir } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { localRpcUrl, nodeName } from "../../target/addresses.ts";
-import { findComposeCluster, findMember, findRecord } from "../../target/find.ts";
+import { findMember, findRecord, locateLocalCluster } from "../../target/find.ts";
 import { attestationRoot, createLayout } from "../../target/layout.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
 import { requireRunningRecord } from "../../target/runningCluster.ts";
@@ -34,11 +33,14 @@ export type Trust = {
   readonly osMeasurements: readonly OsMeasurements[];
 };
 
-/** What the check needs from a cluster of `docker compose up`. */
-type ComposeTarget = {
-  readonly endpoint: Endpoint;
+/** What a local cluster supplies in place of options. */
+type LocalDefaults = {
+  /** @throws ChangeError if the cluster is not running */
+  readonly openChain: () => Endpoint;
   readonly contract: string;
-  readonly root: Buffer;
+  readonly nodeNames: VerifyTarget["nodeNames"];
+  /** The root certificate of a Compose project's simulator; null for a cluster of `start`, which has it in a file. */
+  readonly composeRoot: Buffer | null;
 };
 
 /** Sets `target` from the options that stand for it: `--cluster`, or `--contract` without a node's URL. */
@@ -48,17 +50,35 @@ export async function resolveTarget(options: VerifyOptions): Promise<VerifyOptio
   return target === undefined ? options : { ...options, target };
 }
 
-/** @returns `null` unless the options mean a cluster of `docker compose up` */
-export async function findComposeTarget(options: VerifyOptions): Promise<ComposeTarget | null> {
+/** @returns `null` if the target is not a local cluster, or the options leave nothing for a local cluster to supply */
+export async function findLocalDefaults(options: VerifyOptions): Promise<LocalDefaults | null> {
   const { rpc, root, dataDir, compose, target, timeoutMs } = options;
-  if (compose === undefined && rpc.length > 0 && root !== "dev") return null;
-  // Verification changes nothing, so it may fall back to Compose if the given data directory has no cluster.
-  const allowsCompose =
-    dataDir === defaultDataDir || readRecord(createLayout(dataDir).record) === null;
-  const cluster = await findComposeCluster({ dataDir, compose, allowsCompose }, target);
-  if (cluster === null) return null;
-  const [contract, pem] = await Promise.all([cluster.readContract(), cluster.readRoot()]);
-  return { endpoint: cluster.openChain(timeoutMs), contract, root: pem };
+  const hasChainAndContract = rpc.length > 0 && getGivenContract(options) !== undefined;
+  const hasChainAndRoot = rpc.length > 0 && root !== "dev";
+  if (hasChainAndContract && hasChainAndRoot && compose === undefined) return null;
+  const local = await locateLocalCluster({
+    dataDir,
+    compose,
+    mustInclude: target,
+    ...(hasChainAndRoot ? { allowsCompose: false } : { allowsComposeIfDataDirIsEmpty: true }),
+  });
+  if (local?.kind === "compose") {
+    const [contract, composeRoot] = await Promise.all([local.readContract(), local.readRoot()]);
+    const openChain = () => local.openChain(timeoutMs);
+    return { openChain, contract, nodeNames: new Map(), composeRoot };
+  }
+  const record = local === null || hasChainAndContract ? null : findRecord(options);
+  if (record?.deployment == null) return null;
+  return {
+    openChain: () => createRpcEndpoint(requireLocalRpcUrl(options), 0, timeoutMs),
+    contract: record.deployment.contract,
+    nodeNames: readNodeNames(record),
+    composeRoot: null,
+  };
+}
+
+function getGivenContract({ target, contract }: VerifyOptions): string | undefined {
+  return target?.startsWith("0x") === true ? target : contract;
 }
 
 /**
@@ -68,31 +88,17 @@ export async function findComposeTarget(options: VerifyOptions): Promise<Compose
  */
 export async function resolveVerifyTarget(
   options: VerifyOptions,
-  composeTarget: ComposeTarget | null,
+  local: LocalDefaults | null,
 ): Promise<VerifyTarget> {
   const { target, rpc, timeoutMs } = options;
   const nodeUrl = target === undefined || target.startsWith("0x") ? null : target;
-  if (composeTarget !== null) {
-    const { endpoint, contract } = composeTarget;
-    const pinned = options.contract ?? contract;
-    return {
-      endpoints:
-        rpc.length === 0
-          ? [endpoint]
-          : rpc.map((url, index) => createRpcEndpoint(url, index, timeoutMs)),
-      contract: pinned,
-      pinned: true,
-      nodeUrl,
-      nodeNames: new Map(),
-    };
+  const endpoints = rpc.map((url, index) => createRpcEndpoint(url, index, timeoutMs));
+  if (endpoints.length === 0) {
+    if (local === null) throw new UsageError(missingChainMessage(options));
+    endpoints.push(local.openChain());
   }
-  const givenContract = nodeUrl === null ? target : options.contract;
-  const local = rpc.length > 0 && givenContract !== undefined ? null : findRecord(options, target);
-  const rpcUrls = rpc.length > 0 || local === null ? rpc : [requireLocalRpcUrl(options)];
-  if (rpcUrls.length === 0) throw new UsageError(missingChainMessage(options));
-  const endpoints = rpcUrls.map((url, index) => createRpcEndpoint(url, index, timeoutMs));
-  const pinned = givenContract ?? local?.deployment?.contract;
-  const partialTarget = { endpoints, nodeUrl, nodeNames: readNodeNames(local) };
+  const pinned = getGivenContract(options) ?? local?.contract;
+  const partialTarget = { endpoints, nodeUrl, nodeNames: local?.nodeNames ?? new Map() };
   if (pinned !== undefined) return { ...partialTarget, contract: pinned, pinned: true };
   if (nodeUrl === null) throw new UsageError(missingChainMessage(options));
   return {
@@ -102,8 +108,7 @@ export async function resolveVerifyTarget(
   };
 }
 
-function readNodeNames(local: ClusterRecord | null): VerifyTarget["nodeNames"] {
-  const nodes = local?.nodes ?? [];
+function readNodeNames({ nodes }: ClusterRecord): VerifyTarget["nodeNames"] {
   return new Map(
     nodes.flatMap(({ number, wallet }) =>
       wallet === null ? [] : [[wallet.toLowerCase(), nodeName(number)]],
@@ -114,14 +119,14 @@ function readNodeNames(local: ClusterRecord | null): VerifyTarget["nodeNames"] {
 /** @throws UsageError if a file cannot be used */
 export function loadTrust(
   { root, measurements, dataDir }: VerifyOptions,
-  composeTarget: ComposeTarget | null,
+  local: LocalDefaults | null,
 ): Trust {
   const read = () => {
     if (root === undefined) return readRoot(Buffer.from(intelRoot));
     if (root !== "dev") return readRootFile(root);
-    return composeTarget === null
+    return local?.composeRoot == null
       ? readRootFile(developmentRoot(dataDir))
-      : readRoot(composeTarget.root);
+      : readRoot(local.composeRoot);
   };
   return {
     root: orUsageError(read),

@@ -4,7 +4,7 @@ import { UsageError } from "../../lib/command.ts";
 import { describeError, StartError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import type { VerifyOptions } from "./options.ts";
-import { findComposeTarget, loadTrust, resolveTarget, resolveVerifyTarget } from "./place.ts";
+import { findLocalDefaults, loadTrust, resolveTarget, resolveVerifyTarget } from "./place.ts";
 import type { Report } from "./report.ts";
 import { verifyCluster } from "./verify.ts";
 
@@ -32,9 +32,9 @@ export async function withMemberNames(report: Report): Promise<Report> {
 export async function examineCluster(requested: VerifyOptions): Promise<Report> {
   try {
     const options = await resolveTarget(requested);
-    const composeTarget = await findComposeTarget(options);
-    const trust = loadTrust(options, composeTarget);
-    const target = await resolveVerifyTarget(options, composeTarget);
+    const localDefaults = await findLocalDefaults(options);
+    const trust = loadTrust(options, localDefaults);
+    const target = await resolveVerifyTarget(options, localDefaults);
     const verdict = await verifyCluster(options, target, trust);
     const { quorum: quorumIsEnough, verbose: isVerbose } = options;
     return { verdict, target, trust, quorumIsEnough, isVerbose };

@@ -1,11 +1,17 @@
+import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { main as store } from "../../../scripts/commands/store/main.ts";
 import { UsageError } from "../../../scripts/lib/command.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
-import { findContract, findLocalCluster, findMembers } from "../../../scripts/target/find.ts";
+import {
+  findContract,
+  findLocalCluster,
+  findMembers,
+  locateLocalCluster,
+} from "../../../scripts/target/find.ts";
 import { createLayout } from "../../../scripts/target/layout.ts";
 import { getChainPort } from "../../../scripts/target/ports.ts";
 import { writeRecord } from "../../../scripts/target/record.ts";
@@ -92,4 +98,34 @@ test("the error for a --contract that is not on the local chain names that optio
   await expect(findContract({ dataDir, contract: otherContract }, 30_000)).rejects.toThrow(
     `no contract at ${otherContract}; check --contract`,
   );
+});
+
+test("a stopped cluster is located, but only for its own URLs and contract", async () => {
+  const dataDir = await recordCluster({ isRunning: false });
+  await expect(findLocalCluster({ dataDir })).rejects.toThrow(dataDir);
+  for (const mustInclude of [undefined, first, contract]) {
+    expect(await locateLocalCluster({ dataDir, mustInclude })).toMatchObject({
+      layout: { dataDir },
+    });
+  }
+  const status = JSON.stringify({ chain: { id: 1, contract } });
+  const impostor = await serveHttp((_request, response) => response.end(status));
+  for (const mustInclude of [impostor, otherContract]) {
+    expect(await locateLocalCluster({ dataDir, mustInclude })).toBeNull();
+  }
+});
+
+test("allowsComposeIfDataDirIsEmpty asks Docker only if the data directory holds no cluster", async () => {
+  // This stand-in for Docker leaves a file when it is called, and lists no project.
+  const folder = temporaryFolder();
+  const marker = join(folder, "called");
+  writeFileSync(join(folder, "docker"), `#!/bin/sh\n: > "${marker}"\n`, { mode: 0o755 });
+  const stopped = await recordCluster({ isRunning: false });
+  vi.stubEnv("PATH", folder);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await locateLocalCluster({ dataDir: temporaryFolder() });
+  await locateLocalCluster({ dataDir: stopped, allowsComposeIfDataDirIsEmpty: true });
+  expect(existsSync(marker)).toBe(false);
+  await locateLocalCluster({ dataDir: temporaryFolder(), allowsComposeIfDataDirIsEmpty: true });
+  expect(existsSync(marker)).toBe(true);
 });
