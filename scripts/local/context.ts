@@ -15,7 +15,7 @@ import {
   removeData,
   removeTemporarySockets,
 } from "../target/layout.ts";
-import { getPorts, portsInUse, requireFree } from "../target/ports.ts";
+import { getPorts, listPorts, requireFreePorts } from "../target/ports.ts";
 import { type ClusterRecord, nodeNumbers, readRecord, writeRecord } from "../target/record.ts";
 import { repairChainState } from "./chain/chainState.ts";
 import type { FaultInjection } from "./control/injectors.ts";
@@ -103,8 +103,8 @@ async function createContext(
   const { basePort = fresh ? existing?.basePort : undefined } = options;
   const plan = planCluster({ ...options, basePort }, fresh ? null : existing, layout);
   const ports = getPorts(plan.basePort, nodeNumbers(plan));
-  await requireFree(
-    portsInUse(ports),
+  await requireFreePorts(
+    listPorts(ports),
     "stop the process that listens there, or choose another --base-port",
   );
   if (fresh) removeData(layout);

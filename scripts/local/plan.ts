@@ -3,7 +3,7 @@ import { StartError } from "../lib/failure.ts";
 import { isRunning } from "../lib/identity.ts";
 import { nodeName } from "../target/addresses.ts";
 import type { Layout } from "../target/layout.ts";
-import { firstNumbers } from "../target/ports.ts";
+import { getInitialNodeNumbers } from "../target/ports.ts";
 import type { ClusterRecord, RecordedNode } from "../target/record.ts";
 import { stopCommand } from "../target/runningCluster.ts";
 
@@ -54,7 +54,7 @@ export function planCluster(
 }
 
 function newNodes(count: number): readonly RecordedNode[] {
-  return firstNumbers(count).map((number) => ({ number, wallet: null, leaving: false }));
+  return getInitialNodeNumbers(count).map((number) => ({ number, wallet: null, leaving: false }));
 }
 
 /** @throws StartError if something still runs on the data directory */

@@ -15,7 +15,7 @@ export type AdmissionRequest = {
 };
 
 /** The certificate and the key are in PEM format. */
-export type Admitted = {
+export type AdmissionResult = {
   readonly user: string;
   readonly certificate: string;
   readonly key: string;
@@ -32,7 +32,7 @@ const certificateSchema = z.object({ user: z.string(), certificate: z.string() }
 export async function admit(
   node: URL,
   { agent, contract, user }: AdmissionRequest,
-): Promise<Admitted> {
+): Promise<AdmissionResult> {
   const url = new URL("/admission", node);
   const { nonce, ...cluster } = await postPinned(url, {}, { pin: anyKey }, challengeSchema);
   if (contract !== undefined && contract !== cluster.contract) {

@@ -61,7 +61,7 @@ function toPermanentError(error: unknown, members: readonly string[]): DoNotRetr
 }
 
 /** How long a file transfer waits for members that are unreachable or have no leader. */
-const waitMsMax = 60_000;
+const transferWaitMsMax = 60_000;
 
 /**
  * Sends a request with failover. Every such request is safe to retry, because it either reads or uploads a
@@ -69,11 +69,11 @@ const waitMsMax = 60_000;
  *
  * @throws Error with the first refusal, or with the reason why no member responded
  */
-export async function exchange(
+export async function transferBytes(
   { failover, token }: { readonly failover: Failover; readonly token?: string | undefined },
   method: string,
   path: string,
-  { body, signal: outer }: TransferOptions,
+  { body, signal: callerSignal }: TransferOptions,
 ): Promise<Uint8Array> {
   const headers = token === undefined ? {} : { authorization: token };
   const init = { method, headers, ...(body && { body: Buffer.from(body) }) };
@@ -99,8 +99,10 @@ export async function exchange(
     throw new Error(`${method} ${pathname}: ${code}: ${detail}`);
   }
 
-  return failover.send(transfer, { waitMs: waitMsMax, signal: outer }).catch((cause: unknown) => {
-    if (!(cause instanceof NoMemberError)) throw cause;
-    throw new Error(`${method} ${pathname}: ${cause.message}`, { cause });
-  });
+  return failover
+    .send(transfer, { waitMs: transferWaitMsMax, signal: callerSignal })
+    .catch((cause: unknown) => {
+      if (!(cause instanceof NoMemberError)) throw cause;
+      throw new Error(`${method} ${pathname}: ${cause.message}`, { cause });
+    });
 }

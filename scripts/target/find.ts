@@ -20,15 +20,15 @@ import { fetchDomain, WrongClusterError } from "./identify.ts";
 import { createLayout, type Layout } from "./layout.ts";
 import {
   type ClusterOptions,
+  getNamedMembers,
   type LocalOptions,
   type MemberOptions,
-  namedMembers,
 } from "./options.ts";
 import { getNodePorts, host } from "./ports.ts";
 import { openProcessCluster } from "./processes.ts";
 import { type ClusterRecord, readRecord } from "./record.ts";
 
-export type ClusterChoice = LocalOptions & Pick<SearchRules, "allowsCompose">;
+export type LocalSearchOptions = LocalOptions & Pick<SearchRules, "allowsCompose">;
 
 export type SearchRules = {
   /** Whether to look for a Compose project. By default this is true only with the default data directory. */
@@ -55,10 +55,10 @@ const announcedProjects = new Set<string>();
  * running, rejects with a UsageError.
  */
 export async function findLocalCluster(
-  choice: ClusterChoice & MemberOptions,
+  choice: LocalSearchOptions & MemberOptions,
 ): Promise<LocalCluster> {
   // If several clusters are running, a member URL in the options selects the cluster.
-  const [member] = namedMembers(choice) ?? [];
+  const [member] = getNamedMembers(choice) ?? [];
   const clusterWithMember = member === undefined ? null : await findComposeCluster(choice, member);
   const compose = clusterWithMember ?? (await findComposeCluster(choice));
   if (compose !== null) return compose;
@@ -97,7 +97,7 @@ export async function locateLocalCluster(
  * @returns `null` if no Compose project is selected
  */
 async function findComposeCluster(
-  choice: ClusterChoice,
+  choice: LocalSearchOptions,
   target?: string,
 ): Promise<ComposeCluster | null> {
   if (choice.compose !== undefined) return openNamedProject(choice.compose, target);
@@ -155,19 +155,19 @@ function isInRecord(record: ClusterRecord | null, target: string): boolean {
  * `start`.
  */
 export async function findComposeProjects(
-  choice: ClusterChoice,
+  choice: LocalSearchOptions,
   target?: string,
 ): Promise<readonly string[]> {
-  if (!allowsCompose(choice) || (await runsAsProcesses(choice.dataDir, target))) return [];
+  if (!allowsCompose(choice) || (await isProcessClusterRunning(choice.dataDir, target))) return [];
   // Loaded only when it is needed.
   return (await import("./compose.ts")).listComposeProjects();
 }
 
-export type MemberChoice = ClusterChoice & MemberOptions & Pick<HealthOptions, "pin">;
+export type MemberSearchOptions = LocalSearchOptions & MemberOptions & Pick<HealthOptions, "pin">;
 
 /** The members that `--cluster` or `--url` names, or else the local cluster's members. A healthy member comes first. */
-export async function findMembers(options: MemberChoice): Promise<readonly string[]> {
-  return orderByHealth(namedMembers(options) ?? (await findLocalCluster(options)).members, {
+export async function findMembers(options: MemberSearchOptions): Promise<readonly string[]> {
+  return orderByHealth(getNamedMembers(options) ?? (await findLocalCluster(options)).members, {
     pin: options.pin,
     onNotMember: (message) => printError(`warning: ${message}`),
   });
@@ -176,7 +176,7 @@ export async function findMembers(options: MemberChoice): Promise<readonly strin
 /**
  * For commands that talk to a single member. Returns the first healthy member, or the first member if none is healthy.
  */
-export async function findMember(options: MemberChoice): Promise<string> {
+export async function findMember(options: MemberSearchOptions): Promise<string> {
   const [member] = await findMembers(options);
   if (member === undefined) throw new ChangeError("the local cluster has no nodes");
   return member;
@@ -184,7 +184,7 @@ export async function findMember(options: MemberChoice): Promise<string> {
 
 /** The chain that `--rpc` names, or else the local cluster's chain. */
 export async function findChain(
-  options: ClusterChoice & MemberOptions & { readonly rpc?: string },
+  options: LocalSearchOptions & MemberOptions & { readonly rpc?: string },
   timeoutMs: number,
 ): Promise<Endpoint> {
   if (options.rpc !== undefined) return createRetryingEndpoint(options.rpc, timeoutMs);
@@ -204,17 +204,17 @@ export async function findContract(
 ): Promise<{ readonly rpc: Endpoint; readonly contract: string }> {
   const rpc = options.rpc === undefined ? null : createRetryingEndpoint(options.rpc, timeoutMs);
   if (rpc !== null && options.contract !== undefined) return { rpc, contract: options.contract };
-  const members = namedMembers(options);
+  const members = getNamedMembers(options);
   const local = await findLocalCluster(options).catch((cause: unknown) => {
     throw members !== undefined && cause instanceof ChangeError
-      ? notLocalError(members, cause)
+      ? createNotLocalError(members, cause)
       : cause;
   });
   const contract = options.contract ?? (await local.readContract());
   if (members !== undefined) {
     await fetchDomain(members, contract).catch((cause: unknown) => {
       const isOtherCluster = cause instanceof WrongClusterError && options.contract === undefined;
-      throw isOtherCluster ? notLocalError(members, cause) : cause;
+      throw isOtherCluster ? createNotLocalError(members, cause) : cause;
     });
   }
   const chain = rpc ?? local.openChain(timeoutMs);
@@ -229,7 +229,7 @@ async function requireDeployed(localChain: Endpoint, contract: string): Promise<
   );
 }
 
-function notLocalError(members: readonly string[], cause: unknown): UsageError {
+function createNotLocalError(members: readonly string[], cause: unknown): UsageError {
   const problem = `${members.join(", ")} is not known as a member of a local cluster`;
   return new UsageError(`${problem} (${describeError(cause)}): expected --rpc and --contract`, {
     cause,
@@ -243,7 +243,10 @@ function allowsCompose(search: LocalOptions & SearchRules): boolean {
   return allowsComposeIfDataDirIsEmpty && !existsSync(createLayout(dataDir).record);
 }
 
-async function runsAsProcesses(dataDir: string, target: string | undefined): Promise<boolean> {
+async function isProcessClusterRunning(
+  dataDir: string,
+  target: string | undefined,
+): Promise<boolean> {
   try {
     const cluster = openProcessCluster(dataDir);
     return target === undefined || (await belongsTo(cluster, target));

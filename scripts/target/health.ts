@@ -13,7 +13,7 @@ import { get, NotMemberError, parseResponse, type TextResponse } from "./request
 import { anyKey } from "./tls.ts";
 
 /** Time for a member to respond to `GET /health`. */
-export const healthMsMax = 3_000;
+export const healthTimeoutMs = 3_000;
 /** Once one member is known to be healthy, the members before it in the list get this much more time to respond. */
 const graceMs = 500;
 /** The interval between health checks of a member while a request to it is pending. */
@@ -40,7 +40,7 @@ export async function checkHealth(
 ): Promise<string | null> {
   try {
     const url = new URL(`${member.replace(/\/+$/, "")}/health`);
-    const response = await get(url, healthMsMax, { pin });
+    const response = await get(url, healthTimeoutMs, { pin });
     if (response.status === 200) parseResponse(url, response.text, healthySchema);
     return readHealth(response);
   } catch (error) {

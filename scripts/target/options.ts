@@ -68,7 +68,7 @@ export function rpcOption(
 }
 
 /** @returns `undefined` if neither option is given */
-export function namedMembers({ cluster, url }: MemberOptions): readonly string[] | undefined {
+export function getNamedMembers({ cluster, url }: MemberOptions): readonly string[] | undefined {
   return url === undefined ? cluster : [url];
 }
 
@@ -78,7 +78,7 @@ export function withUrlArgument<Options extends MemberOptions>(
   url: string | undefined,
 ): Options {
   if (url === undefined) return options;
-  if (namedMembers(options) === undefined) return { ...options, url };
+  if (getNamedMembers(options) === undefined) return { ...options, url };
   throw new UsageError(`${url} already names the cluster: expected no --url or --cluster with it`);
 }
 

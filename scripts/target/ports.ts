@@ -54,7 +54,7 @@ export function getNodePorts(basePort: number, number: number): NodePorts {
 }
 
 /** The numbers of a new cluster's nodes. */
-export function firstNumbers(count: number): readonly number[] {
+export function getInitialNodeNumbers(count: number): readonly number[] {
   return Array.from({ length: count }, (_, position) => position + 1);
 }
 
@@ -62,8 +62,8 @@ export function firstNumbers(count: number): readonly number[] {
  * @param remedy advice for the user if a port is in use
  * @throws StartError naming every port that something else listens on
  */
-export async function requireFree(ports: readonly Port[], remedy: string): Promise<void> {
-  const taken = await findTaken(ports);
+export async function requireFreePorts(ports: readonly Port[], remedy: string): Promise<void> {
+  const taken = await findBusyPorts(ports);
   if (taken.length === 0) return;
   const list = taken.map(({ port, use }) => `${port} (${use})`).join(", ");
   const subject = taken.length === 1 ? "port is" : "ports are";
@@ -102,14 +102,17 @@ export const buildReservationMs = 900_000;
 const [firstBlockPort, count, blockSize] = [16_000, 16, 1_000];
 
 async function findFreeBlock(nodeCount: number, reservationMs: number): Promise<number | null> {
-  const startBlock = Math.floor(Math.random() * count);
+  const firstBlockIndex = Math.floor(Math.random() * count);
   for (let attempt = 0; attempt < count; attempt += 1) {
-    const basePort = firstBlockPort + ((startBlock + attempt) % count) * blockSize;
+    const basePort = firstBlockPort + ((firstBlockIndex + attempt) % count) * blockSize;
     // No node uses this port. Listening on it reserves the block against other processes that are searching at the same
     // time.
     const reservation = await listenOn(basePort + blockSize - 1);
     if (reservation === null) continue;
-    if ((await findTaken(portsInUse(getPorts(basePort, firstNumbers(nodeCount))))).length === 0) {
+    if (
+      (await findBusyPorts(listPorts(getPorts(basePort, getInitialNodeNumbers(nodeCount)))))
+        .length === 0
+    ) {
       reservation.unref();
       setTimeout(() => reservation.close(), reservationMs).unref();
       return basePort;
@@ -121,7 +124,7 @@ async function findFreeBlock(nodeCount: number, reservationMs: number): Promise<
 
 export type Port = { readonly port: number; readonly use: string };
 
-export function portsInUse({ chain, pccs, nodes }: Ports): readonly Port[] {
+export function listPorts({ chain, pccs, nodes }: Ports): readonly Port[] {
   const sharedPorts = [
     { port: chain, use: "chain" },
     { port: pccs, use: "PCCS" },
@@ -136,7 +139,7 @@ export function listNodePorts({ number, http, peer }: NodePorts): readonly Port[
   ];
 }
 
-async function findTaken(ports: readonly Port[]): Promise<readonly Port[]> {
+async function findBusyPorts(ports: readonly Port[]): Promise<readonly Port[]> {
   const free = await Promise.all(ports.map(({ port }) => isFree(port)));
   return ports.filter((_, position) => free[position] !== true);
 }

@@ -22,7 +22,7 @@ export type TlsPeer = {
   readonly key: string;
   readonly certificate: X509Certificate;
   /** Whether the certificate is signed by a certificate authority that Node.js trusts, and is valid for this host. */
-  readonly isVouchedFor: boolean;
+  readonly isTrustedByCa: boolean;
 };
 
 /** The whole response did not arrive in time. */
@@ -126,7 +126,7 @@ function readPeer({ socket }: IncomingMessage): TlsPeer | null {
   const certificate = readPeerCertificate(socket);
   if (certificate === undefined) throw new Error("it shows no certificate");
   const key = hashKey(certificate).toString("hex");
-  return { key, certificate, isVouchedFor: socket.authorized };
+  return { key, certificate, isTrustedByCa: socket.authorized };
 }
 
 function readErrorDetail(text: string): string {

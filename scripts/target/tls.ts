@@ -7,7 +7,7 @@ import { connect, type SecureContext, type TLSSocket } from "node:tls";
 export const anyKey = "any";
 
 /** The node's key differs from the pinned key. It may be a different node, or the same node after a restart. */
-export class OtherKeyError extends Error {
+export class PinMismatchError extends Error {
   override readonly name = "OtherKeyError";
 }
 
@@ -57,7 +57,7 @@ export async function connectTls(
     certificate === undefined ? "missing" : `sha256//${hashKey(certificate).toString("base64")}`;
   if (actualPin === pin) return socket;
   socket.destroy();
-  throw new OtherKeyError(`its TLS key is ${actualPin}, expected ${pin}: verify it again`);
+  throw new PinMismatchError(`its TLS key is ${actualPin}, expected ${pin}: verify it again`);
 }
 
 /** A cache, because Node.js returns a server's certificate only once per socket. */

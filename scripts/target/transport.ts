@@ -42,12 +42,12 @@ type SecureRequestOptions = RequestOptions & {
 };
 
 /** Shorter than the keep-alive timeout of a Node.js server. */
-const idleMsMax = 4_000;
+const idleTimeoutMs = 4_000;
 const statusesWithoutBody = [204, 205, 304];
 
 export function createTransport({ keepAlive = false, ...tls }: TransportOptions): Transport {
   // Each transport has its own pool, so a connection is never reused for another pin.
-  const agent = new Agent({ keepAlive, timeout: idleMsMax });
+  const agent = new Agent({ keepAlive, timeout: idleTimeoutMs });
   agent.createConnection = ({ openSocket }: SecureRequestOptions, done) => {
     // The agent ignores the socket argument if it gets an error.
     const fail = done as (error: Error) => void;

@@ -48,7 +48,7 @@ import {
   resolveVerifyTarget,
 } from "../../operations/verify/place.ts";
 import { loadAttestationPolicy } from "../../operations/verify/verify.ts";
-import { namedMembers } from "../../target/options.ts";
+import { getNamedMembers } from "../../target/options.ts";
 import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
 
 type CommandOutput = Pick<Result, "document" | "text" | "ongoingWork"> & {
@@ -274,7 +274,7 @@ async function showEvidence(
   { name, policy: attestationOptions }: Extract<Task, { kind: "evidence" }>,
 ): Promise<CommandOutput> {
   const { rpc, contract, dataDir, compose } = clusterOptions;
-  const members = namedMembers(clusterOptions);
+  const members = getNamedMembers(clusterOptions);
   const options = await resolveTarget({
     ...attestationOptions,
     rpc: rpc === undefined ? [] : [rpc],

@@ -13,7 +13,7 @@ import { readKeys } from "../../operations/store/save.ts";
 import { createSelection, type Selection } from "../../operations/store/selection.ts";
 import { verifyAndNameFailures } from "../../operations/verify/verifyTarget.ts";
 import { findMembers } from "../../target/find.ts";
-import { type LocalOptions, namedMembers, requireHttpsForPin } from "../../target/options.ts";
+import { getNamedMembers, type LocalOptions, requireHttpsForPin } from "../../target/options.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 
@@ -168,7 +168,7 @@ async function resolveAccess(options: Omit<StoreOptions, "task">): Promise<Acces
   }
   const urls = await findMembers(options);
   requireHttpsForPin(urls, rest.pin);
-  const needsPins = namedMembers(options) === undefined && rest.pin === undefined;
+  const needsPins = getNamedMembers(options) === undefined && rest.pin === undefined;
   const [first, ...others] =
     needsPins && urls.some((url) => url.startsWith("https:"))
       ? await findVerifiedMembers(urls, { dataDir, compose })

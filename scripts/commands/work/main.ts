@@ -22,7 +22,7 @@ import { openMemberWallet } from "../../operations/worker/member.ts";
 import { createWasmProgram } from "../../operations/worker/wasm.ts";
 import { runWorker } from "../../operations/worker/worker.ts";
 import { findChain, findMembers } from "../../target/find.ts";
-import { namedMembers } from "../../target/options.ts";
+import { getNamedMembers } from "../../target/options.ts";
 import { command, offeredResources, type WorkOptions } from "./cli.ts";
 
 const callTimeoutMs = 30_000;
@@ -97,7 +97,7 @@ export async function main(args: readonly string[]): Promise<Result> {
  * the member's own transactions.
  */
 async function settle(options: WorkOptions, market: Market, ending: AbortSignal): Promise<void> {
-  if (options.rpc === undefined && namedMembers(options) !== undefined) {
+  if (options.rpc === undefined && getNamedMembers(options) !== undefined) {
     printLine('without --rpc, rewards wait for somebody to "job settle" them');
     return;
   }

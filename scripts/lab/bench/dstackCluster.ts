@@ -10,7 +10,7 @@ import type { AdaptNode } from "../../local/context.ts";
 import { startCluster } from "../../local/launch.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { createLayout } from "../../target/layout.ts";
-import { findBasePort, firstNumbers, getNodePorts, host } from "../../target/ports.ts";
+import { findBasePort, getInitialNodeNumbers, getNodePorts, host } from "../../target/ports.ts";
 import { readRecord } from "../../target/record.ts";
 import { get } from "../../target/request.ts";
 import { createClientRequests } from "./gateway.ts";
@@ -93,7 +93,7 @@ async function startJoining(cluster: Cluster): Promise<ClusterNode> {
 
 function openNetwork(dataDir: string, basePort: number): Promise<PeerNetwork> {
   return openPeerNetwork({
-    names: firstNumbers(nodeCount).map(nodeName),
+    names: getInitialNodeNumbers(nodeCount).map(nodeName),
     listensAt: (position) => getNodePorts(basePort, position + 1).peer,
     // Read from the record file, because the cluster's handle does not exist until it has started.
     processes: () => readRecord(createLayout(dataDir).record)?.processes ?? [],

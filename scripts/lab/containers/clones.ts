@@ -8,8 +8,8 @@ import { docker } from "../../target/docker/docker.ts";
 import {
   type ClusterContainers,
   findNodeContainer,
+  getPeerHostName,
   labels,
-  meshName,
   type NodeContainer,
 } from "../../target/docker/parts.ts";
 import { toVolumeArgs } from "../../target/docker/runOnVolumes.ts";
@@ -70,7 +70,7 @@ export function containerClones(options: ClonesOptions): CloneFaults {
       // The clone gets the original's network alias, so Docker's DNS gives members the two addresses in turn.
       for (const network of node.addresses.keys()) {
         const isMesh = meshes.some((mesh) => mesh.network === network);
-        const alias = isMesh ? meshName(node) : containerName(number);
+        const alias = isMesh ? getPeerHostName(node) : containerName(number);
         if (network !== chainNetwork) await connect(network, containerName(number), alias);
       }
       await start(containerName(number));

@@ -91,7 +91,7 @@ function containerNodes(node: FindNode, log: Log): NodeFaults {
   return {
     kill: withLogging(kill, "killed"),
     async start(number) {
-      const { holder } = node(number);
+      const { networkOwner: holder } = node(number);
       // Docker cannot start a container that shares the network namespace of a stopped container.
       if (holder !== undefined) await start(holder);
       await withLogging(start, "started")(number);

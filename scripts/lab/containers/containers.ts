@@ -1,10 +1,10 @@
 /** Controls containers by name or id, and reads their state. */
 import { type DockerOutput, docker, dockerWithStderr } from "../../target/docker/docker.ts";
-import { type ContainerState, parseInspected } from "../../target/docker/inspect.ts";
+import { type ContainerState, parseContainerStates } from "../../target/docker/inspect.ts";
 
 /** @throws DockerError if there is no such container */
 export async function inspectContainer(container: string): Promise<ContainerState> {
-  const [state] = parseInspected(await docker(["container", "inspect", container]));
+  const [state] = parseContainerStates(await docker(["container", "inspect", container]));
   if (state === undefined) throw new Error(`docker inspect returned nothing for ${container}`);
   return state;
 }

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { firstNumbers, getChainPort, getNodePorts, host } from "../../target/ports.ts";
+import { getChainPort, getInitialNodeNumbers, getNodePorts, host } from "../../target/ports.ts";
 
 /** All folders are absolute paths on the host, and are mounted into containers. */
 export type ContainerLayout = {
@@ -51,7 +51,7 @@ export function createContainerLayout({
     clocks: clusterPath("clocks"),
     diskConditions: clusterPath("disk-conditions"),
     logs: clusterPath("logs"),
-    nodes: firstNumbers(nodeCount).map((number) => {
+    nodes: getInitialNodeNumbers(nodeCount).map((number) => {
       const [name, port] = [nodeName(number), getNodePorts(basePort, number).http];
       return { number, name, disk: clusterPath(name), port, url: `http://${host}:${port}` };
     }),

@@ -4,7 +4,11 @@ import { ChangeError } from "../../lib/failure.ts";
 import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/messages.ts";
 import { cutOffLabel } from "../../local/control/messages.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { type ClusterContainers, meshName, type NodeContainer } from "../../target/docker/parts.ts";
+import {
+  type ClusterContainers,
+  getPeerHostName,
+  type NodeContainer,
+} from "../../target/docker/parts.ts";
 import type { FaultInjector } from "../faultInjector.ts";
 import type { FaultExtensions, Mesh } from "./extras.ts";
 import { connect, disconnect } from "./networks.ts";
@@ -44,10 +48,10 @@ export function createContainerNetworkFaults({
         .map(async (mesh) => {
           const isConnected = node.addresses.has(mesh.network);
           const shouldBeConnected = disconnected.get(mesh)?.includes(node.number) !== true;
-          const holder = node.holder ?? node.name;
+          const holder = node.networkOwner ?? node.name;
           if (isConnected && !shouldBeConnected) await disconnect(mesh.network, holder);
           if (!isConnected && shouldBeConnected && !keepEarlierCuts)
-            await connect(mesh.network, holder, meshName(node));
+            await connect(mesh.network, holder, getPeerHostName(node));
         }),
     );
     await Promise.all(changes);

@@ -9,7 +9,7 @@ import { startCluster } from "../../local/launch.ts";
 import { openFaultInjection } from "../../local/network/faultInjection.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { createLayout, type Layout } from "../../target/layout.ts";
-import { firstNumbers } from "../../target/ports.ts";
+import { getInitialNodeNumbers } from "../../target/ports.ts";
 import {
   type ClusterUnderTest,
   type ClusterUnderTestOptions,
@@ -28,7 +28,7 @@ export async function startProcesses(
 ): Promise<ClusterUnderTest> {
   const { nodeCount, report } = options;
   const layout = createLayout(join(dataDir, "cluster"));
-  const numbers = firstNumbers(nodeCount);
+  const numbers = getInitialNodeNumbers(nodeCount);
   const faultInjection = await openFaultInjection(layout, report);
   const diskFolder = (number: number) => layout.nodeDir(nodeName(number));
   const disks = await openSmallDisks(numbers.map(diskFolder));

@@ -7,7 +7,7 @@ import {
   listNodePorts,
   nodeCountMax,
   nodeNumberMax,
-  requireFree,
+  requireFreePorts,
 } from "../../target/ports.ts";
 import { nodeNumbers, type RecordedNode } from "../../target/record.ts";
 import type { Context } from "../context.ts";
@@ -31,7 +31,7 @@ export async function addRecordedNode({ record, update }: Context): Promise<numb
   }
   const number = lastNumber + 1;
   const ports = listNodePorts(getNodePorts(basePort, number));
-  await requireFree(ports, "stop the process that listens there");
+  await requireFreePorts(ports, "stop the process that listens there");
   const node: RecordedNode = { number, wallet: null, leaving: false };
   await update({ nodes: [...record().nodes, node], lastNumber: number });
   return number;

@@ -9,10 +9,10 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
-import { healthMsMax, readHealth } from "../../target/health.ts";
+import { healthTimeoutMs, readHealth } from "../../target/health.ts";
 import { host } from "../../target/ports.ts";
 import { get, ResponseTimeoutError } from "../../target/request.ts";
-import { connectTls, OtherKeyError } from "../../target/tls.ts";
+import { connectTls, PinMismatchError } from "../../target/tls.ts";
 import type { Identity } from "./identity.ts";
 import { createRotation } from "./rotation.ts";
 
@@ -92,7 +92,7 @@ export async function openTunnel(
     const clientIdentity = identity();
     const checks = members.map(async (member) => {
       const reason = await checkPinned(member, clientIdentity).catch((error: unknown) => {
-        if (!(error instanceof OtherKeyError)) return describeError(error);
+        if (!(error instanceof PinMismatchError)) return describeError(error);
         // A verification in flight may have seen the old key.
         if (verifying === null && unexpectedKeys.get(member.endpoint) !== error.message) {
           unexpectedKeys.set(member.endpoint, error.message);
@@ -139,7 +139,7 @@ export async function openTunnel(
         socket.destroy();
       } catch (error) {
         // A different key means that the member has restarted. The other members serve while it is verified again.
-        if (error instanceof OtherKeyError) void reverify();
+        if (error instanceof PinMismatchError) void reverify();
       }
     }
     return null;
@@ -185,7 +185,7 @@ async function checkPinned(
 ): Promise<string | null> {
   const tls = { pin, secureContext: clientIdentity?.secureContext };
   try {
-    return readHealth(await get(new URL("/health", endpoint), healthMsMax, tls));
+    return readHealth(await get(new URL("/health", endpoint), healthTimeoutMs, tls));
   } catch (error) {
     if (error instanceof ResponseTimeoutError) return error.message;
     throw error;

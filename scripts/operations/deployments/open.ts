@@ -1,7 +1,7 @@
 /** Opens the cluster that a command addresses. This is the local cluster unless the options name another. */
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
-import { exchange, openClient } from "../../target/client.ts";
+import { openClient, transferBytes } from "../../target/client.ts";
 import { createFailover } from "../../target/failover.ts";
 import { findContract, findMembers } from "../../target/find.ts";
 import { fetchDomain } from "../../target/identify.ts";
@@ -24,7 +24,7 @@ export async function openCluster(options: OpenClusterOptions) {
   const failover = createFailover(members);
   /** Fetches from the members' own routes, for which the client has no types. */
   async function text(path: string): Promise<string> {
-    const bytes = await exchange({ failover, token }, "GET", path, {});
+    const bytes = await transferBytes({ failover, token }, "GET", path, {});
     return Buffer.from(bytes).toString("utf8");
   }
 

@@ -13,7 +13,7 @@ export async function checkPccs(
 ): Promise<readonly Diagnosis[]> {
   const base = url.replace(/\/+$/, "").replace(/\/(?:sgx|tdx)\/certification\/v4$/, "");
   const { status, peer } = await get(`${base}/tdx/certification/v4/qe/identity`, timeoutMs);
-  if (peer !== null && !peer.isVouchedFor && pccsCertificate === null) {
+  if (peer !== null && !peer.isTrustedByCa && pccsCertificate === null) {
     const certificate = peer.certificate.raw.toString("base64");
     const remedy = `if the service is your own, set PCCS_CERTIFICATE to ${certificate}`;
     return [

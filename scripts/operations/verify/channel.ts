@@ -38,6 +38,6 @@ function describeTermination(peers: readonly (TlsPeer | null)[]): string {
   // If the certificate's subject is empty, Node.js returns undefined, although its types say otherwise.
   const { subject = "", subjectAltName } = peer.certificate;
   const holder = subjectAltName ?? subject.replaceAll("\n", ", ");
-  const caveat = peer.isVouchedFor ? "" : ", which no trusted authority has signed,";
+  const caveat = peer.isTrustedByCa ? "" : ", which no trusted authority has signed,";
   return `whoever holds the certificate of ${holder}${caveat} can modify responses`;
 }

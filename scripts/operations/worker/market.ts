@@ -6,7 +6,7 @@ import type { Account } from "../../../node/client/index.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { type Signer, signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
-import { exchange, openClient, type TransferOptions } from "../../target/client.ts";
+import { openClient, type TransferOptions, transferBytes } from "../../target/client.ts";
 import { createFailover } from "../../target/failover.ts";
 import { fetchDomain } from "../../target/identify.ts";
 
@@ -70,6 +70,6 @@ export async function openMarket({
     call: (route, options = {}) => call(route, options),
     proof: (key) => client.proof(key),
     signUpload: (cid) => signUpload(signer, domain, cid),
-    raw: (method, path, options) => exchange({ failover, token }, method, path, options),
+    raw: (method, path, options) => transferBytes({ failover, token }, method, path, options),
   };
 }

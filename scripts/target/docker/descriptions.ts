@@ -1,7 +1,7 @@
 /** Reads the configuration of containers, so that similar containers can be created. */
 import { z } from "zod";
 import { docker } from "./docker.ts";
-import { type ContainerState, parseInspected } from "./inspect.ts";
+import { type ContainerState, parseContainerStates } from "./inspect.ts";
 
 export type ContainerDescription = ContainerState & {
   readonly image: string;
@@ -15,13 +15,13 @@ export type ContainerDescription = ContainerState & {
    * The container whose network namespace this container shares, if it has none of its own. `addresses` then lists that
    * container's addresses.
    */
-  readonly holder?: string;
+  readonly networkOwner?: string;
 };
 
 /** @property name the name of a volume, or the path of a folder or file on the host */
 export type Volume = { readonly name: string; readonly writable: boolean };
 
-const describedSchema = z.array(
+const descriptionsSchema = z.array(
   z.object({
     Id: z.string(),
     HostConfig: z.object({ NetworkMode: z.string() }),
@@ -49,18 +49,18 @@ const describedSchema = z.array(
  * @returns containers in any state, ascending by name
  * @throws DockerError
  */
-export async function describeAll(filter: string): Promise<readonly ContainerDescription[]> {
+export async function describeContainers(filter: string): Promise<readonly ContainerDescription[]> {
   const ids = await docker(["ps", "--all", "--quiet", "--filter", filter]);
   const containerIds = ids.split("\n").filter((id) => id !== "");
   if (containerIds.length === 0) return [];
-  const described = parseDescribed(await docker(["container", "inspect", ...containerIds]));
+  const described = parseDescriptions(await docker(["container", "inspect", ...containerIds]));
   return described.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** @param text the output of `docker container inspect` */
-export function parseDescribed(text: string): readonly ContainerDescription[] {
-  const states = parseInspected(text);
-  const inspected = describedSchema.parse(JSON.parse(text));
+export function parseDescriptions(text: string): readonly ContainerDescription[] {
+  const states = parseContainerStates(text);
+  const inspected = descriptionsSchema.parse(JSON.parse(text));
   function findSharedNetwork(networkMode: string) {
     const holder = states[inspected.findIndex(({ Id }) => networkMode === `container:${Id}`)];
     return holder && { holder: holder.name, addresses: holder.addresses };

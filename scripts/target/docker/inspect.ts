@@ -12,7 +12,7 @@ export type ContainerState = {
   readonly addresses: ReadonlyMap<string, string>;
 };
 
-export const inspectedSchema = z.array(
+export const containerStatesSchema = z.array(
   z.object({
     Name: z.string(),
     State: z.object({
@@ -25,8 +25,8 @@ export const inspectedSchema = z.array(
   }),
 );
 /** @param text the output of `docker container inspect` */
-export function parseInspected(text: string): readonly ContainerState[] {
-  return inspectedSchema.parse(JSON.parse(text)).map(({ Name, State, NetworkSettings }) => ({
+export function parseContainerStates(text: string): readonly ContainerState[] {
+  return containerStatesSchema.parse(JSON.parse(text)).map(({ Name, State, NetworkSettings }) => ({
     name: Name.replace(/^\//, ""),
     status: State.Status,
     exitCode: State.ExitCode,

@@ -2,7 +2,7 @@
 
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../addresses.ts";
-import { type ContainerDescription, describeAll } from "./descriptions.ts";
+import { type ContainerDescription, describeContainers } from "./descriptions.ts";
 import { docker } from "./docker.ts";
 
 export const labels = {
@@ -34,7 +34,10 @@ export type ClusterContainers = {
 
 /** @throws ChangeError if the project has no such containers */
 export async function findContainers(project: string): Promise<ClusterContainers> {
-  return classifyContainers(await describeAll(`label=${labels.project}=${project}`), project);
+  return classifyContainers(
+    await describeContainers(`label=${labels.project}=${project}`),
+    project,
+  );
 }
 
 /** @throws ChangeError if containers are missing that a cluster needs */
@@ -88,7 +91,7 @@ export function findNodeContainer({ nodes }: ClusterContainers, number: number):
 }
 
 /** The host name at which other members reach the node. */
-export function meshName({ environment }: NodeContainer): string {
+export function getPeerHostName({ environment }: NodeContainer): string {
   return environment.get("PEER_ENDPOINT")?.split(":")[0] ?? "";
 }
 

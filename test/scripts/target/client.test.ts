@@ -1,7 +1,7 @@
 /** Calls to a cluster's services tell a wrong URL from a member that is unavailable for a moment. */
 import { expect, test } from "vitest";
 import { DoNotRetryError } from "../../../node/client/errors.ts";
-import { exchange, openClient } from "../../../scripts/target/client.ts";
+import { openClient, transferBytes } from "../../../scripts/target/client.ts";
 import { createFailover } from "../../../scripts/target/failover.ts";
 import { fetchDomain } from "../../../scripts/target/identify.ts";
 import { serveHttp } from "../../support/servers.ts";
@@ -20,7 +20,7 @@ function listDeployments(members: readonly string[]): Promise<unknown> {
 }
 
 function download(members: readonly string[]): Promise<Uint8Array> {
-  return exchange({ failover: createFailover(members) }, "GET", "/ipfs/any", {});
+  return transferBytes({ failover: createFailover(members) }, "GET", "/ipfs/any", {});
 }
 
 test.each(["{}", "<html></html>"])(

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { get, postPinned } from "../../../scripts/target/request.ts";
-import { OtherKeyError } from "../../../scripts/target/tls.ts";
+import { PinMismatchError } from "../../../scripts/target/tls.ts";
 import { createTransport, defaultTransport } from "../../../scripts/target/transport.ts";
 import { listenLocally, serveHttp } from "../../support/servers.ts";
 
@@ -35,7 +35,7 @@ test("a pinned transport reuses its connection, and a transport with another pin
   expect(await (await pinned.fetch(url)).text()).toBe("ok");
   expect(await (await pinned.fetch(url)).text()).toBe("ok");
   const other = createTransport({ pin: "sha256//other", keepAlive: true });
-  await expect(other.fetch(url)).rejects.toThrow(OtherKeyError);
+  await expect(other.fetch(url)).rejects.toThrow(PinMismatchError);
   await expect(defaultTransport.fetch(url)).rejects.toThrow("self-signed certificate");
   expect(ports).toEqual([ports[0], ports[0]]);
   expect((await get(url, 30_000, { pin })).peer?.key).toBe(tlsKey);

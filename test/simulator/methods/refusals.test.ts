@@ -93,8 +93,8 @@ describe("verification", () => {
   );
 });
 
-describe("an agent of version", () => {
-  test("0.5.5 has no Version, Sign, Verify, Attest or ed25519, and gives full logs", async () => {
+describe("older and newer guest agents", () => {
+  test("guest agent 0.5.5 has no Version, Sign, Verify, Attest or ed25519, and returns full event logs", async () => {
     const { socket } = await startTestSimulator({ agentVersion: agentVersion("0.5.5") });
     for (const name of ["Version", "Sign", "Verify", "Attest"]) {
       expect(field(await call(socket, `/${name}`), "error")).toBe(`Service not found: ${name}`);
@@ -105,14 +105,14 @@ describe("an agent of version", () => {
     expect(log.at(-1).digest).toHaveLength(96);
   });
 
-  test("0.5.6 signs, but does not report its version", async () => {
+  test("guest agent 0.5.6 signs, but does not report its version", async () => {
     const { socket } = await startTestSimulator({ agentVersion: agentVersion("0.5.6") });
     expect((await call(socket, "/Sign", { algorithm: "k256" })).status).toBe(200);
     expect((await call(socket, "/Version")).status).toBe(400);
     expect((await call(socket, "/Info")).body).not.toHaveProperty("cloud_vendor");
   });
 
-  test("0.5.8 omits the run-time digests from a quote's log by default", async () => {
+  test("guest agent 0.5.8 omits the runtime digests from a quote's event log by default", async () => {
     const lastDigest = async (eventLog: "real" | "full"): Promise<string> => {
       const { socket } = await startTestSimulator({ eventLog });
       return JSON.parse(field(await call(socket, "/GetQuote"), "event_log")).at(-1).digest;

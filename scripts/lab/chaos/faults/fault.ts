@@ -1,7 +1,7 @@
 /** Defines a fault: how it is injected into the cluster under test, and how it is healed. */
 import type { Random } from "../../../lib/random.ts";
 import type { EnvironmentFaultRequest } from "../../../local/control/messages.ts";
-import { firstNumbers } from "../../../target/ports.ts";
+import { getInitialNodeNumbers } from "../../../target/ports.ts";
 import type { Capability, ClusterUnderTest } from "../../clusterUnderTest.ts";
 import type { LongReadClient } from "../clients/longReadClient.ts";
 
@@ -65,7 +65,7 @@ export function otherNodes(testCluster: ClusterUnderTest, excluded: number): rea
 }
 
 export function nodeNumbers({ nodes }: ClusterUnderTest): readonly number[] {
-  return firstNumbers(nodes.length);
+  return getInitialNodeNumbers(nodes.length);
 }
 
 /** Injects a network, RPC or clock fault, which lasts until it is cleared. */

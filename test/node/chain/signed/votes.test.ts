@@ -86,7 +86,7 @@ test("out-of-range votes recover no signer", async () => {
   expect(await recover({ ...statement, successorSlot: 256 }, signature)).toBeNull();
 });
 
-test("recovering never throws, whatever the text", async () => {
+test("recovering a signer never throws, whatever the signature text is", async () => {
   const hex = (bytes: number) =>
     fc
       .uint8Array({ minLength: bytes, maxLength: bytes })

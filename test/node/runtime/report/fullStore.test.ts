@@ -4,7 +4,7 @@ import { createFullStoreLog } from "../../../../node/src/runtime/report/fullStor
 function open() {
   const now = { ms: 0, memory: 0, disk: 0 };
   const log = { info: vi.fn(), error: vi.fn() };
-  const makeUsage = (liveBytes: number) => ({ totalBytes: 500, liveBytes: held, quotaBytes: 100 });
+  const makeUsage = (liveBytes: number) => ({ totalBytes: 500, liveBytes, quotaBytes: 100 });
   const measure = () => ({ memory: makeUsage(now.memory), disk: makeUsage(now.disk) });
   const { sweep } = createFullStoreLog({ measure, nowMs: () => now.ms, log });
   const change = (to: Partial<typeof now>) => {

@@ -98,7 +98,7 @@ test("a leadership transfer is complete once the successor leads", () => {
   ).toBeNull();
 });
 
-test("the other nodes may follow an unchecked node or elect another leader", () => {
+test("the other nodes may follow a leader of which nothing is expected, or elect another leader", () => {
   const expected = { ...withAnyLeader([2, 3]), unchecked: [1] };
   expect(findUnmetExpectation(healthyObservation, expected)).toBeNull();
   const unhealthy = withNode(healthyObservation, 1, { trouble: "no active leader is known" });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseDescribed } from "../../../../scripts/target/docker/descriptions.ts";
+import { parseDescriptions } from "../../../../scripts/target/docker/descriptions.ts";
 
 test("a container's description has its configuration and its state", () => {
   const inspected = {
@@ -22,7 +22,7 @@ test("a container's description has its configuration and its state", () => {
     ],
     NetworkSettings: { Networks: { p_mesh: { IPAddress: "172.16.0.2" } } },
   };
-  const [described] = parseDescribed(JSON.stringify([inspected]));
+  const [described] = parseDescriptions(JSON.stringify([inspected]));
   expect(described).toMatchObject({
     name: "p-node1-1",
     status: "running",
@@ -52,15 +52,17 @@ const bare = {
 };
 
 test("a container without a command or environment is described with empty ones", () => {
-  expect(parseDescribed(JSON.stringify([bare]))).toMatchObject([{ status: "exited", command: [] }]);
+  expect(parseDescriptions(JSON.stringify([bare]))).toMatchObject([
+    { status: "exited", command: [] },
+  ]);
 });
 
 test("a container that shares another container's network has that container's addresses", () => {
   const NetworkSettings = { Networks: { p_mesh: { IPAddress: "172.16.0.2" } } };
   const machine = { ...bare, Id: "m1", Name: "/p-machine1-1", NetworkSettings };
   const node = { ...bare, HostConfig: { NetworkMode: "container:m1" } };
-  const [joined, holder] = parseDescribed(JSON.stringify([node, machine]));
-  expect(joined?.holder).toBe("p-machine1-1");
+  const [joined, holder] = parseDescriptions(JSON.stringify([node, machine]));
+  expect(joined?.networkOwner).toBe("p-machine1-1");
   expect(joined?.addresses).toEqual(new Map([["p_mesh", "172.16.0.2"]]));
   expect(holder).not.toHaveProperty("holder");
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseContainers } from "../../../../scripts/lab/containers/project.ts";
 import { describeFailure, docker } from "../../../../scripts/target/docker/docker.ts";
-import { parseInspected } from "../../../../scripts/target/docker/inspect.ts";
+import { parseContainerStates } from "../../../../scripts/target/docker/inspect.ts";
 
 test("a failure names the command and includes Docker's last output", () => {
   const stderr = `${"pulling\n".repeat(50)}\nno such service: node7\n`;
@@ -34,7 +34,7 @@ test("a container's state lists its networks, even if it is stopped", () => {
     State: { Status: "exited", ExitCode: 137, Running: false },
     NetworkSettings: { Networks: { p_mesh: { IPAddress: "", Aliases: ["node1.mesh"] } } },
   };
-  expect(parseInspected(JSON.stringify([inspected]))).toEqual([
+  expect(parseContainerStates(JSON.stringify([inspected]))).toEqual([
     {
       name: "p-node1-1",
       status: "exited",

@@ -3,8 +3,8 @@ import type { ContainerDescription } from "../../../../scripts/target/docker/des
 import {
   classifyContainers,
   findNodeContainer,
+  getPeerHostName,
   labels,
-  meshName,
 } from "../../../../scripts/target/docker/parts.ts";
 
 function container(
@@ -38,7 +38,7 @@ test("nodes are identified by their services, and clones are listed separately",
   expect(parts.nodes.map(({ number }) => number)).toEqual([1, 2, 10]);
   expect(parts.clones.map(({ name, number }) => [name, number])).toEqual([["p-node2-clone", 2]]);
   expect(parts.chain.name).toBe("p-chain-1");
-  expect(meshName(findNodeContainer(parts, 2))).toBe("node2.mesh");
+  expect(getPeerHostName(findNodeContainer(parts, 2))).toBe("node2.mesh");
 });
 
 test("a project that is not a cluster is rejected with the name of the missing service", () => {
