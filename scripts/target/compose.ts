@@ -4,9 +4,9 @@ import { createRetryingEndpoint } from "../lib/patientEndpoint.ts";
 import { projectRoot } from "../lib/projectRoot.ts";
 import type { ComposeCluster } from "./cluster.ts";
 import { castEndpoint } from "./docker/cast.ts";
+import { findContainers, listProjects, paths } from "./docker/clusterContainers.ts";
 import { readContractAddress } from "./docker/contract.ts";
 import { DockerError, docker } from "./docker/docker.ts";
-import { findContainers, listProjects, paths } from "./docker/parts.ts";
 
 /** Returns an empty list if Docker is unavailable. If COMPOSE_PROJECT_NAME is set, at most that project is returned. */
 export function listComposeProjects(): Promise<readonly string[]> {

@@ -1,8 +1,8 @@
 /** Faults of a Compose project's guest agents. They run in one container, with one socket per node in a volume. */
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
+import { type ClusterContainers, paths } from "../../target/docker/clusterContainers.ts";
 import { docker } from "../../target/docker/docker.ts";
-import { type ClusterContainers, paths } from "../../target/docker/parts.ts";
 import { runOnVolumes } from "../../target/docker/runOnVolumes.ts";
 import type { AgentFaults } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";

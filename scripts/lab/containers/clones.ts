@@ -4,14 +4,14 @@ import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { docker } from "../../target/docker/docker.ts";
 import {
   type ClusterContainers,
   findNodeContainer,
   getPeerHostName,
   labels,
   type NodeContainer,
-} from "../../target/docker/parts.ts";
+} from "../../target/docker/clusterContainers.ts";
+import { docker } from "../../target/docker/docker.ts";
 import { toVolumeArgs } from "../../target/docker/runOnVolumes.ts";
 import { type CloneFaults, cloneReadyWithinMs } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";

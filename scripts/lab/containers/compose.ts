@@ -4,12 +4,12 @@ import { findContracts } from "../../contracts/contracts.ts";
 import { handOver } from "../../local/chain/blocks.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { castEndpoint } from "../../target/docker/cast.ts";
-import { readContractAddress } from "../../target/docker/contract.ts";
 import {
   findContainers,
   findNodeContainer,
   type NodeContainer,
-} from "../../target/docker/parts.ts";
+} from "../../target/docker/clusterContainers.ts";
+import { readContractAddress } from "../../target/docker/contract.ts";
 import {
   type DiskFaults,
   type FaultInjector,

@@ -2,7 +2,7 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Clocks } from "../../local/network/clocks.ts";
 import type { Endpoints } from "../../local/network/endpoints.ts";
-import type { NodeContainer } from "../../target/docker/parts.ts";
+import type { NodeContainer } from "../../target/docker/clusterContainers.ts";
 
 /** A Docker network that connects only these nodes. */
 export type Mesh = {

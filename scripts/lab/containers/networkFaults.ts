@@ -8,7 +8,7 @@ import {
   type ClusterContainers,
   getPeerHostName,
   type NodeContainer,
-} from "../../target/docker/parts.ts";
+} from "../../target/docker/clusterContainers.ts";
 import type { FaultInjector } from "../faultInjector.ts";
 import type { FaultExtensions, Mesh } from "./extras.ts";
 import { connect, disconnect } from "./networks.ts";

@@ -4,9 +4,13 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { fetchBlockNumber } from "../../local/chain/blocks.ts";
 import { clonedLabel } from "../../local/control/faults.ts";
 import type { FaultLabel } from "../../local/control/messages.ts";
+import {
+  type ClusterContainers,
+  type NodeContainer,
+  paths,
+} from "../../target/docker/clusterContainers.ts";
 import type { ContainerDescription } from "../../target/docker/descriptions.ts";
 import { docker } from "../../target/docker/docker.ts";
-import { type ClusterContainers, type NodeContainer, paths } from "../../target/docker/parts.ts";
 import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
 /** @param listFaultLabels returns the labels of any further faults on a node */

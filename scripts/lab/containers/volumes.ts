@@ -7,7 +7,7 @@
  */
 
 import { nodeName } from "../../target/addresses.ts";
-import { type NodeContainer, paths } from "../../target/docker/parts.ts";
+import { type NodeContainer, paths } from "../../target/docker/clusterContainers.ts";
 import { runOnVolumes } from "../../target/docker/runOnVolumes.ts";
 
 export type CopyPurpose = "saved" | "clones";

@@ -2,7 +2,11 @@
 
 import { nodeName } from "../../target/addresses.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
-import { type ClusterContainers, findContainers, labels } from "../../target/docker/parts.ts";
+import {
+  type ClusterContainers,
+  findContainers,
+  labels,
+} from "../../target/docker/clusterContainers.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkLocalContract } from "./local.ts";
 import { checkClientEndpoint } from "./members.ts";

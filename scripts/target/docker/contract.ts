@@ -1,7 +1,7 @@
 /** Reads the address of a Compose cluster's membership contract. */
 
 import { ChangeError } from "../../lib/failure.ts";
-import { type ClusterContainers, paths } from "./parts.ts";
+import { type ClusterContainers, paths } from "./clusterContainers.ts";
 import { runOnVolumes } from "./runOnVolumes.ts";
 
 /** @throws ChangeError */

@@ -1,5 +1,5 @@
+import { labels, type NodeContainer } from "./clusterContainers.ts";
 import { docker } from "./docker.ts";
-import { labels, type NodeContainer } from "./parts.ts";
 
 /**
  * A node that has a container engine's socket runs as root, on volumes that belong to the image's default user, so it

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import type { ContainerDescription } from "../../../../scripts/target/docker/descriptions.ts";
 import {
   classifyContainers,
   findNodeContainer,
   getPeerHostName,
   labels,
-} from "../../../../scripts/target/docker/parts.ts";
+} from "../../../../scripts/target/docker/clusterContainers.ts";
+import type { ContainerDescription } from "../../../../scripts/target/docker/descriptions.ts";
 
 function container(
   service: string,
