@@ -69,14 +69,14 @@ export function decodeRequest(bytes: Uint8Array): Request | null {
     caller: caller === "" ? null : caller,
     service,
     idempotencyKey: key === "" ? null : key,
-    command: decodeLatin1(bytes, input.at, bytes.length),
+    command: decodeLatin1(bytes, input.offset, bytes.length),
   };
 
   function readPrefixedText(lengthBytes: number): string {
-    const end = readNumber(input, lengthBytes) + input.at;
+    const end = readNumber(input, lengthBytes) + input.offset;
     if (end > bytes.length) input.failed = true;
-    const text = decodeLatin1(bytes, input.at, Math.min(end, bytes.length));
-    input.at = end;
+    const text = decodeLatin1(bytes, input.offset, Math.min(end, bytes.length));
+    input.offset = end;
     return text;
   }
 }

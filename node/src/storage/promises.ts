@@ -58,9 +58,9 @@ export function openPromises(options: {
     async write(promised) {
       file ??= await disk.open(path, "keep");
       const slot = { generation: (newest?.slot.generation ?? 0) + 1, promised };
-      const slotIndex = newest?.at === 0 ? 1 : 0;
+      const slotIndex = newest?.slotIndex === 0 ? 1 : 0;
       await file.write(encodeSlot(slot), slotPositions[slotIndex]);
-      newest = { at: slotIndex, slot };
+      newest = { slotIndex, slot };
     },
     async close() {
       await file?.close();
@@ -80,12 +80,11 @@ function readSlots(path: string): (Slot | "empty" | "damaged")[] {
 
 function findNewestSlot(
   slots: readonly (Slot | "empty" | "damaged")[],
-): { at: number; slot: Slot } | null {
-  let newest: { at: number; slot: Slot } | null = null;
+): { slotIndex: number; slot: Slot } | null {
+  let newest: { slotIndex: number; slot: Slot } | null = null;
   for (const [slotIndex, slot] of slots.entries()) {
     if (slot === "empty" || slot === "damaged") continue;
-    if (newest === null || slot.generation > newest.slot.generation)
-      newest = { at: slotIndex, slot };
+    if (newest === null || slot.generation > newest.slot.generation) newest = { slotIndex, slot };
   }
   return newest;
 }

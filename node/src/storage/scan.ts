@@ -20,7 +20,7 @@ import {
 } from "./frame.ts";
 import { mayBeTorn } from "./tornWrite.ts";
 
-/** A frame and its position. */
+/** A frame and its position: it occupies the bytes from `at` up to `end` of its segment. */
 export type ScannedFrame = {
   readonly sequence: number;
   readonly at: number;
@@ -28,7 +28,7 @@ export type ScannedFrame = {
   readonly runs: readonly Run<StoredEntry>[];
 };
 
-/** Where the valid data ends. Nothing from `offset` on is used. */
+/** Where the valid data ends. Nothing from the byte offset `at` on is used. */
 export type Cut = {
   readonly sequence: number;
   readonly at: number;
@@ -134,7 +134,7 @@ function scanFrames(
   for (;;) {
     const span =
       check.kind === "frame"
-        ? { offset: end, end: check.end }
+        ? { at: end, end: check.end }
         : findFrameAfterDamage(source, { before: spans.at(-1), marker, coveredIndex });
     if (span === null) break;
     if (span.at !== end) skipped.push(end);

@@ -11,7 +11,7 @@ const shortTextLengthMax = 8;
 
 export type Writer = { bytes: Uint8Array; length: number };
 /** Once `failed` is set, a reader returns zeros and empty strings. Check it before you use any value that was read. */
-export type Reader = { readonly bytes: Uint8Array; at: number; failed: boolean };
+export type Reader = { readonly bytes: Uint8Array; offset: number; failed: boolean };
 
 /** Native functions for long strings. They give the same result as a loop, but many times faster. */
 export type TextCodec = {
@@ -100,15 +100,15 @@ export function writeBytes(output: Writer, bytes: Uint8Array): void {
 }
 
 export function reader(bytes: Uint8Array): Reader {
-  return { bytes, at: 0, failed: false };
+  return { bytes, offset: 0, failed: false };
 }
 
 export function readNumber(input: Reader, size: number): number {
   if (!hasRemaining(input, size)) return 0;
-  const { bytes, at: start } = input;
-  input.at += size;
+  const { bytes, offset: start } = input;
+  input.offset += size;
   let value = 0;
-  for (let offset = start; offset < input.at; offset += 1)
+  for (let offset = start; offset < input.offset; offset += 1)
     value = value * 256 + (bytes[offset] ?? 0);
   return value;
 }
@@ -116,9 +116,9 @@ export function readNumber(input: Reader, size: number): number {
 export function readText(input: Reader): string {
   const length = readNumber(input, 4);
   if (!hasRemaining(input, length)) return "";
-  const start = input.at;
-  input.at += length;
-  return decodeLatin1(input.bytes, start, input.at);
+  const start = input.offset;
+  input.offset += length;
+  return decodeLatin1(input.bytes, start, input.offset);
 }
 
 /** Reads one character per byte. */
@@ -140,11 +140,11 @@ export function decodeLatin1(bytes: Uint8Array, start: number, end: number): str
 
 /** Whether everything could be read, and nothing is left over. */
 export function isFullyRead(input: Reader): boolean {
-  return !input.failed && input.at === input.bytes.length;
+  return !input.failed && input.offset === input.bytes.length;
 }
 
 function hasRemaining(input: Reader, size: number): boolean {
-  if (!input.failed && input.at + size <= input.bytes.length) return true;
+  if (!input.failed && input.offset + size <= input.bytes.length) return true;
   input.failed = true;
   return false;
 }

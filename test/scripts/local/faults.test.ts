@@ -50,7 +50,7 @@ function createFixture(levers: FaultInjection | null = null): Fixture {
       running.delete(name);
       done.push(`${signal} ${name}`);
     },
-    ended: async () => undefined,
+    waitForExit: async () => undefined,
     isRunning: (name: string) => running.has(name),
   };
   return {

@@ -112,8 +112,9 @@ export function createFileClient(
       const input = reader(body);
       for (const version of included) {
         const length = readNumber(input, 4);
-        input.at += length;
-        if (!onValue(version, body.subarray(input.at - length, input.at))) missing.push(version);
+        input.offset += length;
+        if (!onValue(version, body.subarray(input.offset - length, input.offset)))
+          missing.push(version);
       }
       nextIndex += included.length;
     }

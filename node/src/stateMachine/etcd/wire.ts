@@ -210,19 +210,19 @@ function writeBits(output: Writer, value: bigint): void {
 
 /** Skips unknown fields. @throws MalformedError; EtcdError tooManyOps */
 export function decode<Value>(schema: Message<Value>, bytes: Uint8Array): Value {
-  return readMessage({ bytes, at: 0, end: bytes.length, depth: 0 }, schema) as Value;
+  return readMessage({ bytes, offset: 0, end: bytes.length, depth: 0 }, schema) as Value;
 }
 
 type Span = {
   readonly bytes: Uint8Array;
-  at: number;
+  offset: number;
   readonly end: number;
   readonly depth: number;
 };
 
 function readMessage(input: Span, { byNumber, empty }: Message<unknown>): unknown {
   const value: Record<string, unknown> = { ...empty };
-  while (input.at < input.end) {
+  while (input.offset < input.end) {
     const tag = readVarint(input);
     const wireType = tag % 8;
     const field = byNumber[Math.floor(tag / 8)];
@@ -248,7 +248,7 @@ function readRepeated(input: Span, field: Field, wireType: number): unknown[] {
   if (!isPacked) return [readField(input, field, wireType)];
   const span = readSpan(input);
   const values: unknown[] = [];
-  while (span.at < span.end) values.push(readField(span, field, wireTypes.varint));
+  while (span.offset < span.end) values.push(readField(span, field, wireTypes.varint));
   return values;
 }
 
@@ -267,7 +267,7 @@ function readField(input: Span, field: Field, wireType: number): unknown {
     return readMessage(inner, type());
   }
   if (kind === "bytes" || kind === "string") {
-    const { bytes, at: offset, end } = readSpan(input);
+    const { bytes, offset, end } = readSpan(input);
     const characters = decodeLatin1(bytes, offset, end);
     if (kind === "bytes") return toBytes(characters);
     const text = fromUtf8(characters);
@@ -278,11 +278,11 @@ function readField(input: Span, field: Field, wireType: number): unknown {
 }
 
 function readScalar(input: Span, { type, kind, number }: Field): unknown {
-  const start = input.at;
+  const start = input.offset;
   const value = readVarint(input);
   if (kind === "bool") return value !== 0;
   if ((kind === "int" || kind === "uint32") && value <= Number.MAX_SAFE_INTEGER) return value;
-  input.at = start;
+  input.offset = start;
   const bits = readBits(input);
   if (kind === "uint64") return bits;
   const signed = BigInt.asIntN(64, bits);
@@ -295,10 +295,10 @@ function readScalar(input: Span, { type, kind, number }: Field): unknown {
 
 function readSpan(input: Span): Span {
   const length = readVarint(input);
-  if (input.at + length > input.end) throw new MalformedError("a field ends after its message");
-  const offset = input.at;
-  input.at += length;
-  return { bytes: input.bytes, at: offset, end: input.at, depth: input.depth + 1 };
+  if (input.offset + length > input.end) throw new MalformedError("a field ends after its message");
+  const offset = input.offset;
+  input.offset += length;
+  return { bytes: input.bytes, offset, end: input.offset, depth: input.depth + 1 };
 }
 
 /** Numbers beyond 2^53 are rounded. */
@@ -323,9 +323,10 @@ function readBits(input: Span): bigint {
 }
 
 function readByte(input: Span): number {
-  if (input.at >= input.end) throw new MalformedError("a message ends in the middle of a field");
-  const byte = input.bytes[input.at] ?? 0;
-  input.at += 1;
+  if (input.offset >= input.end)
+    throw new MalformedError("a message ends in the middle of a field");
+  const byte = input.bytes[input.offset] ?? 0;
+  input.offset += 1;
   return byte;
 }
 
@@ -333,7 +334,7 @@ function skip(input: Span, wireType: number): void {
   if (wireType === wireTypes.varint) readVarint(input);
   else if (wireType === wireTypes.delimited) readSpan(input);
   else if (wireType === wireTypes.fixed64 || wireType === wireTypes.fixed32) {
-    input.at += wireType === wireTypes.fixed64 ? 8 : 4;
-    if (input.at > input.end) throw new MalformedError("a field ends after its message");
+    input.offset += wireType === wireTypes.fixed64 ? 8 : 4;
+    if (input.offset > input.end) throw new MalformedError("a field ends after its message");
   } else throw new MalformedError(`there is no wire type ${wireType}`);
 }

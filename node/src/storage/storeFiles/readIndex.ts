@@ -54,12 +54,12 @@ export function* readIndex(
     content.close();
     if (!matchesPiece(piece, bytes)) return false;
     const input = reader(bytes);
-    for (let recordCount = 1; input.at < length; recordCount += 1) {
+    for (let recordCount = 1; input.offset < length; recordCount += 1) {
       const record = readRecord(input, files);
       if (record === null) return false;
       handlers[kind](record);
       if (changes.length === changesAtOnce) yield* replayChanges();
-      if (recordCount % recordsAtOnce === 0) yield (doneBytes + input.at) / totalBytes;
+      if (recordCount % recordsAtOnce === 0) yield (doneBytes + input.offset) / totalBytes;
     }
     return true;
   }

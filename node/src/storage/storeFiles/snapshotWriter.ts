@@ -50,7 +50,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       }));
       if (!(yield* waitFor(values.appender.flush()))) return null;
       const files = [...(index.base?.index ?? []), { name, pieces }];
-      return { at: index.at, index: files, values: lengths };
+      return { at: index.moment, index: files, values: lengths };
     } finally {
       yield file.close().catch(() => undefined);
     }
@@ -62,7 +62,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
     const name = randomFileName("index");
     const releases = [retention.hold(), retention.keep([name])];
     try {
-      const manifest = yield* writeFiles(name, { store, at: moment, base });
+      const manifest = yield* writeFiles(name, { store, moment, base });
       options.onWritten(null);
       if (manifest === null || resets !== resetsBefore) return null;
       const state = sealManifest(manifest, position, options.sealKey);

@@ -30,7 +30,7 @@ export function canExtend(last: Manifest, moment: Moment): boolean {
 
 export type WriteIndexOptions = {
   readonly store: Store;
-  readonly at: Moment;
+  readonly moment: Moment;
   /** The snapshot to extend; null to write all keys. */
   readonly base: Manifest | null;
 };
@@ -44,7 +44,7 @@ export type WrittenIndex = {
 /** The store may change meanwhile, but must not be compacted. @throws the error of a write */
 export function* writeIndex(
   file: DiskFile,
-  { store: { data, system }, at: moment, base }: WriteIndexOptions,
+  { store: { data, system }, moment, base }: WriteIndexOptions,
 ): Steps<WrittenIndex> {
   const fileNumbers = new Map(base?.values.map(({ name }, number) => [name, number]));
   const pieces: IndexFile["pieces"] = [];

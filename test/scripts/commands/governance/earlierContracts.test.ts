@@ -124,7 +124,7 @@ test("the legacy job book refunds a shared reward to its creator a day after the
   const id = await fundJob(account, jobBook, { ...terms, descriptionHash: salt });
   const outcome = JSON.stringify({ outcome: "halved", worker: somebody });
   const market = {
-    ask: async () => ({
+    call: async () => ({
       creator: account.address,
       token: null,
       chain: { funding: salt, closedIn: null },

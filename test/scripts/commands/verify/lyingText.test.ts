@@ -23,7 +23,7 @@ test("a lying node cannot overwrite or fake the verification result in the termi
   });
   const cluster = { ...onChain, members: records.map((record) => ({ ...record, endpoint })) };
   const gathered = await queryMembers(cluster, { nodeUrl: null, timeoutMs: patienceMs });
-  const examination = { cluster, nodeUrl: null, timeoutMs: patienceMs, words: [] };
+  const examination = { cluster, nodeUrl: null, timeoutMs: patienceMs, signedCheckpoints: [] };
   const table = formatReport({
     verdict: await examine(gathered, { ...examination, attestationPolicy: {} as never }),
     target: {

@@ -203,10 +203,10 @@ test("a member that returns with a new wallet has its old wallet removed once", 
     { isDeployed: false, owner },
   );
   const nodes = new Map([[old, { standing: "active", tokenId: 7n }]] as const);
-  const listSteps = (staying: readonly Address[]) =>
+  const listSteps = (remainingWallets: readonly Address[]) =>
     planDeployment(
       { ...desired, deployment: replaced },
-      { ...found, membership: { ...found.membership, nodes, remainingWallets: staying } },
+      { ...found, membership: { ...found.membership, nodes, remainingWallets } },
     ).steps.map(({ what }) => what);
   expect(listSteps([old])).toContain(`request the removal of ${old}`);
   expect(listSteps([])).toEqual(listSteps([old]).filter((what) => !what.startsWith("request")));
@@ -220,7 +220,7 @@ test("a member's removal is requested by its token's holder, regardless of the c
   const membership = {
     ...found.membership,
     nodes: new Map([[old, { standing: "active", tokenId: 1n }]] as const),
-    staying: [old],
+    remainingWallets: [old],
     tokens: [{ id: 1n, holder, wallet: old, revoked: false }],
   };
   const { steps } = planDeployment(gone, { ...found, membership });
@@ -236,7 +236,10 @@ test("no vote to mint a token is proposed while a member that has one is being r
   const replaced = { ...desired, deployment: { ...deployment, members, lost: [old] } };
   const found = await readChain(rpc, replaced, { isDeployed: false, owner });
   const timelock = findVoteContracts(deployment)?.timelock ?? owner;
-  const planWhile = (standing: "active" | "pending" | "left", staying: readonly Address[]) => {
+  const planWhile = (
+    standing: "active" | "pending" | "left",
+    remainingWallets: readonly Address[],
+  ) => {
     const nodes = new Map([
       [other, { standing: "active", tokenId: 1n }],
       [old, { standing, tokenId: 2n }],
@@ -244,7 +247,7 @@ test("no vote to mint a token is proposed while a member that has one is being r
     const tokens = [other, old].map((wallet, at) => {
       return { id: BigInt(at + 1), holder, wallet, revoked: false };
     });
-    const overrides = { owner: timelock, tokenCount: 2n, nodes, tokens, staying };
+    const overrides = { owner: timelock, tokenCount: 2n, nodes, tokens, remainingWallets };
     const membership = { ...found.membership, ...overrides };
     const { steps, ...rest } = planDeployment(replaced, { ...found, membership });
     const tokenSteps = steps.filter(({ what }) => /token \d|removal/.test(what));
