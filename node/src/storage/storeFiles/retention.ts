@@ -42,7 +42,7 @@ export function createRetention(
   const holds = new Set<string[]>();
   let durable = durableAtStart;
   /** Snapshots that are not durable yet, oldest first. */
-  const pendingSnapshots: SnapshotFiles[] = [];
+  const pending: SnapshotFiles[] = [];
 
   function addTo(lists: Set<string[]>, names: string[]): () => void {
     lists.add(names);
@@ -63,23 +63,15 @@ export function createRetention(
     hold: () => addTo(holds, []),
     keep: (names) => addTo(kept, [...names]),
     keepForSnapshot(state, names) {
-      pendingSnapshots.push({ state, names });
+      pending.push({ state, names });
     },
     markDurable(state, names) {
       durable = names;
-      pendingSnapshots.splice(
-        0,
-        pendingSnapshots.findIndex((snapshot) => snapshot.state === state) + 1,
-      );
+      pending.splice(0, pending.findIndex((snapshot) => snapshot.state === state) + 1);
       onRelease();
     },
     selectUnneeded(names) {
-      const lists = [
-        durable,
-        ...kept,
-        ...holds,
-        ...pendingSnapshots.map((snapshot) => snapshot.names),
-      ];
+      const lists = [durable, ...kept, ...holds, ...pending.map((snapshot) => snapshot.names)];
       const needed = new Set([...inUse, ...lists.flat()]);
       return names.filter((name) => !needed.has(name));
     },

@@ -4,7 +4,7 @@ import { createLinkFaults, type LinkFaults } from "../../../../scripts/local/net
 
 const textsOn = (faults: LinkFaults, number: number) =>
   faults.listLabels(number).map(({ text }) => text);
-const cut = { ...openLink, cut: true };
+const cut = { ...openLink, isCut: true };
 const slowed = (delayMs: number) => ({ delayMs, jitterMs: 0, bytesPerSecond: null });
 
 test("a partition cuts both ways, and only between its sides", () => {

@@ -10,7 +10,7 @@ import {
 import { patience } from "../../../support/patience.ts";
 
 const host = "127.0.0.1";
-const cut = { ...openLink, cut: true };
+const cut = { ...openLink, isCut: true };
 
 type Side = { readonly socket: Socket; received(): string; ended(): boolean };
 type Fixture = {
