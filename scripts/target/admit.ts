@@ -36,7 +36,9 @@ export async function admit(
   const url = new URL("/admission", node);
   const { nonce, ...cluster } = await postPinned(url, {}, { pin: anyKey }, challengeSchema);
   if (contract !== undefined && contract !== cluster.contract) {
-    throw new Error(`${url.origin} belongs to the cluster of ${cluster.contract}, not ${contract}`);
+    throw new Error(
+      `${url.origin} belongs to the cluster of the contract ${cluster.contract}, expected ${contract}; check --contract and the URL`,
+    );
   }
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const der = publicKey.export({ type: "spki", format: "der" }).toString("hex");

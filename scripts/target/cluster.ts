@@ -13,13 +13,13 @@ type LocalClusterBase = {
   readonly readContract: () => Promise<string>;
 };
 
-/** The cluster of `npm start`. */
+/** A cluster that `npm start` runs as processes. */
 export type ProcessCluster = LocalClusterBase & {
   readonly kind: "processes";
   readonly layout: Layout;
 };
 
-/** The cluster of `docker compose up`. */
+/** A cluster that `docker compose up` runs as containers. */
 export type ComposeCluster = LocalClusterBase & {
   readonly kind: "compose";
   readonly project: string;

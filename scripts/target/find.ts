@@ -67,7 +67,7 @@ export async function findLocalCluster(
   } catch (error) {
     if (!(error instanceof ChangeError && allowsCompose(choice))) throw error;
     const composeHint =
-      "No Compose project of this folder runs either; `docker compose up` starts one";
+      "No Compose project is running from this folder either; `docker compose up` starts one";
     throw new ChangeError(`${error.message}. ${composeHint}`, { cause: error });
   }
 }
@@ -115,7 +115,7 @@ async function findComposeCluster(
   if (secondMatch !== undefined) {
     const names = matching.map(({ project }) => project).join(", ");
     throw new UsageError(
-      `several Compose projects of this folder run: ${names}; choose one with --compose or COMPOSE_PROJECT_NAME`,
+      `several Compose projects are running from this folder: ${names}; choose one with --compose or COMPOSE_PROJECT_NAME`,
     );
   }
   if (!announcedProjects.has(cluster.project))
@@ -230,7 +230,7 @@ async function requireDeployed(localChain: Endpoint, contract: string): Promise<
 }
 
 function createNotLocalError(members: readonly string[], cause: unknown): UsageError {
-  const problem = `${members.join(", ")} is not known as a member of a local cluster`;
+  const problem = `${members.join(", ")} does not belong to a local cluster`;
   return new UsageError(`${problem} (${describeError(cause)}): expected --rpc and --contract`, {
     cause,
   });

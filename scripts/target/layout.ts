@@ -98,7 +98,7 @@ export function removeData(layout: Layout): void {
   if (unknownEntries.length > 0) {
     throw new StartError(
       `--fresh would empty ${layout.dataDir}, but ${unknownEntries.slice(0, 3).join(", ")} in it ` +
-        "is not a cluster's; remove it yourself or choose another --data-dir",
+        "does not belong to a cluster; remove it yourself or choose another --data-dir",
     );
   }
   for (const name of names) rmSync(join(layout.dataDir, name), { recursive: true, force: true });

@@ -36,11 +36,11 @@ const definitions = {
       "--contract <address>",
       "the cluster's membership contract; any other cluster is refused",
     ).argParser(address),
-  dataDir: () => dataDirOption("the data directory of a local cluster of `start`"),
+  dataDir: () => dataDirOption("the data directory of a local cluster that `start` runs"),
   compose: () =>
     new Option(
       "--compose <project>",
-      "the project name of a local cluster of `docker compose up`",
+      "the project name of a local cluster that `docker compose up` runs",
     ).conflicts("dataDir"),
 } as const;
 

@@ -88,7 +88,7 @@ export async function findBasePort(
     if (basePort !== null) return basePort;
     if (performance.now() > endMs) {
       throw new StartError(
-        `no free block of ports between ${firstBlockPort} and ${firstBlockPort + count * blockSize}`,
+        `no free block of ports between ${firstBlockPort} and ${firstBlockPort + blockCount * blockSize}`,
       );
     }
     await pause(500);
@@ -99,12 +99,12 @@ export async function findBasePort(
 export const buildReservationMs = 900_000;
 
 /** The blocks lie below the range from which kernels assign ephemeral ports. */
-const [firstBlockPort, count, blockSize] = [16_000, 16, 1_000];
+const [firstBlockPort, blockCount, blockSize] = [16_000, 16, 1_000];
 
 async function findFreeBlock(nodeCount: number, reservationMs: number): Promise<number | null> {
-  const firstBlockIndex = Math.floor(Math.random() * count);
-  for (let attempt = 0; attempt < count; attempt += 1) {
-    const basePort = firstBlockPort + ((firstBlockIndex + attempt) % count) * blockSize;
+  const firstBlockIndex = Math.floor(Math.random() * blockCount);
+  for (let attempt = 0; attempt < blockCount; attempt += 1) {
+    const basePort = firstBlockPort + ((firstBlockIndex + attempt) % blockCount) * blockSize;
     // No node uses this port. Listening on it reserves the block against other processes that are searching at the same
     // time.
     const reservation = await listenOn(basePort + blockSize - 1);

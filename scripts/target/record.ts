@@ -1,4 +1,4 @@
-/** `cluster.json`: the content of a data directory, and the processes that run on it. */
+/** `cluster.json`: describes the cluster in a data directory, and lists its running processes. */
 import { readFileSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { z } from "zod";
@@ -30,7 +30,7 @@ const recordSchema = z.object({
   lastNumber: z.number().int().min(1).max(nodeNumberMax),
   /** All other ports are derived from this port. */
   basePort: z.number().int().positive(),
-  /** Whether nodes serve clients with TLS, with keys of their own. */
+  /** Whether nodes serve clients over TLS, each with its own key. */
   tls: z.boolean().default(false),
   /** `null` means that a block is mined for each transaction. */
   blockTimeSeconds: z.number().int().positive().nullable(),
@@ -59,7 +59,7 @@ export function readRecord(path: string): ClusterRecord | null {
   const anyFormat = readJson(text, anyFormatSchema);
   if (anyFormat.ok && anyFormat.value.format !== formatVersion) {
     throw new StartError(
-      `${path} is of format ${anyFormat.value.format}, of another version of this project; expected ` +
+      `${path} has format ${anyFormat.value.format}, from another version of this project; expected ` +
         `${formatVersion}; --fresh starts over without its data`,
     );
   }

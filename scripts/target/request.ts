@@ -90,7 +90,9 @@ export async function postPinned<Body>(
     throw new Error(`${url.origin}: ${describeError(cause)}${pinAdvice(cause)}`, { cause });
   });
   if (status === 200) return parseResponse(url, text, schema);
-  throw new Error(`${url.origin} answered ${status}: ${printable(readErrorDetail(text))}`);
+  throw new Error(
+    `${url.origin} responded with status ${status}: ${printable(readErrorDetail(text))}`,
+  );
 }
 
 /** Parses the body of a successful response. @throws NotMemberError if it does not match the schema */
@@ -117,14 +119,14 @@ async function sendAndRead(
     const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
     return { status: response.statusCode ?? 0, text, peer };
   } catch (error) {
-    throw signal.aborted ? new ResponseTimeoutError(`no answer in ${timeoutMs} ms`) : error;
+    throw signal.aborted ? new ResponseTimeoutError(`no response in ${timeoutMs} ms`) : error;
   }
 }
 
 function readPeer({ socket }: IncomingMessage): TlsPeer | null {
   if (!(socket instanceof TLSSocket)) return null;
   const certificate = readPeerCertificate(socket);
-  if (certificate === undefined) throw new Error("it shows no certificate");
+  if (certificate === undefined) throw new Error("the server sent no TLS certificate");
   const key = hashKey(certificate).toString("hex");
   return { key, certificate, isTrustedByCa: socket.authorized };
 }
@@ -135,6 +137,6 @@ function readErrorDetail(text: string): string {
     const { detail, error } = JSON.parse(text) as { detail?: unknown; error?: unknown };
     return String(detail ?? error);
   } catch {
-    return "no JSON";
+    return "the body is not JSON";
   }
 }

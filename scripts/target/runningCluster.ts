@@ -1,3 +1,4 @@
+/** Checks that the cluster in a data directory is running, and formats the commands that start and stop it. */
 import { ChangeError } from "../lib/failure.ts";
 import { isRunning } from "../lib/identity.ts";
 import { shellWord } from "../lib/shellWord.ts";
@@ -19,19 +20,19 @@ export function requireRunningRecord(layout: Layout): ClusterRecord {
   const record = readRecord(layout.record);
   if (record === null) {
     throw new ChangeError(
-      `there is no cluster in ${layout.dataDir}; ${startCommand(layout)} makes one`,
+      `there is no cluster in ${layout.dataDir}; ${startCommand(layout)} creates one`,
     );
   }
   if (record.supervisor === null || !isRunning(record.supervisor)) {
     const orphanCount = record.processes.filter(isRunning).length;
     if (orphanCount > 0) {
       throw new ChangeError(
-        `the starter of ${layout.dataDir} is gone, and ${orphanCount} of its processes run still; ` +
-          `${stopCommand(layout)} ends them`,
+        `the supervisor of ${layout.dataDir} has exited, but ${orphanCount} of its processes are still running; ` +
+          `${stopCommand(layout)} stops them`,
       );
     }
     throw new ChangeError(
-      `nothing runs on ${layout.dataDir}; ${startCommand(layout)} starts its cluster again`,
+      `the cluster in ${layout.dataDir} is not running; ${startCommand(layout)} restarts it`,
     );
   }
   return record;

@@ -57,7 +57,9 @@ export async function connectTls(
     certificate === undefined ? "missing" : `sha256//${hashKey(certificate).toString("base64")}`;
   if (actualPin === pin) return socket;
   socket.destroy();
-  throw new PinMismatchError(`its TLS key is ${actualPin}, expected ${pin}: verify it again`);
+  throw new PinMismatchError(
+    `its TLS key is ${actualPin}, expected ${pin}; run \`dstack-cluster verify\` again to get its current key`,
+  );
 }
 
 /** A cache, because Node.js returns a server's certificate only once per socket. */

@@ -109,6 +109,6 @@ test("faults that Docker cannot inject are refused with a reason", async () => {
 
 test("fault does not touch a Compose project that is not a cluster", async () => {
   const { code, output } = await runScript("fault", ["--compose", "nowhere", "kill", "all"]);
-  expect(output).toContain("the compose project nowhere has no container of chain");
+  expect(output).toContain("the Compose project nowhere has no chain container");
   expect(code).toBe(1);
 });

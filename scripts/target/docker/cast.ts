@@ -1,4 +1,4 @@
-/** The chain of a compose project, queried by `cast` in its container. This needs no published port. */
+/** The chain of a Compose project, queried by `cast` in its container. This needs no published port. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { docker } from "./docker.ts";
 

@@ -11,7 +11,7 @@ export const labels = {
   folder: "com.docker.compose.project.working_dir",
   /** Position among the containers of one service, from 1. */
   number: "com.docker.compose.container-number",
-  /** Our own label for clones. To compose, a clone is one more container of its node's service. */
+  /** Our own label for clones. Compose sees a clone as one more container of its node's service. */
   clone: "dstack-cluster.clone",
 } as const;
 
@@ -57,8 +57,8 @@ export function classifyContainers(
     const match = originals.find((container) => container.labels[labels.service] === name);
     if (match !== undefined) return match;
     throw new ChangeError(
-      `the compose project ${project} has no container of ${name}; \`docker compose ls\` shows ` +
-        "what runs, `docker compose up --wait` starts a cluster",
+      `the Compose project ${project} has no ${name} container; \`docker compose ls\` lists ` +
+        "the running projects, and `docker compose up --wait` starts a cluster",
     );
   };
   return {

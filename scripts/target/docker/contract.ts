@@ -9,5 +9,5 @@ export async function readContractAddress([node]: ClusterContainers["nodes"]): P
   const text = node === undefined ? "" : await runOnVolumes(node, [`cat ${paths.contractFile}`]);
   const contract = /^CONTRACT_ADDRESS=(0x[0-9a-fA-F]{40})$/m.exec(text)?.[1];
   if (contract !== undefined) return contract;
-  throw new ChangeError(`there is no contract yet: ${paths.contractFile} names none`);
+  throw new ChangeError(`there is no contract yet: ${paths.contractFile} has no CONTRACT_ADDRESS`);
 }

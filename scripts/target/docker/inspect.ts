@@ -1,3 +1,4 @@
+/** Parses the state of containers from the output of `docker container inspect`. */
 import { z } from "zod";
 
 export type ContainerState = {

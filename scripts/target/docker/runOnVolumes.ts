@@ -1,3 +1,4 @@
+/** Runs shell commands on a node's volumes, in a temporary container. This works while the node is stopped. */
 import { labels, type NodeContainer } from "./clusterContainers.ts";
 import { docker } from "./docker.ts";
 

@@ -91,7 +91,7 @@ test("a cluster.json in another format version is reported with a remedy", async
   const place = await usedPlace();
   await writeFile(createLayout(place.dataDir).record, '{"format":1,"nodeCount":3}');
   const { code, output } = await runScript("start", startArgs(place));
-  expect(output).toMatch(/cluster\.json is of format 1, .*; expected 2; --fresh starts over/);
+  expect(output).toMatch(/cluster\.json has format 1, .*; expected 2; --fresh starts over/);
   expect(code).toBe(1);
 });
 
@@ -102,7 +102,7 @@ test("--fresh refuses to empty a directory that contains files that are not the 
 
   const { code, output } = await runScript("start", startArgs(place, "--fresh"));
 
-  expect(output).toContain("letter.txt in it is not a cluster's");
+  expect(output).toContain("letter.txt in it does not belong to a cluster");
   expect(code).toBe(1);
   expect(existsSync(letter)).toBe(true);
   expect(readRecord(createLayout(place.dataDir).record)?.lastNumber).toBe(4);

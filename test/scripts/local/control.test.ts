@@ -199,14 +199,14 @@ test("the error names the start command if no cluster runs", async () => {
 
   const stopped = await createDataDir(false);
   await expect(requestChange(stopped, joinRequest, () => undefined)).rejects.toThrow(
-    `nothing runs on ${stopped.dataDir}; \`npx dstack-cluster start --data-dir`,
+    `the cluster in ${stopped.dataDir} is not running; \`npx dstack-cluster start --data-dir`,
   );
 
   const record = JSON.parse(await readFile(stopped.record, "utf8")) as ClusterRecord;
   const orphan = { name: "node1", ...(identifyProcess(process.pid) ?? expect.fail()) };
   await writeRecord(stopped.record, { ...record, processes: [orphan] });
   await expect(requestChange(stopped, joinRequest, () => undefined)).rejects.toThrow(
-    /the starter of .* is gone, and 1 of its processes run still; `npx dstack-cluster stop/,
+    /the supervisor of .* has exited, but 1 of its processes are still running; `npx dstack-cluster stop/,
   );
 
   const starting = await createDataDir(true);

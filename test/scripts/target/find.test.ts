@@ -58,9 +58,9 @@ test("members given by URL need no local cluster, and a healthy member is tried 
 
 test("the error for a missing cluster mentions Compose only if Compose was searched", async () => {
   const dataDir = temporaryFolder();
-  await expect(findLocalCluster({ dataDir })).rejects.toThrow(/start .* makes one$/);
+  await expect(findLocalCluster({ dataDir })).rejects.toThrow(/start .* creates one$/);
   await expect(findLocalCluster({ dataDir, allowsCompose: true })).rejects.toThrow(
-    /start .* makes one.*`docker compose up` starts one$/,
+    /start .* creates one.*`docker compose up` starts one$/,
   );
 });
 

@@ -65,7 +65,7 @@ test.each([
 ])("%s calls the healthy member of --cluster, --url or its argument", async (name, path, args) => {
   const { url, paths } = await startMember();
   for (const naming of [["--cluster", `${unreachable},${url}`], ["--url", url], [url]]) {
-    await expect(run(name, ...naming, ...args)).rejects.toThrow(`${url} answered 400`);
+    await expect(run(name, ...naming, ...args)).rejects.toThrow(`${url} responded with status 400`);
   }
   expect(paths.filter((each) => each === path)).toHaveLength(3);
 });
@@ -100,7 +100,7 @@ test("job and deployment refuse a member of another contract", async () => {
 
 test("governance requires --rpc and --contract for a member that is not local", async () => {
   await expect(run("governance", "list", "--url", unreachable)).rejects.toThrow(
-    /is not known as a member of a local cluster .*: expected --rpc and --contract$/,
+    /does not belong to a local cluster .*: expected --rpc and --contract$/,
   );
 });
 

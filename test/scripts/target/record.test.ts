@@ -41,5 +41,5 @@ test("the first release's cluster.json is read", () => {
 
 test("a cluster.json in another format version is rejected with advice", () => {
   const path = writeRecordFile(first.replace('"format": 2', '"format": 3'));
-  expect(() => readRecord(path)).toThrow(`${path} is of format 3`);
+  expect(() => readRecord(path)).toThrow(`${path} has format 3`);
 });

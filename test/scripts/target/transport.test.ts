@@ -17,7 +17,7 @@ test("a member that accepts the connection and never responds is named in the er
   const member = await serveHttp(() => late.abort());
   await expect(
     postPinned(new URL("/login", member), {}, { pin: null }, z.unknown()),
-  ).rejects.toThrow(`${member}: no answer in`);
+  ).rejects.toThrow(`${member}: no response in`);
 });
 
 test("a pinned transport reuses its connection, and a transport with another pin never uses that connection", async () => {

@@ -144,7 +144,7 @@ test("a stopped local cluster is reported, with how to start it", async () => {
   await writeFile(createLayout(dataDir).record, JSON.stringify(stopped));
   const { code, complaint } = await run([receiptFile, "--data-dir", dataDir]);
   expect(complaint).toMatch(
-    /^error: nothing runs on .*stopped; `npx dstack-cluster start .* starts its cluster/,
+    /^error: the cluster in .*stopped is not running; `npx dstack-cluster start .* restarts it/,
   );
   expect(code).toBe(1);
 });

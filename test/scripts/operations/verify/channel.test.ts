@@ -87,7 +87,7 @@ test("a redirect is not followed, and an endless response is aborted", async () 
 
   const silent = await serve(enclave, (_, response) => void response.write("{"));
   const late = await createNodeClient(silent, 200).fetchJson(z.object({}), "/status");
-  expect(late).toEqual({ kind: "none", reason: "/status: no answer in 200 ms" });
+  expect(late).toEqual({ kind: "none", reason: "/status: no response in 200 ms" });
   const endless = await serve(enclave, (_, response) => {
     const more = () => {
       while (response.write("x".repeat(65_536)));

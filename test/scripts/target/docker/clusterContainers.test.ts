@@ -42,10 +42,8 @@ test("nodes are identified by their services, and clones are listed separately",
 });
 
 test("a project that is not a cluster is rejected with the name of the missing service", () => {
-  expect(() => classifyContainers([], "p")).toThrow(
-    "the compose project p has no container of chain",
-  );
-  expect(() => classifyContainers([container("chain")], "p")).toThrow("no container of simulator");
+  expect(() => classifyContainers([], "p")).toThrow("the Compose project p has no chain container");
+  expect(() => classifyContainers([container("chain")], "p")).toThrow("no simulator container");
 });
 
 test("an unknown node is rejected with the list of existing nodes", () => {
