@@ -65,9 +65,9 @@ export function getInitialNodeNumbers(count: number): readonly number[] {
 export async function requireFreePorts(ports: readonly Port[], remedy: string): Promise<void> {
   const taken = await findBusyPorts(ports);
   if (taken.length === 0) return;
-  const list = taken.map(({ port, use }) => `${port} (${use})`).join(", ");
+  const list = taken.map(({ port, purpose }) => `${port} (${purpose})`).join(", ");
   const subject = taken.length === 1 ? "port is" : "ports are";
-  throw new StartError(`${subject} in use: ${list}; ${remedy}`);
+  throw new StartError(`${subject} in purpose: ${list}; ${remedy}`);
 }
 
 /**
@@ -122,20 +122,20 @@ async function findFreeBlock(nodeCount: number, reservationMs: number): Promise<
   return null;
 }
 
-export type Port = { readonly port: number; readonly use: string };
+export type Port = { readonly port: number; readonly purpose: string };
 
 export function listPorts({ chain, pccs, nodes }: Ports): readonly Port[] {
   const sharedPorts = [
-    { port: chain, use: "chain" },
-    { port: pccs, use: "PCCS" },
+    { port: chain, purpose: "chain" },
+    { port: pccs, purpose: "PCCS" },
   ];
   return [...nodes.flatMap(listNodePorts), ...sharedPorts];
 }
 
 export function listNodePorts({ number, http, peer }: NodePorts): readonly Port[] {
   return [
-    { port: http, use: `node${number}, HTTP` },
-    { port: peer, use: `node${number}, peers` },
+    { port: http, purpose: `node${number}, HTTP` },
+    { port: peer, purpose: `node${number}, peers` },
   ];
 }
 
