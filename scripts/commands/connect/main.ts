@@ -8,11 +8,11 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseConnectOptions(args);
   const { port, ownNode: own } = options;
   const url = `http://${host}:${port}`;
-  const buildResult = (text: string) => ({
+  const buildResult = (text: string): Result => ({
     exitCode: exitCodes.success,
     document: { url },
     text,
-    rest: stopRequested(),
+    ongoingWork: stopRequested(),
   });
   // Each mode's module is imported only when it is needed. Otherwise the verifier would take up memory in every
   // member's CVM.
