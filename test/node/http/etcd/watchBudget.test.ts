@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { assert, expect, onTestFinished, test } from "vitest";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { createOutbox } from "../../../../node/src/http/etcd/outbox.ts";
 import { createResponseBudget } from "../../../../node/src/http/etcd/responseBudget.ts";
@@ -68,14 +68,14 @@ async function open(stallTimeoutMs: number) {
 }
 
 test("watches build the events of a large revision one after another", async () => {
-  const [first, second, third] = await open(2 ** 30);
-  await expect
-    .poll(() => [first.state, second.state, third.state], patience)
-    .toMatchObject([
-      { eventCounts: [keyCount] },
-      { eventCounts: [], isWaiting: true },
-      { eventCounts: [], isWaiting: true },
-    ]);
+  const clients = await open(2 ** 30);
+  const findWaiting = () => clients.filter(({ state }) => state.isWaiting);
+  const findServed = () => clients.filter(({ state }) => state.eventCounts.length > 0);
+  // Watches count their events in time slices, so any of them may reserve the budget first.
+  await expect.poll(() => [findServed().length, findWaiting().length], patience).toEqual([1, 2]);
+  const [first, second, third] = [...findServed(), ...findWaiting()];
+  assert(first !== undefined && second !== undefined && third !== undefined);
+  expect(first.state.eventCounts).toEqual([keyCount]);
   second.leave();
   first.take();
   await expect.poll(() => third.state.eventCounts, patience).toEqual([keyCount]);
@@ -83,9 +83,9 @@ test("watches build the events of a large revision one after another", async () 
 });
 
 test("a watch client that reads nothing is disconnected only while other watches wait", async () => {
-  const clients = await open(20);
+  const states = (await open(20)).map(({ state }) => state);
   await expect
-    .poll(() => clients.map(({ state }) => state), patience)
+    .poll(() => states.toSorted((a, b) => Number(b.isCut) - Number(a.isCut)), patience)
     .toMatchObject([
       { eventCounts: [keyCount], isCut: true },
       { eventCounts: [keyCount], isCut: true },
