@@ -49,7 +49,7 @@ const unpinned = { pin: anyKey };
  * Sends a GET request. By default it accepts every certificate, and the caller decides how far to trust the response's
  * `peer`.
  *
- * @throws ResponseTimeoutError; OtherKeyError; Error if the node is unreachable, or the response is too long
+ * @throws ResponseTimeoutError; PinMismatchError; Error if the node is unreachable, or the response is too long
  */
 export function get(
   url: URL | string,

@@ -8,7 +8,7 @@ export const anyKey = "any";
 
 /** The node's key differs from the pinned key. It may be a different node, or the same node after a restart. */
 export class PinMismatchError extends Error {
-  override readonly name = "OtherKeyError";
+  override readonly name = "PinMismatchError";
 }
 
 export type TlsOptions = {
@@ -30,7 +30,7 @@ export type ConnectTlsOptions = TlsOptions & {
 /**
  * Resolves only after the node's key has been checked, so nothing can be sent before that.
  *
- * @throws OtherKeyError; the socket's error if the node is unreachable, or no trusted authority has signed its
+ * @throws PinMismatchError; the socket's error if the node is unreachable, or no trusted authority has signed its
  * certificate
  */
 export async function connectTls(

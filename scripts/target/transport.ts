@@ -27,7 +27,7 @@ export type HttpRequest = {
 export type Transport = {
   /**
    * Resolves once the response's headers have arrived.
-   * @throws OtherKeyError; the socket's error; the signal's abort reason
+   * @throws PinMismatchError; the socket's error; the signal's abort reason
    */
   send(url: URL, request: HttpRequest): Promise<IncomingMessage>;
   /** Wraps `send` in the standard `fetch` interface, which the client library expects. */

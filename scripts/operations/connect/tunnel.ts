@@ -177,7 +177,7 @@ export async function openTunnel(
  * Checks a member's health over the same kind of connection that clients get.
  *
  * @returns why it is unhealthy; null if it is healthy
- * @throws OtherKeyError; Error if it cannot be reached
+ * @throws PinMismatchError; Error if it cannot be reached
  */
 async function checkPinned(
   { endpoint, pin }: Member,

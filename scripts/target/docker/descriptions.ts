@@ -62,8 +62,8 @@ export function parseDescriptions(text: string): readonly ContainerDescription[]
   const states = parseContainerStates(text);
   const inspected = descriptionsSchema.parse(JSON.parse(text));
   function findSharedNetwork(networkMode: string) {
-    const holder = states[inspected.findIndex(({ Id }) => networkMode === `container:${Id}`)];
-    return holder && { holder: holder.name, addresses: holder.addresses };
+    const owner = states[inspected.findIndex(({ Id }) => networkMode === `container:${Id}`)];
+    return owner && { networkOwner: owner.name, addresses: owner.addresses };
   }
   return inspected.map(({ Config, HostConfig, Mounts }, index) => ({
     ...(states[index] as ContainerState),

@@ -64,5 +64,5 @@ test("a container that shares another container's network has that container's a
   const [joined, holder] = parseDescriptions(JSON.stringify([node, machine]));
   expect(joined?.networkOwner).toBe("p-machine1-1");
   expect(joined?.addresses).toEqual(new Map([["p_mesh", "172.16.0.2"]]));
-  expect(holder).not.toHaveProperty("holder");
+  expect(holder).not.toHaveProperty("networkOwner");
 });
