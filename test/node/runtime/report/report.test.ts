@@ -243,7 +243,7 @@ test("a registration withdrawn before admission is reported as withdrawn", () =>
   const views = [viewWith(others, { pending: [makeRecord(selfMember)] }), viewWith(others)];
   const { waitingFor } = getNodeStatus(createNodeState(alone, views), nowMs);
   expect(waitingFor).toMatch(
-    /this registration was withdrawn before it was admitted, in mandate 2; start/,
+    /this registration was withdrawn before it was admitted, in mandate 2; restart/,
   );
 });
 
