@@ -260,7 +260,7 @@ test("a restarted member is verified by the log entry that names its new boot", 
   };
   await expect
     .poll(proven, { timeout: 60_000 })
-    .toMatch(/^named by entry \d+, whose receipt [23] members signed; 3 of 3 members/);
+    .toMatch(/^named by entry \d+, whose receipt [23] members signed; 3 of 3 responding members/);
   expect((await verify(url(0))).verified).toBe(true);
 });
 

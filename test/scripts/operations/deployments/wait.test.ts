@@ -107,7 +107,7 @@ test.each([
   ["always", 1, null, "Members keep retrying. `dstack-cluster deployment logs shop`"],
   ["always", 0, null, "For a task that runs once, use `--restart never`."],
   ["never", 1, null, "It will not be restarted."],
-  ["always", 1, "shop:1", "by `dstack-cluster deployment rollback shop`, or remove it with"],
+  ["always", 1, "shop:1", "with `dstack-cluster deployment rollback shop`, or remove it with"],
 ])(
   "the advice for restart: %s, exit code %i and previous image %j contains: %s",
   (restart, exitCode, formerImage, expected) => {

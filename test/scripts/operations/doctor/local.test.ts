@@ -26,7 +26,7 @@ test("processes that are missing from cluster.json are reported as ended", () =>
   const nodes = [1, 2].map((number) => ({ number, wallet: null, leaving: false }));
   expect(checkProcesses({ nodes, processes }, { dataDir: "here" })).toMatchObject({
     result: "ill",
-    found: "exited:simulator, node2",
+    found: "exited: simulator, node2",
   });
 });
 

@@ -135,7 +135,7 @@ test("a value is refused if a node would refuse it, or if the cluster may not se
 test("every variable is in the release's file, or is refused with a reason", () => {
   const settable = variableNames.filter((name) => {
     const isRefused = findValueProblems({ ...cluster, [name]: "" }).some((one) =>
-      /own;|fixed by/.test(one),
+      /differs for each member;|fixed by/.test(one),
     );
     return !isRefused;
   });

@@ -86,7 +86,9 @@ test("a newer boot key is accepted with the receipt of the log entry that record
   const { node, pages } = nodeWith(receipt);
   const { result, actual } = await find(rejoined, { node });
   expect(result).toBe("ok");
-  expect(actual).toMatch(/^named by entry 1300, whose receipt 2 members signed; 3 of 3 members/);
+  expect(actual).toMatch(
+    /^named by entry 1300, whose receipt 2 members signed; 3 of 3 responding members/,
+  );
   // Reads backwards from the newest entries, each only once.
   expect(pages).toEqual([
     [1_501, 1_000],
@@ -135,7 +137,7 @@ test("a boot key without a valid receipt is reported as unproven, even if the me
   const few = await createReceipt(1_300, [0]).catch(() => null);
   expect(few).toBeNull();
   const cases: readonly (readonly [unknown, RegExp])[] = [
-    [null, /^not proven: gone; 3 of 3 members/],
+    [null, /^not proven: gone; 3 of 3 responding members/],
     [forged, /^not proven: the receipt of entry 1300 fails at Merkle path; /],
     [await createReceipt(1_299), /^not proven: entry 1300 names another boot; /],
   ];

@@ -71,7 +71,7 @@ test("a quote without a TLS key skips the check, and reports who could change re
   const ordinary = await checkServers(noTlsKey, interceptor);
   expect(ordinary).toMatchObject({ result: "skipped" });
   expect(ordinary.actual).toMatch(
-    /: whoever holds the certificate of DNS:b, which no trusted authority has signed, can change answers$/,
+    /: whoever holds the certificate of DNS:b, which no trusted authority has signed, can modify responses$/,
   );
 });
 

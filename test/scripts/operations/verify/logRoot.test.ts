@@ -72,7 +72,9 @@ test("members that signed the same root at their highest common index have the s
   expect(common).toMatchObject({ index: 9 });
   expect(forks).toEqual([]);
   expect([0, 1, 2].map(resultsOf)).toEqual([same, same, same]);
-  expect(findingsOf(0)[0]?.actual).toMatch(/^root (09){32} at index 9, as all 3 that answered/);
+  expect(findingsOf(0)[0]?.actual).toMatch(
+    /^root (09){32} at index 9, signed by all 3 responding members/,
+  );
   expect(laggards).toEqual([addressForSlot(0), addressForSlot(2)]);
 });
 

@@ -24,8 +24,8 @@ test("Docker is accepted", async () => {
 });
 
 test.each([
-  [serverVersion("Podman Engine"), limits, "leads to Podman Engine: expected Docker"],
-  [{ Client: { Version: "4.3.1" } }, { host: {} }, "leads to another engine, such as Podman"],
+  [serverVersion("Podman Engine"), limits, "is Podman Engine: expected Docker"],
+  [{ Client: { Version: "4.3.1" } }, { host: {} }, "is another engine, such as Podman"],
   [serverVersion("Engine"), { ...limits, MemoryLimit: false }, "cannot limit a job's memory"],
 ])("an engine that may not confine jobs is refused: %j %j", async (version, info, reason) => {
   await stubDocker(version, info);
