@@ -74,17 +74,17 @@ export function* largestMessages(schema: Message<unknown>): Generator<LargeMessa
   const longTexts = (bytes: number) => ({
     ...allKeysOptions,
     text: "k".repeat(bytes),
-    countOf: () => 1,
+    elementCount: () => 1,
   });
   yield { shape: "long texts", make: (bytes) => fill(schema, longTexts(bytes)) };
   if (hasList(schema)) {
-    const countOf = (bytes: number) => (elementBytes: number) =>
+    const elementCount = (bytes: number) => (elementBytes: number) =>
       Math.floor(bytes / (elementBytes + 4));
     const longLists = (bytes: number) => ({
       ...allKeysOptions,
       text: "",
       end: "",
-      countOf: countOf(bytes),
+      elementCount: elementCount(bytes),
     });
     yield { shape: "long lists", make: (bytes) => fill(schema, longLists(bytes)) };
   }
