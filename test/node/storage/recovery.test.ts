@@ -148,7 +148,7 @@ const forgeries: { run: Run<Entry>; reason: string }[] = [
   },
   {
     run: { after: 2, entries: [{ ...third, bytes: new Uint8Array([9, 9]) }] },
-    reason: "no entry 3",
+    reason: "entry 3 is not at",
   },
   { run: { after: 4, entries: firstEntries(5).slice(4) }, reason: "entries after 2 are missing" },
 ];

@@ -64,7 +64,7 @@ test("a replaced service is restarted a limited number of times", async () => {
   const fixture = await supervise();
   await start(fixture, `process.exit(${restartCode})`);
 
-  const gaveUp = () => fixture.lines.some((line) => line.includes("exit code 75"));
+  const gaveUp = () => fixture.lines.some((line) => line.includes("exited with code 75"));
   expect(await pollUntil(gaveUp, patienceMs)).toBe(true);
   const restarts = fixture.lines.filter((line) => line.includes("starting it again"));
   expect(restarts).toHaveLength(5);
