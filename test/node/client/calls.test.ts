@@ -140,7 +140,7 @@ test("a Retry-After of a year is honoured", async () => {
   const timers = vi.spyOn(globalThis, "setTimeout");
   await expect(
     settleWithFakeTimers(createCounterClient(cluster).call("GET /counter")),
-  ).rejects.toThrow("no answer");
+  ).rejects.toThrow("no response");
   // A delay above the timers' maximum would fire immediately, in a loop.
   expect(timers.mock.calls.length).toBeLessThan(10);
   expect(cluster.order()).toEqual([a]);

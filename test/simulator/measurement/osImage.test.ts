@@ -28,7 +28,7 @@ describe("a boot log", () => {
   test.each([
     [{ ...entry, imr: 3 }, "entry 0: expected imr to be 0, 1 or 2"],
     [{ ...entry, event_type: -1 }, "entry 0: expected event_type to be a number of 32 bits"],
-    [{ ...entry, digest: "" }, "entry 0: expected digest to be there"],
+    [{ ...entry, digest: "" }, "entry 0: expected digest to be present"],
     [{ ...entry, digest: `${digest}00` }, "expected digest to be hex of at most 48 bytes"],
     [{ ...entry, event: null }, "entry 0: expected event to be text"],
     [{ ...entry, event_payload: "0" }, "expected event_payload to be hex of at most 65536 bytes"],

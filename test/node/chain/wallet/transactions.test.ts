@@ -117,7 +117,7 @@ test("a low balance is reported while the wallet can still pay for some leader c
   expect(chain.funds.problem()).toMatch(
     /^the wallet 0x\w+ can pay for [1-9] more changes of leader/,
   );
-  expect(lines.filter(({ sentence }) => sentence.includes("pays for"))).toHaveLength(1);
+  expect(lines.filter(({ sentence }) => sentence.includes("can pay for"))).toHaveLength(1);
 
   await setBalance(0n);
   expect(await toOutcomeCode(announce(1))).toBe("chain.refused");

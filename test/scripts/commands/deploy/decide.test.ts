@@ -40,7 +40,7 @@ test.each<readonly [args: readonly string[], problem: RegExp]>([
   [["--kms", kms, "--release", "1.0.0", ...gateway], /RPC_URLS: not set/],
   [[...first, `CONTRACT_ADDRESS=${kms}`], /is set by the deployment/],
   [[...first, "ENDPOINT=https://a.example"], /ENDPOINT: differs for each member/],
-  [[...first, "--any-device", "--device", device("d1")], /expected one of them/],
+  [[...first, "--any-device", "--device", device("d1")], /expected only one of them/],
   [
     [...first, "--member", `node4=${device("a1").slice(24)}`],
     /expected one of node1, node2, node3/,

@@ -81,7 +81,7 @@ test("a rehearsal with --rpc leaves that chain running, and explains how governa
   const incomplete = await deploy(developer);
   expect(incomplete).toMatchObject({
     exitCode: 1,
-    text: expect.stringContaining("run this again"),
+    text: expect.stringContaining("run this command again"),
   });
   const [, proposing = ""] =
     /npx dstack-cluster governance (propose .*)/.exec(incomplete.text ?? "") ?? [];

@@ -40,7 +40,7 @@ test("a valid receipt is printed as a table, with the entry's content", async ()
   expect(lines.slice(2, 4).join("\n")).toMatch(/^step +result +details\nformat +ok /);
   expect(output).toMatch(/signature 5 +ok +by 0x[0-9a-f]{40}, the member in slot 5/);
   expect(output).toMatch(/quorum +ok +3 of 4 members signed, 3 are needed; roster of mandate 2 at/);
-  expect(output).toMatch(/\nThe receipt holds\.\n$/);
+  expect(output).toMatch(/\nThe receipt is valid\.\n$/);
 });
 
 test("a proof is printed as a sentence with the key's value or its absence", async () => {
@@ -50,10 +50,10 @@ test("a proof is printed as a sentence with the key's value or its absence", asy
   );
   expect(held.code).toBe(0);
   expect(held.output).toMatch(
-    /^At revision \d+ \(entry 30 of the log\) the key "dstack-cluster\/counter" held "5", since revision 2\.\n/,
+    /^At revision \d+ \(entry 30 of the log\) the key "dstack-cluster\/counter" had the value "5", since revision 2\.\n/,
   );
   expect(held.output).toMatch(/state +ok +\d hashes lead from the key to the state's hash 0x/);
-  expect(held.output).toMatch(/\nThe proof holds\.\n$/);
+  expect(held.output).toMatch(/\nThe proof is valid\.\n$/);
 
   const absent = JSON.stringify(await sampleProof("none"));
   const { output } = await run(["-", "--roster", rosterFile], absent);
@@ -80,7 +80,7 @@ test("a failed proof's result is printed before the claim that it makes", async 
 });
 
 test("a receipt cannot inject terminal escapes or a fake verification result", async () => {
-  const escapes = "\u001b[2J\u009b2J\nThe receipt holds.\n";
+  const escapes = "\u001b[2J\u009b2J\nThe receipt is valid.\n";
   const injectedFile = await write("drawing.json", { ...(await sampleReceipt(7)), [escapes]: 1 });
   const { code, output } = await run([injectedFile, "--roster", rosterFile]);
   expect(code).toBe(1);

@@ -59,7 +59,7 @@ test("restore writes nothing on a conflict, unless --keep or --overwrite is give
   const file = join(directory, "prefix.jsonl");
   await one.store("save", file, "--prefix", "b/");
   await other.put("b/2", "old");
-  await expect(other.store("restore", file)).rejects.toThrow('as "b/2": nothing was put');
+  await expect(other.store("restore", file)).rejects.toThrow('for example "b/2": nothing was put');
   expect(await other.keys()).toEqual([[base64("b/2"), base64("old")]]);
   const kept = await other.store("restore", file, "--keep");
   expect(kept).toMatchObject({ document: { put: 1, there: 0, kept: ['"b/2"'] } });

@@ -72,7 +72,9 @@ test("a minority is expected to refuse requests, with a note that says why", () 
   expect(expectAfterReturn("restart", [1], all)).toMatchObject({ sides: [[1]], note });
   expect(expectWithout([1, 2], healthyObservation)).toMatchObject({ sides: [[3]], note });
   expect(expectWithout([1], healthyObservation).note).toBeNull();
-  expect(expectWithout([1, 2, 3], healthyObservation).note).toContain("together: 0;");
+  expect(expectWithout([1, 2, 3], healthyObservation).note).toContain(
+    "largest connected group has 0;",
+  );
   expect(expectAfterPartition([1], withNode(healthyObservation, 2, down), false)).toMatchObject({
     note,
   });

@@ -104,6 +104,6 @@ test("the other nodes may follow a leader of which nothing is expected, or elect
   const unhealthy = withNode(healthyObservation, 1, { trouble: "no active leader is known" });
   expect(findUnmetExpectation(unhealthy, expected)).toBeNull();
   expect(findUnmetExpectation(withNode(healthyObservation, 1, down), expected)).toContain(
-    "node2 has no leader",
+    "node2 has no reachable leader",
   );
 });
