@@ -8,22 +8,22 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "Nodes that answer: {{ $value }}, too few to commit anything"
+          summary: "Only {{ $value }} nodes are up, which is less than a quorum"
           description: Start the others. After a full outage the cluster waits until all members are back.
       - alert: NodeDown
         expr: up{job="dstack-cluster"} == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: Its machine, its process or the way there is gone. The others serve while they are a majority.
+          summary: "{{ $labels.instance }} is unreachable"
+          description: Its machine, its process or its network is down. The others keep serving while they are a majority.
       - alert: NoLeader
         expr: etcd_server_has_leader == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is not connected to a leader"
-          description: /health and /status there say what it waits for.
+          description: Its /health and /status report what it is waiting for.
       - alert: DamagedDisksBlockStart
         expr: max by (job) (dstack_cluster_blocking_damaged_disks) > 0
         for: 30s
@@ -41,21 +41,21 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} leads, but commits nothing"
-          description: Too few members can write. Check /health at each for a failing disk or a rejoin that waits.
+          description: Too few members can write. Check each member's /health for a failing disk or a pending rejoin.
       - alert: NodeUnhealthy
         expr: dstack_cluster_healthy == 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} runs, but does not serve"
-          description: /health there says why. Restart no other member until it serves again.
+          description: Its /health gives the reason. Restart no other member until it serves again.
       - alert: WritesRefusedByAlarm
         expr: max by (job) (dstack_cluster_raised_alarms) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: An operator has raised the alarm NOSPACE, so puts fail
-          description: "`etcdctl alarm disarm` ends it."
+          description: "`etcdctl alarm disarm` clears it."
       - alert: LeaderChangesOften
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
         for: 5m
@@ -71,7 +71,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls at {{ $labels.instance }} fail"
-          description: Of etcd's API, and through no fault of the clients.
+          description: This counts calls of etcd's API that fail with a server error.
       - alert: CallsSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le)
@@ -79,7 +79,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: One call in a hundred takes {{ $value | humanizeDuration }} at {{ $labels.instance }}
+          summary: The p99 latency of calls at {{ $labels.instance }} is {{ $value | humanizeDuration }}
 
   - name: machines
     rules:
@@ -89,7 +89,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} is full, broken or hung
-          description: /health there has the error. Make room or replace the disk, and restart no other member until then.
+          description: Its /health has the error. Free some space or replace the disk, and restart no other member until then.
       - alert: DiskSlow
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
@@ -108,22 +108,22 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} comes round {{ $value | humanizeDuration }} late"
-          description: Its processor is short, or something holds it up. At SUSPECT_AFTER_MS a leader loses its place.
+          summary: The event loop of {{ $labels.instance }} is delayed by {{ $value | humanizeDuration }}
+          description: It lacks processor time, or is blocked. A leader that is silent for SUSPECT_AFTER_MS is replaced.
       - alert: ClockWrong
         expr: abs(dstack_cluster_clock_offset_seconds) > 60
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
-          description: /health?verbose says from what it differs. Fix the machine's time source before you restart the node.
+          description: /health?verbose shows which time source disagrees. Fix the machine's time source before you restart the node.
       - alert: StoreNearlyFull
         expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: The store at {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its quota
-          description: Beyond it writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
+          description: Above the quota, writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
       - alert: StoreFull
         expr: (etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes or dstack_cluster_store_full == 1) and etcd_server_is_leader == 1
         labels: { severity: critical }
@@ -157,36 +157,36 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Attestations that {{ $labels.instance }} refuses: {{ $value }}"
-          description: /members there says whose and why, and `dstack-cluster verify` asks for yourself.
+          summary: "{{ $labels.instance }} rejects the attestation of {{ $value }} nodes"
+          description: Its /members lists them with the reasons. Run `dstack-cluster verify` to check them yourself.
       - alert: ChainOutOfSight
         expr: dstack_cluster_chain_age_seconds > 300
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} last read the contract {{ $value | humanizeDuration }} ago"
-          description: Writes go on, but no other leader can be named. Look at its RPC endpoints.
+          description: Writes go on, but no other leader can be named. Check its RPC endpoints.
       - alert: PartAway
         expr: dstack_cluster_part_away{part!="chain"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not reach the {{ $labels.part }}"
-          description: "{{ $labels.affects }}. /health?verbose says why."
+          summary: "{{ $labels.instance }} cannot reach the {{ $labels.part }}"
+          description: "{{ $labels.affects }}. /health?verbose gives the reason."
       - alert: WalletNearlyEmpty
         expr: dstack_cluster_wallet_leader_changes < 20
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The wallet of {{ $labels.instance }} pays for {{ $value }} more changes of leader
-          description: Send money to `node.wallet` in its /status.
+          summary: The wallet of {{ $labels.instance }} can pay for only {{ $value }} more changes of leader
+          description: Send funds to `node.wallet` in its /status.
       - alert: WalletEmpty
         expr: dstack_cluster_wallet_leader_changes < 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: The wallet of {{ $labels.instance }} cannot pay for a change of leader
-          description: Send money to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
+          description: Send funds to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
       - alert: AnchorOld
         # Only where there are anchors. A quiet log goes on by a few entries without one.
         expr: >-
@@ -196,4 +196,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} entries have had no anchor on the chain for a day"
-          description: So many could be taken back by all hosts together. ANCHOR_EVERY_MS, or gas, is missing.
+          description: All hosts together could roll back these entries. Check that ANCHOR_EVERY_MS is set and the leader has gas.

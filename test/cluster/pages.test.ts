@@ -16,7 +16,7 @@ const examples = [
   { page: "docs/http-api.md", has: "order-17", shows: '"consistency":"linearizable"' },
   { page: "docs/store.md", has: "v3/kv/range", shows: "greeting\nhello\n" },
   { page: "docs/verify.md", has: "/receipts/", shows: "The receipt is valid." },
-  { page: "docs/verify.md", has: "/proof?", shows: 'the key "greeting" held "hello"' },
+  { page: "docs/verify.md", has: "/proof?", shows: 'the key "greeting" had the value "hello"' },
 ];
 
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;

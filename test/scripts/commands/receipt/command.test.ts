@@ -58,7 +58,7 @@ test("a proof is printed as a sentence with the key's value or its absence", asy
   const absent = JSON.stringify(await sampleProof("none"));
   const { output } = await run(["-", "--roster", rosterFile], absent);
   expect(output).toMatch(
-    /^At revision \d+ \(entry 30 of the log\) the key "none" held nothing\.\n/,
+    /^At revision \d+ \(entry 30 of the log\) the key "none" did not exist\.\n/,
   );
   const { output: json } = await run(["-", "--roster", rosterFile, "--json"], absent);
   expect(JSON.parse(json)).toMatchObject({ holds: true, key: { text: "none" }, held: null });
