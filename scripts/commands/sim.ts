@@ -2,13 +2,13 @@
 
 import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError } from "commander";
+import { replay as replaySchedule } from "../../test/simulation/explorer/describeSchedule.ts";
 import { createExplorers } from "../../test/simulation/explorer/explorers.ts";
 import {
   readSchedule,
   type Schedule,
   schedules,
 } from "../../test/simulation/explorer/schedules.ts";
-import { replay as replaySchedule } from "../../test/simulation/explorer/tell.ts";
 import {
   describeFailure,
   describeRuns,
@@ -19,7 +19,7 @@ import { rules } from "../../test/simulation/rules/rules.ts";
 import { readRuns, writeFindings } from "../../test/simulation/rules/table.ts";
 import { drawScenario } from "../../test/simulation/scenario.ts";
 import { simulate } from "../../test/simulation/simulate.ts";
-import { reportFailure } from "../../test/simulation/telling/report.ts";
+import { reportFailure } from "../../test/simulation/tracing/report.ts";
 import { processCount } from "../../test/simulation/workers/processRunner.ts";
 import { runSeeds } from "../../test/simulation/workers/runSeeds.ts";
 import { describeTotals } from "../../test/simulation/workers/totals.ts";

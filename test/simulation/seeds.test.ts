@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { readWholeNumber } from "../support/seed.ts";
 import { drawScenario } from "./scenario.ts";
 import { simulate } from "./simulate.ts";
-import { reportFailure } from "./telling/report.ts";
+import { reportFailure } from "./tracing/report.ts";
 import { runSeeds } from "./workers/runSeeds.ts";
 import { describeTotals } from "./workers/totals.ts";
 

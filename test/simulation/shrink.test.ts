@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { drawScenario } from "./scenario.ts";
 import type { Scenario } from "./scenarioType.ts";
-import { reportFailure } from "./telling/report.ts";
-import { shrink } from "./telling/shrink.ts";
+import { reportFailure } from "./tracing/report.ts";
+import { shrink } from "./tracing/shrink.ts";
 
 /** This fails without any fault: the members never get the block that would start term 1. */
 const withoutBlocks: Scenario = {

@@ -46,7 +46,7 @@ import {
   loadTrust,
   resolveTarget,
   resolveVerifyTarget,
-} from "../../operations/verify/place.ts";
+} from "../../operations/verify/findTarget.ts";
 import { loadAttestationPolicy } from "../../operations/verify/verify.ts";
 import { getNamedMembers } from "../../target/options.ts";
 import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";

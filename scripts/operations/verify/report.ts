@@ -4,8 +4,8 @@ import { formatCertificateName } from "../../../node/src/tee/quote/certificates.
 import { columns } from "../../lib/columns.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
 import { type Finding, groups } from "./finding.ts";
+import type { Trust, VerifyTarget } from "./findTarget.ts";
 import type { Fork } from "./logRoot.ts";
-import type { Trust, VerifyTarget } from "./place.ts";
 
 export type Report = {
   readonly verdict: Verdict;

@@ -5,9 +5,9 @@ import { createCollateralSource } from "./collateral.ts";
 import { type ClusterOnChain, type Contract, openContract } from "./contract.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
 import { examine, type MemberVerdict, type Verdict } from "./examine.ts";
+import type { Trust, VerifyTarget } from "./findTarget.ts";
 import type { MemberCheckpoint } from "./logRoot.ts";
 import type { VerifyOptions } from "./options.ts";
-import type { Trust, VerifyTarget } from "./place.ts";
 import { type ClusterResponses, queryMembers } from "./queryMembers.ts";
 
 const retryMs = 500;

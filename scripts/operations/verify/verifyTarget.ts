@@ -3,8 +3,8 @@ import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError, StartError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
+import { findLocalDefaults, loadTrust, resolveTarget, resolveVerifyTarget } from "./findTarget.ts";
 import type { VerifyOptions } from "./options.ts";
-import { findLocalDefaults, loadTrust, resolveTarget, resolveVerifyTarget } from "./place.ts";
 import type { Report } from "./report.ts";
 import { verifyCluster } from "./verify.ts";
 

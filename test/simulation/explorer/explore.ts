@@ -7,7 +7,7 @@ import type { Cluster } from "./cluster.ts";
 import { fingerprintCluster } from "./fingerprint.ts";
 import { listMoves } from "./moves.ts";
 import { type Bounds, spend } from "./option.ts";
-import { findTwins, isMirrored } from "./twins.ts";
+import { findTwins, isMirrored } from "./symmetry.ts";
 
 export type Exploration = {
   readonly bounds: Bounds;

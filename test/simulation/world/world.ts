@@ -11,7 +11,7 @@ import { Violation } from "../oracle/violation.ts";
 import type { Process } from "../process/process.ts";
 import { createQueue, type Queue } from "../queue.ts";
 import type { Scenario } from "../scenarioType.ts";
-import { createTrace, type Trace } from "../telling/trace.ts";
+import { createTrace, type Trace } from "../tracing/trace.ts";
 import { type Chain, createChain } from "./chain.ts";
 import { createHost, type Host } from "./host.ts";
 import { createNetwork, type Network } from "./network.ts";

@@ -1,7 +1,7 @@
 /** Describes a schedule for people: each move, and its effect on the machines. */
 import { sliceEntries } from "../../../node/src/consensus/state/log.ts";
 import { Violation } from "../oracle/violation.ts";
-import { describeEntry } from "../telling/describe.ts";
+import { describeEntry } from "../tracing/describe.ts";
 import { formatBootName, type Machine } from "./cluster.ts";
 import type { Exploration } from "./explore.ts";
 import { findMove } from "./moves.ts";

@@ -33,7 +33,7 @@ async function run({ schedule, seconds, without }: ExplorationTask): Promise<Exp
   const [{ explore }, { begin }, { describeRounds }] = await Promise.all([
     import("./explore.ts"),
     import("./schedules.ts"),
-    import("./tell.ts"),
+    import("./describeSchedule.ts"),
   ]);
   const endMs = performance.now() + (seconds ?? Number.POSITIVE_INFINITY) * 1_000;
   const isOver = () => performance.now() >= endMs;
