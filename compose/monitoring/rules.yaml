@@ -1,4 +1,4 @@
-# When somebody should look at a cluster. What etcd measures too has etcd's names, so that rules made for etcd
+# Alerts for a cluster. Metrics that etcd also has use etcd's names, so that rules written for etcd
 # work beside these.
 groups:
   - name: service
@@ -8,7 +8,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "Only {{ $value }} nodes are up, which is less than a quorum"
+          summary: "Fewer than a quorum of the nodes are up: {{ $value }}"
           description: Start the others. After a full outage the cluster waits until all members are back.
       - alert: NodeDown
         expr: up{job="dstack-cluster"} == 0
@@ -32,7 +32,7 @@ groups:
           summary: "Disks that have lost data and keep the cluster from starting: {{ $value }}"
           description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health reports.
       - alert: WritesStuck
-        # A leader that is in touch with a quorum can still lack a quorum of disks.
+        # A leader that is connected to a quorum can still lack a quorum of disks.
         expr: >-
           dstack_cluster_last_index > etcd_server_proposals_committed_total
           and changes(etcd_server_proposals_committed_total[1m]) == 0
@@ -157,7 +157,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} rejects the attestation of {{ $value }} nodes"
+          summary: "Attestations that {{ $labels.instance }} rejects: {{ $value }}"
           description: Its /members lists them with the reasons. Run `dstack-cluster verify` to check them yourself.
       - alert: ChainOutOfSight
         expr: dstack_cluster_chain_age_seconds > 300
@@ -188,7 +188,7 @@ groups:
           summary: The wallet of {{ $labels.instance }} cannot pay for a change of leader
           description: Send funds to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
       - alert: AnchorOld
-        # Only where there are anchors. A quiet log goes on by a few entries without one.
+        # Only for clusters that use anchors. An idle log grows by a few entries without a new anchor.
         expr: >-
           etcd_server_proposals_committed_total - dstack_cluster_anchored_index > 100
           and changes(dstack_cluster_anchored_index[1h]) == 0

@@ -32,8 +32,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: dstack-cluster, instance: node3 }
             exp_annotations:
-              summary: node3 does not answer
-              description: Its machine, its process or the way there is gone. The others serve while they are a majority.
+              summary: node3 is unreachable
+              description: Its machine, its process or its network is down. The others keep serving while they are a majority.
       - { eval_time: 4m, alertname: QuorumLost, exp_alerts: [] }
       - { eval_time: 4m, alertname: AttestationRefused, exp_alerts: [] }
       - { eval_time: 4m, alertname: StoreNearlyFull, exp_alerts: [] }
@@ -42,22 +42,22 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: dstack-cluster }
             exp_annotations:
-              summary: "Nodes that answer: 1, too few to commit anything"
+              summary: "Fewer than a quorum of the nodes are up: 1"
               description: Start the others. After a full outage the cluster waits until all members are back.
       - eval_time: 7m
         alertname: AttestationRefused
         exp_alerts:
           - exp_labels: { severity: critical, instance: node1 }
             exp_annotations:
-              summary: "Attestations that node1 refuses: 1"
-              description: /members there says whose and why, and `dstack-cluster verify` asks for yourself.
+              summary: "Attestations that node1 rejects: 1"
+              description: Its /members lists them with the reasons. Run `dstack-cluster verify` to check them yourself.
       - eval_time: 11m
         alertname: StoreNearlyFull
         exp_alerts:
           - exp_labels: { severity: critical, instance: node1 }
             exp_annotations:
               summary: The store at node1 is at 81% of its quota
-              description: Beyond it writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
+              description: Above the quota, writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
   # node1 leads. Its disk fails after five minutes, and so do its commits. node2 is idle and healthy.
   - interval: 15s
     input_series:
@@ -94,7 +94,7 @@ tests:
           - exp_labels: { severity: critical, job: c, instance: node1 }
             exp_annotations:
               summary: "node1 leads, but commits nothing"
-              description: Too few members can write. Check /health at each for a failing disk or a rejoin that waits.
+              description: Too few members can write. Check each member's /health for a failing disk or a pending rejoin.
       - { eval_time: 4m, alertname: DiskFailing, exp_alerts: [] }
       - eval_time: 11m
         alertname: DiskFailing
@@ -102,7 +102,7 @@ tests:
           - exp_labels: { severity: critical, job: c, instance: node1 }
             exp_annotations:
               summary: The disk of node1 is full, broken or hung
-              description: /health there has the error. Make room or replace the disk, and restart no other member until then.
+              description: Its /health has the error. Free some space or replace the disk, and restart no other member until then.
       - { eval_time: 4m, alertname: NodeUnhealthy, exp_alerts: [] }
       - eval_time: 11m
         alertname: NodeUnhealthy
@@ -110,7 +110,7 @@ tests:
           - exp_labels: { severity: warning, job: c, instance: node1 }
             exp_annotations:
               summary: "node1 runs, but does not serve"
-              description: /health there says why. Restart no other member until it serves again.
+              description: Its /health gives the reason. Restart no other member until it serves again.
       - { eval_time: 4m, alertname: WritesRefusedByAlarm, exp_alerts: [] }
       - eval_time: 11m
         alertname: WritesRefusedByAlarm
@@ -118,7 +118,7 @@ tests:
           - exp_labels: { severity: critical, job: c }
             exp_annotations:
               summary: An operator has raised the alarm NOSPACE, so puts fail
-              description: "`etcdctl alarm disarm` ends it."
+              description: "`etcdctl alarm disarm` clears it."
       - { eval_time: 4m, alertname: WalletEmpty, exp_alerts: [] }
       - eval_time: 11m
         alertname: WalletEmpty
@@ -126,7 +126,7 @@ tests:
           - exp_labels: { severity: critical, job: c, instance: node1 }
             exp_annotations:
               summary: The wallet of node1 cannot pay for a change of leader
-              description: Send money to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
+              description: Send funds to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
       - { eval_time: 4m, alertname: StoreFull, exp_alerts: [] }
       - eval_time: 11m
         alertname: StoreFull
@@ -175,4 +175,4 @@ tests:
           - exp_labels: { severity: warning, instance: node1 }
             exp_annotations:
               summary: The clock of node1 is off by 2m 0s
-              description: /health?verbose says from what it differs. Fix the machine's time source before you restart the node.
+              description: /health?verbose shows which time source disagrees. Fix the machine's time source before you restart the node.

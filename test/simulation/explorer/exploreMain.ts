@@ -1,7 +1,7 @@
 /**
  * Explores one schedule in a separate process, optionally with one of the core's rules switched off.
  *
- *     node errand.ts <an ExplorationTask as JSON>
+ *     node exploreMain.ts <an ExplorationTask as JSON>
  *
  * Prints the result as JSON.
  */
