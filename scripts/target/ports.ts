@@ -67,7 +67,7 @@ export async function requireFreePorts(ports: readonly Port[], remedy: string): 
   if (taken.length === 0) return;
   const list = taken.map(({ port, purpose }) => `${port} (${purpose})`).join(", ");
   const subject = taken.length === 1 ? "port is" : "ports are";
-  throw new StartError(`${subject} in purpose: ${list}; ${remedy}`);
+  throw new StartError(`${subject} in use: ${list}; ${remedy}`);
 }
 
 /**

@@ -26,7 +26,7 @@ export type NodeState = {
     /** Endpoints that differed from a quorum at the last read. */
     readonly disagreeingEndpoints: () => readonly string[];
     readonly funds: {
-      /** In the chain's coin; null if not known yet. */
+      /** In the chain's native currency; null if not known yet. */
       readonly balance: () => number | null;
       readonly affordableLeaderChanges: () => number | null;
       /** Why transactions fail, or soon will; null if there is no problem. */

@@ -309,7 +309,8 @@ export type Peers = {
   /**
    * Shows that the main thread is responsive. Call this ten times a second.
    *
-   * @param leads while this is false, the last heartbeats are repeated
+   * @param leads whether this member leads. If so, another thread repeats its last heartbeats when the next call is
+   * late.
    */
   markAlive(leads: boolean): void;
   /**

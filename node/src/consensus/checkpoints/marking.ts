@@ -13,7 +13,8 @@ import { rootOf } from "./merkle.ts";
 
 /**
  * Minimum time between the first entry that a mark covers and the mark itself, since each mark costs every member a
- * state hash and a signature. The time is measured on the leader's machine, whose host cannot stop only this clock.
+ * state hash and a signature. It is measured on the leader's monotonic clock, so a host that freezes the wall clock
+ * cannot stop checkpoints.
  */
 const spacingMs = 250;
 

@@ -216,13 +216,13 @@ export function recentlyHeard(
       peer.isResponsive && awakeMs - heardAwakeMs <= setup.suspectAfterMs * freshFraction;
     return [toCandidate(replica, { slot, boot, isReachable }, report)];
   });
-  return emptySuperseded(candidates);
+  return treatSupersededAsEmpty(candidates);
 }
 
 /**
  * A log that is greater than the log chosen by `greatestLog` is superseded (protocol.md, 10.12), and counts as empty.
  */
-function emptySuperseded(candidates: readonly Candidate[]): readonly Candidate[] {
+function treatSupersededAsEmpty(candidates: readonly Candidate[]): readonly Candidate[] {
   if (candidates.length === 0) return candidates;
   const { last } = greatestLog(candidates);
   return candidates.map((candidate) =>

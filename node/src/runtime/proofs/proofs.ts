@@ -48,8 +48,8 @@ type Caller = {
 };
 
 /**
- * A checkpoint may be signed only while the state is already being hashed for the next checkpoint or the one after
- * that, so several proofs are kept.
+ * By the time that a checkpoint is signed, the state may already be hashed for the next one or two checkpoints, so
+ * several proofs are kept.
  */
 const candidatesMax = 8;
 

@@ -19,7 +19,7 @@ import { mayKnowAuthor } from "../calls/describe.ts";
 import type { MayRead } from "../nodeApi.ts";
 import { type Certificates, toPrefixedHex } from "./certificates.ts";
 import type { Receipt } from "./receipt.ts";
-import { createSubtreeCache, type SubtreeMemory } from "./subtrees.ts";
+import { createSubtreeCache, type SubtreeHashCache } from "./subtrees.ts";
 
 export type ReceiptFault =
   /**
@@ -130,7 +130,7 @@ function buildMerklePath(
   { log, frontiers, setup }: Pick<Replica, "log" | "frontiers" | "setup">,
   { index, hash: entryHash }: Entry,
   { index: size, logRoot }: Checkpoint,
-  cache: SubtreeMemory,
+  cache: SubtreeHashCache,
 ): readonly Hash[] {
   const { treeHash } = setup;
   const [frontier = emptyFrontier] = frontiers;

@@ -8,7 +8,7 @@
 import type { SubtreeCache } from "../../consensus/checkpoints/merkle.ts";
 import type { Hash } from "../../consensus/state/ids.ts";
 
-export type SubtreeMemory = {
+export type SubtreeHashCache = {
   readonly getOrCompute: SubtreeCache;
   /** Forgets subtrees that begin before leaf `start`, because the log now begins there. */
   forget(start: number): void;
@@ -19,7 +19,7 @@ export type SubtreeMemory = {
 /** For smaller subtrees, hashing the leaves again costs less than the memory. */
 const widthMin = 32;
 
-export function createSubtreeCache(): SubtreeMemory {
+export function createSubtreeCache(): SubtreeHashCache {
   /** By width, then by first leaf. */
   const cache = new Map<number, Map<number, Hash>>();
   let firstLeaf = 0;

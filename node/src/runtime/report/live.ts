@@ -1,4 +1,4 @@
-/** The console's data, requested once a second: what this node is, sees and does. */
+/** The console's data, requested once a second: this node's status, its view of the cluster, and its load. */
 
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";

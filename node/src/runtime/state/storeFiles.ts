@@ -58,7 +58,10 @@ export type StoreFiles = {
     decodeOlder: Steps<Store | null>,
   ): Steps<Store | null>;
   noteRestored(): void;
-  /** Starts the cleaning and checking that are due. Call it several times a second while the store is up to date. */
+  /**
+   * Starts the garbage collection and integrity checks of the files that are due. Call it several times a second while
+   * the store is up to date.
+   */
   maintain(store: Store): void;
   /**
    * Fetches the files of another member's snapshot, except for what is here already. One call at a time.
