@@ -110,7 +110,8 @@ export function createClient(options: ClientOptions): Cluster {
   const nowMs = () => performance.now();
   const getToken = typeof token === "function" ? token : () => token;
   const check = typeof oblivious === "object" ? oblivious.check : null;
-  // A member's response may name its own host as another member, and no host may confirm its own keys.
+  // Without `check`, use only the configured members: a member could list its own host as another member, and so
+  // confirm its own keys.
   const members = createMembers(options.members, nowMs, {
     configuredOnly: oblivious !== false && check === null,
     randomStart: oblivious !== false,

@@ -9,16 +9,17 @@ import { type Build, currentBuild, findDeployedBuild } from "./builds/build.ts";
 import { type Creation, encodeCreation } from "./factory.ts";
 
 /** anvil's first account, which sets up a development chain. */
-export const developer = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
+export const developmentAccount = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
 
 /** The deployment book that the current build creates on a new development chain. */
 export function developmentBookCreation(membership: string): Creation {
-  return deploymentBookCreation(membership, developer);
+  return deploymentBookCreation(membership, developmentAccount);
 }
 
 /** Finds the deployment book that was created when this development chain was set up. */
 export async function findDevelopmentBook(rpc: Endpoint, membership: string): Promise<Creation> {
-  const getCreation = (build: Build) => deploymentBookCreation(membership, developer, build);
+  const getCreation = (build: Build) =>
+    deploymentBookCreation(membership, developmentAccount, build);
   return getCreation(await findDeployedBuild(rpc, getCreation));
 }
 

@@ -10,7 +10,7 @@ import * as Value from "ox/Value";
 import { clusterTokenAbi } from "../../node/src/chain/abi/governance.abi.ts";
 import { type Endpoint, hexText, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
 import { type Build, currentBuild, findDeployedBuild, type VoteTiming } from "./builds/build.ts";
-import { developer } from "./deploymentBook.ts";
+import { developmentAccount } from "./deploymentBook.ts";
 import { type Creation, encodeCreation } from "./factory.ts";
 import { clusterGovernanceAbi } from "./governance.bytecode.ts";
 import { readVersion } from "./version.ts";
@@ -18,7 +18,7 @@ import { readVersion } from "./version.ts";
 type Address = `0x${string}`;
 export type GovernanceContract = Creation & { readonly kind: "token" | "governance" };
 
-/** The vote timing of a newly created governance. */
+/** The voting delay, voting period and timelock delay of newly created governance contracts. */
 export const { pace } = currentBuild.votes;
 
 /**
@@ -94,7 +94,7 @@ export function developmentGovernanceCreation(membership: string): GovernanceCon
 }
 
 function developmentCreations(membership: string, build: Build) {
-  return governanceCreations(membership, developer, build.votes.developmentPace, build);
+  return governanceCreations(membership, developmentAccount, build.votes.developmentPace, build);
 }
 
 /** The timelock is the first contract that the governance contract creates, so the nonce is 1. */

@@ -15,7 +15,7 @@ import { openOutbox } from "./outbox.ts";
 /** The simulator's seed. */
 const seed = "dstack-cluster";
 const miningTimeoutMs = 10_000;
-const listingGas = 100_000n;
+const addOsImageGas = 100_000n;
 
 /** @returns the contract's address, in lower case */
 export async function deployDevelopmentKms(
@@ -35,7 +35,7 @@ export async function deployDevelopmentKms(
     const call = {
       to: address,
       data: AbiFunction.encodeData(addOsImageHash, [image]),
-      gas: listingGas,
+      gas: addOsImageGas,
     };
     await outbox.send(`allow the OS image ${image}`, call);
   }

@@ -31,7 +31,7 @@ export type NodeStanding = (typeof standings)[number];
 
 export type NodeOnChain = {
   readonly standing: NodeStanding;
-  /** The token with which the node is registered, or else one with which it may register; 0: none. */
+  /** The token with which the node is registered, or else one with which it may register; 0 if there is neither. */
   readonly tokenId: bigint;
 };
 

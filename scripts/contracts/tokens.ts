@@ -1,6 +1,5 @@
 /**
- * The contract calls with which an operator manages membership tokens. The operator holds the tokens and lends each to
- * one node's wallet, so that the operator can request a node's removal when the node itself no longer can.
+ * The contract calls with which an operator manages membership tokens. The operator holds the tokens and lends each to one node's wallet (the contract's `assign`), so that the operator can request a node's removal when the node itself no longer can.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
@@ -16,14 +15,14 @@ const functions = {
   retire: AbiFunction.fromAbi(membershipAbi, "retire"),
 };
 
-export type Loan = {
+export type TokenAssignment = {
   /** The operator's name for the node. */
   readonly name: string;
   readonly wallet: string;
   readonly tokenId: bigint;
 };
 
-/** The call that the contract's owner makes. */
+/** Encodes the call that mints a token, which the contract's owner makes. */
 export function encodeMint(holder: string, name: string): `0x${string}` {
   return AbiFunction.encodeData(functions.mintNodeAccess, [holder as `0x${string}`, name]);
 }
@@ -37,7 +36,7 @@ export async function mint(outbox: Outbox, contract: string, name: string): Prom
   await outbox.send(`mint ${name}'s token`, { to: contract, gas: callGas, data });
 }
 
-export async function lend(outbox: Outbox, contract: string, loan: Loan): Promise<void> {
+export async function lend(outbox: Outbox, contract: string, loan: TokenAssignment): Promise<void> {
   const { name, wallet, tokenId } = loan;
   await outbox.send(`assign token ${tokenId} to ${name}'s wallet`, {
     to: contract,
@@ -52,7 +51,9 @@ export async function retire(outbox: Outbox, contract: string, tokenId: bigint):
   await outbox.send(`retire token ${tokenId}`, { to: contract, data });
 }
 
-/** The call that the token's holder makes, once no node is registered with it. */
+/**
+ * Encodes the call that unassigns a lent token. The token's holder makes it, once no node is registered with the token.
+ */
 export function encodeTakeBack(tokenId: bigint): `0x${string}` {
   return AbiFunction.encodeData(functions.assign, [tokenId, noWallet]);
 }

@@ -6,6 +6,8 @@ root=$(CDPATH= cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 wait_seconds_max=120
 undo=""   # The command that heals the current fault.
 client="" # The client's process id.
+# What to print before running `undo`.
+undo_message=""
 
 say() { printf '[%3d s] %s\n' "$SECONDS" "$*"; }
 fail() { echo "FAILED: $*" >&2; exit 1; }
@@ -46,7 +48,7 @@ use_npm_start() {
     local output
     output=$(fault partition "$1" 2>&1) && return
     [[ $output == *"start --faults"* ]] || fail "$output"
-    say "Links can be cut only after \`npm start -- --faults\`. Freezing $1 instead: to the others it is just as silent."
+    say "Links can be cut only after \`npm start -- --faults\`. Freezing $1 instead, which also makes it unreachable for the others."
     quietly fault pause "$1"
   }
 }
@@ -112,7 +114,7 @@ show_election() {
   sed 's/^/          /' <<<"$election"
 }
 
-# Sets `election` to the lines from the last suspicion on. Fails until they name the new leader.
+# Sets `election` to the lines from the last `suspected` event onwards. Fails until they name the new leader.
 read_election() {
   election=$(request "$leader" /ws/metrics | grep -o '"event":"[a-z-]*","message":"[^"]*' |
     awk -F '"' '$4 == "suspected" { lines = "" } { lines = lines $8 "\n" } END { printf "%s", lines }')
@@ -175,7 +177,7 @@ check_counter() {
 # --- Healing
 
 heal() {
-  say "Healing: $undo"
+  say "$undo_message"
   $undo
   undo=""
   wait_for_members
@@ -189,7 +191,7 @@ clean_up() {
   set +e
   [ -z "$client" ] || kill "$client" 2>/dev/null
   if [ -n "$undo" ]; then
-    say "Healing: $undo"
+    say "$undo_message"
     # In a process group of its own, where a second Ctrl-C does not reach it.
     set -m
     $undo </dev/null &

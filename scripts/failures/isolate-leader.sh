@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Cuts the leader off from the other members while a client increments the counter. They vote it out on the chain.
+# Cuts the leader off from the other members while a client increments the counter. They elect a new leader through
+# the chain.
 source "$(dirname "$0")/common.sh"
 
 start_client
@@ -8,6 +9,7 @@ wait_for_increments
 wait_for_leader
 old_leader=$leader
 say "Cutting the leader, $old_leader, off from the other members."
+undo_message="Reconnecting $old_leader."
 undo="reconnect_node $old_leader"
 disconnect_node "$old_leader"
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Kills the leader while a client increments the counter. The other members vote it out on the chain.
+# Kills the leader while a client increments the counter. The other members elect a new leader through the chain.
 source "$(dirname "$0")/common.sh"
 
 start_client
@@ -8,6 +8,7 @@ wait_for_increments
 wait_for_leader
 old_leader=$leader
 say "Killing the leader, $old_leader."
+undo_message="Restarting $old_leader."
 undo="start_node $old_leader"
 kill_node "$old_leader"
 

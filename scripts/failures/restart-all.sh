@@ -6,6 +6,7 @@ start_client
 wait_for_increments
 
 say "Killing all members. The client keeps repeating its unanswered increment."
+undo_message="Restarting all members."
 undo="start_node $nodes"
 kill_node $nodes
 

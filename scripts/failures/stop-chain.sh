@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Stops the chain while a client increments the counter. Writes go on as long as the leader lives: only an election
+# Stops the chain while a client increments the counter. Writes continue while the leader is up: only an election
 # needs the chain.
 source "$(dirname "$0")/common.sh"
 
@@ -7,6 +7,7 @@ start_client
 wait_for_increments
 
 say "Stopping the chain."
+undo_message="Restarting the chain."
 undo="start_chain"
 stop_chain
 wait_for_increments

@@ -23,7 +23,7 @@ export type Observation = {
   readonly head: number | null;
 };
 
-export const agentlessMark: FaultLabel = { text: "no guest agent", hampers: true };
+export const noAgentLabel: FaultLabel = { text: "no guest agent", hampers: true };
 /** The timeout of the retry, if a node did not respond to the first request. */
 const secondTimeoutMs = 5_000;
 

@@ -41,8 +41,7 @@ export type CommandEntry = {
   /** Set if the command runs nodes or jobs, which may need a newer Node.js than the caller's. */
   readonly runsNodes?: true;
   /**
-   * Whether the command locks a folder when it gets these arguments. Locking needs SQLite, and therefore the same
-   * Node.js version as nodes.
+   * Whether the command locks a folder when it gets these arguments. Locking needs SQLite, and therefore the Node.js version that cluster nodes need.
    */
   readonly locksFolder?: (args: readonly string[]) => boolean;
   /** A module that defines the command's options and arguments. */

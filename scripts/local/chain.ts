@@ -7,7 +7,7 @@ import type { Programs } from "./programs.ts";
 
 export type ChainOptions = {
   readonly basePort: number;
-  /** `null`: a block per transaction, at once. */
+  /** `null` mines a block immediately for each transaction. */
   readonly blockTimeSeconds: number | null;
 };
 

@@ -79,7 +79,7 @@ export async function prepare(options: ClusterOptions): Promise<Context> {
 }
 
 /**
- * The record shows which processes are running, but a lock is still needed. Without it, two simultaneous starts would
+ * The cluster record lists the running processes, but a lock is still needed. Without it, two simultaneous starts would
  * both find no processes, and each would mistake the other's port check for another program using the ports.
  */
 function lockDataDir(layout: Layout): () => void {
@@ -109,14 +109,14 @@ async function createContext(
   );
   if (fresh) removeData(layout);
 
-  // Remove the sockets that a killed starter left behind.
+  // Remove the sockets that a killed `start` process left behind.
   if (existing !== null) removeTemporarySockets(existing.socketDir);
   await createDirectories(layout);
   const repaired = repairChainState(layout.chainState);
   if (repaired !== null) report(`chain: ${repaired}`);
   const socketDir = await makeSocketDir(layout);
   const self = identifyProcess(process.pid);
-  const supervisedBy = self === null ? null : { name: "starter", ...self };
+  const supervisedBy = self === null ? null : { name: "supervisor", ...self };
   const { record, update } = await createRecordWriter(layout, {
     ...plan,
     socketDir,

@@ -1,4 +1,4 @@
-/** The handle through which a starter, a test or a benchmark controls a running cluster. */
+/** The handle through which the `start` command, a test or a benchmark controls a running cluster. */
 
 import { localRpcUrl, nodeName, nodeUrl } from "../target/addresses.ts";
 import { nodeNumbers } from "../target/record.ts";

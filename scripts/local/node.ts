@@ -100,7 +100,7 @@ export type HealthCheck = {
   readonly problem: string | null;
 };
 
-/** Takes the verdict and its reason from one response, so that they cannot contradict each other. */
+/** Takes the health status and its reason from one response, so that they cannot contradict each other. */
 export async function checkHealth(url: string, timeoutMs = healthTimeoutMs): Promise<HealthCheck> {
   try {
     const { status, text } = await get(`${url}/health`, timeoutMs);

@@ -153,7 +153,7 @@ export function blockDelayMs({
   record,
   nodeEnvironment,
 }: Pick<Context, "record" | "nodeEnvironment">): number {
-  // A new cluster begins only once its first leader has been confirmed.
+  // A new cluster begins only once the block that names its first leader has enough confirmations.
   const { CONFIRMATIONS: confirmations } = { ...process.env, ...nodeEnvironment };
   // Nodes refuse a value that is not a number.
   const blocks = blocksMax + (Number(confirmations) || 1);

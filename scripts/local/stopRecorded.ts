@@ -1,4 +1,4 @@
-/** Ends a cluster that another process started, using its record. */
+/** Stops a local cluster that another process (the starter) runs, using the process ids in the cluster record. */
 import { isRunning, type ProcessIdentity, signalVerified } from "../lib/identity.ts";
 import type { RecordedProcess } from "../lib/supervisor.ts";
 import { pollUntil } from "../lib/wait.ts";

@@ -1,4 +1,4 @@
-/** The development root as a file, for verifiers that are configured to trust it. */
+/** Writes the development root certificate to a file, for verifiers that are configured to trust it. */
 import { randomUUID } from "node:crypto";
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";

@@ -7,7 +7,7 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { main as governance } from "../../scripts/commands/governance/main.ts";
-import { developer } from "../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { developmentGovernanceCreation } from "../../scripts/contracts/governance.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
@@ -312,7 +312,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   await page.goto(`${url(0)}/#governance`);
   await page.getByText("Governance is not set up for this cluster.").waitFor();
   await governance([address, "--cluster", url(0), ...chain]);
-  const signing = ["--governance", address, "--unlocked", developer, "--yes", ...chain];
+  const signing = ["--governance", address, "--unlocked", developmentAccount, "--yes", ...chain];
   await governance(["stake", "200000", ...signing]);
   await page.getByRole("rowheader", { name: "SUSPECT_AFTER_MS" }).waitFor();
   await rpc.call("evm_increaseTime", [1]);
@@ -333,7 +333,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   await page.reload();
   await proposal.getByRole("button", { name: "Vote for" }).click();
   await proposal.getByText("had no votes when the vote began").waitFor();
-  account = developer;
+  account = developmentAccount;
   await proposal.getByRole("button", { name: "Vote for" }).click();
   await proposal.getByText("Sent. It counts once").waitFor();
   await proposal.getByText("200,000 tokens").waitFor();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { main as governanceCommand } from "../../scripts/commands/governance/main.ts";
-import { developer } from "../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { factory } from "../../scripts/contracts/factory.ts";
 import { governanceCreations, pace } from "../../scripts/contracts/governance.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
@@ -65,7 +65,7 @@ test("members refuse a governance contract of another chain, and switch governan
   );
   await elsewhere.stop();
 
-  const outbox = await openOutbox(createRpcEndpoint(rpcUrl, 0, patienceMs), developer);
+  const outbox = await openOutbox(createRpcEndpoint(rpcUrl, 0, patienceMs), developmentAccount);
   const founder = `0x${"f0".repeat(20)}`;
   const [token, other] = governanceCreations(contract, founder, pace);
   for (const { data } of [token, other]) {
@@ -136,7 +136,7 @@ test("running members apply a vote's result, and show who voted", async () => {
     .toSatisfy((endpoint) => endpoint !== null && endpoint !== leader);
 });
 
-test("under governance, a node joins by the proposal that `join` prints, and leaves without one", async () => {
+test("under governance, adding a node needs the proposal that `join` prints, and removing a node needs no proposal", async () => {
   const governed = await startGoverned();
   const { local, at, urls, followed } = governed;
   const [{ contract = "" }, { staking = "" }] = [local, followed];

@@ -11,7 +11,7 @@ import { main as governance } from "../../scripts/commands/governance/main.ts";
 import { main as job } from "../../scripts/commands/job/main.ts";
 import { main } from "../../scripts/commands/move/main.ts";
 import { main as workload } from "../../scripts/commands/workload.ts";
-import { developer } from "../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { setUp } from "../../scripts/local/chain/setup.ts";
 import { type Etcd, openEtcd } from "../../scripts/operations/store/etcd.ts";
 import { guestSocket } from "../../scripts/target/layout.ts";
@@ -251,7 +251,7 @@ test("after a move, the new cluster has the counter, the flags, the users' permi
   expect(await get("/counter")).toMatchObject({ value: 7 });
   expect(await get("/flags/dark")).toMatchObject({ on: true });
   await expect
-    .poll(() => get(`/api/v1/governance/accounts/${developer}`))
+    .poll(() => get(`/api/v1/governance/accounts/${developmentAccount}`))
     .toMatchObject({ staked: `${200_000n * 10n ** 18n}` });
   // The old contract gave it a role. Only the new contract may do so here.
   await expect
@@ -278,7 +278,7 @@ test("a move is complete once the new contract has the workloads and is owned by
       expect.stringContaining("acceptOwnership()"),
     ],
   });
-  const chain = ["--rpc", oldCluster.rpcUrl, "--unlocked", developer, "--yes"];
+  const chain = ["--rpc", oldCluster.rpcUrl, "--unlocked", developmentAccount, "--yes"];
   await workload([shop, "--role", "shop", "--contract", nextContract, ...chain]);
   const { timelock } = ((await move()) as { governance?: { timelock: string } }).governance ?? {
     timelock: "",
@@ -289,7 +289,7 @@ test("a move is complete once the new contract has the workloads and is owned by
     args: [timelock as Address],
   });
   await rpc(oldCluster.rpcUrl, "eth_sendTransaction", [
-    { from: developer, to: nextContract, data },
+    { from: developmentAccount, to: nextContract, data },
   ]);
   const id = await vote("propose", "--call", nextContract, "acceptOwnership()");
   await pass(2);

@@ -101,7 +101,7 @@ test("the command prints one line per member, and exits with 0", async () => {
   expect(output).toMatch(/\nVerified: all 3 members pass\.\n$/);
 });
 
-test("simulated quotes fail under the default root, which is Intel's, and the output names the root that they lead to", async () => {
+test("simulated quotes fail against Intel's root certificate, the default, and the output names the root that they chain to", async () => {
   const { code, output } = await run(url(0), "--data-dir", dataDir);
   expect(code).toBe(1);
   expect(output.match(/^ {2}chain of trust +FAIL +expected a quote that "Intel/gm)).toHaveLength(3);

@@ -91,7 +91,7 @@ test("a cold start that a forged anchor blocked resumes once the RPC endpoint st
 });
 
 // It led a term that the contract had taken back. No member can be admitted in such a term.
-test("a sole member that is ahead of the chain lets others join", () => {
+test("a node can join a single-member cluster after a reorganisation has reverted its membership changes", () => {
   const stage = setStage(1, { siteCount: 2 });
   expect(stage.increment(a, 1)).toBe(1);
   join(stage.world, siteAt(stage, b), "kept");

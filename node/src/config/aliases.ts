@@ -38,7 +38,10 @@ const advice: Readonly<Record<string, string>> = {
   BETANET_URL: "members relay requests themselves, see docs/oblivious-requests.md",
 };
 
-export const foreignNames: readonly string[] = [...Object.keys(aliases), ...Object.keys(advice)];
+export const otherSystemsVariableNames: readonly string[] = [
+  ...Object.keys(aliases),
+  ...Object.keys(advice),
+];
 
 export type ResolvedVariables = {
   readonly variables: Environment;

@@ -7,7 +7,7 @@
 
 import type { z } from "zod";
 import type { TcbStatus } from "../runtime/attestation.ts";
-import { foreignNames, parseArguments, resolveAliases } from "./aliases.ts";
+import { otherSystemsVariableNames, parseArguments, resolveAliases } from "./aliases.ts";
 import { findConflicts } from "./conflicts.ts";
 import { findPlaceholderProblems, withGatewayDomain } from "./placeholders.ts";
 import { countKeysNeeded, withKeys } from "./rpcUrls.ts";
@@ -38,10 +38,7 @@ export type Config = {
   readonly peerEndpoint: string;
   /** Origins whose web pages may make changes, in addition to this node's own. */
   readonly corsOrigins: readonly string[];
-  /**
-   * Maximum requests per second from one caller; null for no fixed limit, so that only the response time limits a
-   * caller.
-   */
+  /** Maximum requests per second from one caller; null for no rate limit. */
   readonly rateLimit: number | null;
   /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies: readonly string[];
@@ -126,7 +123,10 @@ export type Config = {
     readonly rpcUrls: readonly string[] | undefined;
   } | null;
   readonly coldStart: "all" | "majority";
-  /** Ids of disk damage for which an operator has accepted the loss of data. Later damage gets a different id. */
+  /**
+   * Ids of the cases of disk damage for which an operator has accepted data loss. Each new case of damage gets a new
+   * id.
+   */
   readonly acceptedDamageIds: readonly string[];
   /** Writes are refused while this node's view of the chain is older than this; null for no limit. */
   readonly maxChainLagMs: number | null;
@@ -176,7 +176,7 @@ export function readConfig(
   const environmentVariables = withGatewayDomain(resolved.variables);
   const parsed = schema.safeParse(environmentVariables);
   const unknownVariables = findUnknownVariables(
-    Object.keys(environmentVariables).filter((name) => !foreignNames.includes(name)),
+    Object.keys(environmentVariables).filter((name) => !otherSystemsVariableNames.includes(name)),
     variableNames,
   );
   const problems = [

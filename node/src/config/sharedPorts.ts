@@ -13,7 +13,7 @@ export type SharedPort = {
 export const sharedPortsMax = 16;
 const slotMax = 255;
 
-/** A name ends in a letter, because the slot follows it in a host name. */
+/** A name must end in a letter, because host names are formed by appending the slot number to it. */
 const sharedPortPattern =
   /^([a-z](?:[a-z0-9-]{0,38}[a-z])?):([0-9]{1,5})(?:=([0-9]{1,5})(\+slot)?)?$/;
 

@@ -50,7 +50,8 @@ route();
  * @param {string} origin
  */
 function onReport(newReport, origin) {
-  // The addresses that this page may reach were fixed when it was served, by a node that did not know the members yet.
+  // Reload, because the list of addresses that this page may connect to was fixed when it was served, and the node did
+  // not know the members then.
   if (report?.members === null && newReport.members !== null) location.reload();
   report = withNames(newReport);
   byId("simulated").hidden = report.status.attestationRoot !== "other";

@@ -8,7 +8,7 @@ import { memberName, nameInSlot, nameList } from "./names.js";
  * @typedef {(from: Member, to: Member) => Link | undefined} FindLink
  */
 
-/** Members report several times a second. */
+/** A member that has been silent for this long counts as unreachable. Members report several times a second. */
 const reachableWithinMs = 2_000;
 
 /** @param {Member} member */
@@ -38,7 +38,7 @@ export function failureTolerance(report) {
 }
 
 /**
- * When the current leader took office according to the contract, in milliseconds since the Unix epoch; null if unknown.
+ * When the current leader became the leader according to the contract, in milliseconds since the Unix epoch; null if unknown.
  *
  * @param {Report} report
  */

@@ -78,7 +78,7 @@ export function deploymentView(name, { confirm, onChange }) {
 }
 
 /**
- * The planner's reason for each replica's member.
+ * Lists why the planner placed each replica on its member.
  *
  * @returns {Component<Deployment>}
  */
@@ -131,7 +131,7 @@ function isDone({ state, exitCode }, { spec }) {
 }
 
 /**
- * Healthy replicas of the previous generation would hide that a release is stuck.
+ * Counts replicas by generation, because healthy replicas of the previous generation would hide that a rollout is stuck.
  *
  * @param {Deployment} deployment
  */

@@ -151,7 +151,7 @@ const readers = {
 };
 
 /**
- * The proposer chooses this text, so it must not read as part of the sentence, or reverse its direction.
+ * Quotes and escapes text that the proposer chose, so that it cannot pass for part of the description, or change the writing direction.
  *
  * @param {string} text
  */

@@ -52,7 +52,7 @@ export function setAttribute(element, name, value) {
 }
 
 /**
- * Screen readers and selections notice each write, even of an unchanged value.
+ * Writes only if the text has changed, because every write disturbs screen readers and the user's text selection.
  *
  * @param {Element} element
  * @param {string} text

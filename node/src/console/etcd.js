@@ -1,4 +1,7 @@
-/** The store, by etcd's JSON API at the node that served the page. Keys are bytes: base64 here, percent-coded in URLs. */
+/**
+ * Accesses the store through etcd's JSON API at the node that served the page. Keys are bytes: base64 here,
+ * percent-encoded in URLs.
+ */
 import { credentials } from "./session.js";
 
 /** @import { EtcdResponses } from "../../browser/responses.ts" */

@@ -62,7 +62,7 @@ export const ago = (ms) => (ms < 1_000 ? "now" : `${duration(ms)} ago`);
 export const latency = (ms) => `${ms < 10 ? ms.toFixed(1) : count(ms)} ms`;
 
 /**
- * Members write their endpoints themselves: null if it is not a web address.
+ * Returns null unless the endpoint is an HTTP or HTTPS URL, because members choose their own endpoints.
  *
  * @param {string} endpoint
  */

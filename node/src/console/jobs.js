@@ -50,7 +50,7 @@ export function jobList({ onChoice }) {
   const table = liveTable({ title: "Jobs", columns, getKey: ({ id }) => id });
   const rest = h("p", { class: "quiet rest" });
   const choices = h("div", { class: "choices", role: "group", "aria-label": "State" });
-  /** "": the newest of any. */
+  /** The state to filter by. "" shows the newest jobs in any state. */
   let chosen = "";
   /** @type {(states: readonly { state: string, total: number }[]) => void} */
   const showStateButtons = syncList(

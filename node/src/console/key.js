@@ -155,7 +155,7 @@ function keyForm({ save, remove, proof, reload }) {
       setText(title, formatBytes(key));
       setText(state, describe(stored, bytes));
       value.value = formatBytes(bytes);
-      // The field turns every line end into a line feed, and would save that.
+      // A textarea turns carriage returns into line feeds, so saving would change such a value.
       const isEditable = decodeText(bytes) !== null && !bytes.includes(carriageReturn);
       value.readOnly = !isEditable;
       saveButton.disabled = !isEditable;

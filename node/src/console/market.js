@@ -46,7 +46,7 @@ export function market() {
     title: "Jobs",
     parts: [empty, ...parts.map((part) => part.element)],
     refresh,
-    // Workers come, go and make progress without a job's event, so the page polls anyway.
+    // The page also polls, because changes of workers and of progress cause no job event.
     hasChanged: watchJobs(),
   });
   return {
@@ -92,7 +92,7 @@ function emptyHint() {
 }
 
 /**
- * The share of jobs that started within their tier's promise, and the workers' utilisation over 30 days.
+ * The share of jobs that started within the time that their tier promises, and the workers' utilisation over 30 days.
  *
  * @param {JobStats["promises"]} promises
  * @param {JobStats["capacity"]} capacity

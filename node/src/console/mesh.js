@@ -64,7 +64,7 @@ function ring() {
           .slice(index + 1)
           .map((b) => ({ a, b, key: a.key + b.key, ...describeEdge(a, b, findLink) })),
       );
-      // Cut links are drawn on top, and many lines leave room between them.
+      // Broken links are drawn on top. With many members the lines are thinner, to leave room between them.
       /** @param {{ state: string }} edge */
       const isCut = ({ state }) => Number(state === "cut");
       const scale = Math.min(1, labelledMax / members.length);
@@ -113,7 +113,7 @@ function label() {
   return {
     element,
     update({ a, b, ms }) {
-      // Off the middle, where the lines of four members cross.
+      // The label is off-centre, because with four members the diagonals cross at their midpoints.
       setAttribute(element, "x", a.x * 0.6 + b.x * 0.4);
       setAttribute(element, "y", a.y * 0.6 + b.y * 0.4);
       setText(element, ms === null ? "" : latency(ms));
@@ -121,7 +121,7 @@ function label() {
   };
 }
 
-/** Longer names would leave the drawing. */
+/** Longer names would not fit into the drawing. */
 const nameLengthMax = 10;
 
 /** @returns {Component<Vertex, Element>} */
@@ -165,7 +165,7 @@ function matrix() {
   const title = "Round trips between the members";
   const table = h("table", { "aria-label": title }, h("thead", {}, heads), body);
   return {
-    // Where many members make it wider than the window, the arrow keys move it.
+    // The region is focusable, so that the arrow keys can scroll a table that is wider than the window.
     element: h("div", { class: "wide", role: "region", "aria-label": title, tabindex: 0 }, table),
     show(members, findLink) {
       showHeads(["From", ...members.map(({ name }) => `to ${name}`)]);

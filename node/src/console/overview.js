@@ -115,7 +115,7 @@ function tiles() {
       writesTile.show(rate === null ? "–" : count(rate), describeCommitted(status));
       const slowest = slowestMember(report);
       lagTile.show(...describeLag(slowest, status));
-      // A change of leader is reported at once, between two regular reports.
+      // Skip the extra report that a leader change triggers, so that the charts get only the regular samples.
       if (timeMs - lastMs < 700) return;
       lastMs = timeMs;
       writes.add(rate);

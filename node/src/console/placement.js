@@ -1,4 +1,4 @@
-/** The strategy by which jobs are placed, which an operator chooses here. Each job's history says why it went where. */
+/** Lets an operator choose the strategy for placing jobs. Each job's history says why its worker was chosen. */
 
 import { change, read } from "./api.js";
 import { h, panel, setAttribute, setText } from "./dom.js";

@@ -49,7 +49,7 @@ function keyList() {
   const back = h("button", { type: "button", click: () => turnPage(-1) }, "Back");
   const next = h("button", { type: "button", click: () => turnPage(1) }, "Next");
   /**
-   * Where each page begins, up to the next one.
+   * The start key of each page so far, including the next page.
    *
    * @type {Uint8Array[]}
    */
@@ -125,7 +125,7 @@ async function page(ranges) {
   try {
     for (const [from, to] of ranges) {
       const limit = pageSize - result.kvs.length;
-      // To etcd, zero is no limit.
+      // In etcd, a limit of 0 means unlimited.
       const wanted = limit > 0 ? { limit } : { count_only: true };
       const range = { key: toBase64(from), range_end: toBase64(to), ...wanted };
       const { kvs = [], count: totalKeys = "0" } = await fetchRange(range);

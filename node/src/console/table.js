@@ -1,4 +1,4 @@
-/** Tables whose rows stay while their contents change, so that a user does not lose the place or the focus. */
+/** Tables whose rows are updated in place, so that the user keeps the scroll position and the focus. */
 import { h, setAttribute, setText, syncList } from "./dom.js";
 
 /** @import { Component } from "./dom.js" */
@@ -90,7 +90,7 @@ function cell(name, column, isFirst) {
       const { text, href, tone, share } =
         typeof rendered === "string" ? { text: rendered } : rendered;
       setText(content, text);
-      // Cards hide empty cells.
+      // In a narrow window rows are shown as cards, which hide empty cells.
       setAttribute(element, "data-none", text === "–");
       setAttribute(content, "href", href);
       setAttribute(content, "data-tone", tone);

@@ -50,7 +50,7 @@ export function resolveAlias(alias: Alias, input: unknown): AliasTarget {
   if ("to" in alias) return selectTarget(alias, input);
   const choice = isFields(input) ? input[alias.by] : undefined;
   if (choice === undefined && alias.otherwise !== undefined) return alias.otherwise;
-  // A plain object would also find `constructor` and the like.
+  // Use a Map, because a plain object would also match inherited keys such as `constructor`.
   const target = new Map<unknown, AliasTarget>(Object.entries(alias.each)).get(choice);
   if (target !== undefined) return selectTarget(target, input);
   const detail = `${alias.by}: expected ${Object.keys(alias.each).join(", ")}; got ${quoted(choice)}`;
@@ -114,7 +114,7 @@ export const findAlternativeName = (schema: z.ZodType): string | undefined =>
   alternativeNames.get(schema);
 
 /** Like `parseInput`, but if the schema rejects the input, translates its snake_case names and parses it again. */
-export function readInAnyCase(schema: z.ZodType, part: string, input: unknown) {
+export function parseInputAllowingSnakeCase(schema: z.ZodType, part: string, input: unknown) {
   const parsed = parseInput(schema, part, input);
   if ("data" in parsed) return parsed;
   const renamed = fromSnakeCase(schema, input);

@@ -16,7 +16,12 @@ import type { Request } from "../stateMachine/request.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
 import { type Interval, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
-import { type Alias, createCommandFinder, type FindCommand, readInAnyCase } from "./alias.ts";
+import {
+  type Alias,
+  createCommandFinder,
+  type FindCommand,
+  parseInputAllowingSnakeCase,
+} from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import { createCommandContext } from "./context.ts";
 import type { Cluster } from "./declarations.ts";
@@ -301,7 +306,7 @@ function parse(
   part: string,
   input: unknown,
 ): unknown {
-  const parsed = readInAnyCase(schema, part, input);
+  const parsed = parseInputAllowingSnakeCase(schema, part, input);
   if ("data" in parsed) return parsed.data;
   return refuse(400, "request.invalid", { detail: parsed.problems.join("; "), ...parsed });
 }

@@ -140,8 +140,8 @@ class StreamSocket extends Duplex {
   }
 
   /**
-   * After an early response the server reads on for a while, see linger.ts: curl would treat a reset at that point as a
-   * failure.
+   * If the response ends before the request does, the server keeps reading for a while (see linger.ts), because curl
+   * would treat a reset at that point as a failure.
    */
   override _final(done: () => void): void {
     const { stream } = this;

@@ -2,7 +2,7 @@
  * TLS in front of the HTTP server.
  *
  * Safety assumes: there is no early data, which could be recorded and sent again; Node.js accepts none.
- * Liveness assumes: a handshake that stalls costs its client the connection, not the node.
+ * Liveness assumes: a client whose handshake stalls is disconnected, so it cannot block the node.
  */
 import type { KeyObject } from "node:crypto";
 import type { Server } from "node:http";

@@ -112,7 +112,7 @@ export function decodeLegacySnapshot(
   return store;
 }
 
-/** Writes keys as they were before the first revision. */
+/** A transaction that writes keys as part of the store's initial state, without creating a revision or any history. */
 function createLegacyTransaction(
   store: Store,
   position: EntryPosition,

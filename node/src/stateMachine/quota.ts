@@ -67,9 +67,9 @@ function isExceeded({ liveBytes, quotaBytes }: Usage): boolean {
 }
 
 /**
- * The values that the newest revision has deleted cannot be compacted until another revision follows. If these values
- * fill the disks, one more put must be allowed. No put can replace that many bytes, so the following put is refused
- * again.
+ * Whether a put must be allowed although the disks are full. Values that the newest revision has deleted cannot be
+ * compacted until another revision follows, so if they fill the disks, one more put is needed. That put cannot itself
+ * replace more than `reclaimedBytesMin` bytes, so the exception does not apply to the put after it.
  */
 function needsNextRevision(store: Store): boolean {
   const { historyFileBytes, revision } = store.data;

@@ -1,4 +1,7 @@
-/** How long members tolerate a leader's silence, if the cluster has set this for all of them. */
+/**
+ * The cluster-wide election timeout, if one is set: how long members wait without hearing from the leader before they
+ * vote against it.
+ */
 import { toBytes } from "../store/bytes.ts";
 import { versionAt } from "../store/keyspace.ts";
 import type { Moment, Store } from "../store/store.ts";

@@ -70,9 +70,11 @@ export type Transaction = {
   ): Steps<void>;
   compact(revision: number): void;
   readonly leaseTimes: LeaseTimes;
-  /** The last earlier term that may have a command in the log; null if there is none, or it is not known. */
+  /**
+   * The most recent term before this one that may have a command in the log; null if there is none, or it is not known.
+   */
   readonly formerTerm: Term | null;
-  /** Reads the system's keys. */
+  /** Reads keys of the `system` keyspace. */
   readonly lookup: Lookup;
   /** The user's name; null if not signed in. */
   readonly caller: string | null;

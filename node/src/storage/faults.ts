@@ -12,7 +12,7 @@ export type StorageFault =
     }
   /** The operating system refuses access to the path, whatever the file's content. */
   | { readonly code: "storage.unusable"; readonly path: string; readonly reason: string }
-  /** The snapshot's seal does not match this cluster's key. Nothing in the directory was changed. */
+  /** The snapshot's seal (an HMAC) does not match this cluster's key. Nothing in the directory was changed. */
   | { readonly code: "storage.unsealed"; readonly path: string }
   /** The journal was closed before the write was durable, or before it was requested. */
   | { readonly code: "storage.closed"; readonly directory: string };

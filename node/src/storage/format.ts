@@ -33,7 +33,7 @@ import { crc32 } from "node:zlib";
 import { StorageError } from "./faults.ts";
 
 export const formatVersion = 4;
-/** The format of commit d805584. Its logs belong to another contract, so no cluster can continue with them. */
+/** The format of commit d805584. Its logs were written for a different membership contract, so no current cluster can start from them. */
 export const legacyFormatVersion = 2;
 export const magics = { promises: "dsc-prom", snapshot: "dsc-snap", segment: "dsc-segm" } as const;
 type Magic = (typeof magics)[keyof typeof magics];

@@ -99,8 +99,8 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
 /**
  * Returns the disk's damage mark, if it has one. Call this after `recoverLog`.
  *
- * A lost promise marks the disk if the log has entries of a later term than the remaining promise, because a former
- * leader could then replace these entries. A torn promise has no such entries, as they are written after the promise.
+ * A damaged promise slot counts as data loss if the log has entries of a later term than the remaining promise, because a former
+ * leader could then replace these entries. After a torn write of a promise there are no such entries, because they are written only after the promise.
  *
  * @throws StorageError storage.unusable
  */
@@ -121,8 +121,7 @@ export async function recoverDamageMark(
  * Reads the log without changing anything. The result ends where the data is damaged. A log whose last segments are
  * missing looks like a shorter log, because nothing on the disk refers to them.
  *
- * @returns `damage` as `describeDamage` returns it, or else a note that the disk is marked for damage which a node has
- * already removed
+ * @returns `damage` as `describeDamage` returns it, or else a note that the disk has a damage mark from an earlier recovery
  * @throws StorageError
  */
 export function readLog(

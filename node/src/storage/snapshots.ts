@@ -186,7 +186,10 @@ const headerShape = z.object({
   firstSegment: z.int().positive(),
 });
 
-/** Whether a frontier belongs to a log with `index` entries. The rest of the log's tree is built on it. */
+/**
+ * Whether the Merkle tree frontier is valid for a log with `index` entries. Later entries are added to the tree
+ * starting from this frontier.
+ */
 export function covers(frontier: Frontier, index: number): boolean {
   return frontier.size === index && isFrontier(frontier);
 }

@@ -20,13 +20,13 @@ const quickMsMax = 1;
 /** The weight of the last write in that average. Even a fast device has a slow write every second or so. */
 const lastWriteWeight = 1 / 8;
 /**
- * With this initial average, at start-up and after a pause, one write of 3 ms is enough to switch to the thread pool.
+ * With this initial average, at start-up and after a cool-down, one write of 3 ms is enough to switch to the thread pool.
  */
 const initialAverageMs = 0.75 * quickMsMax;
 const quickBytesMax = 65_536;
-/** After slow writes, the minimum time until the event loop is used for a write again. */
+/** After slow writes, the minimum cool-down before the event loop is used for a write again. */
 const pauseMsMin = 2_000;
-/** The pause is at least this many times as long as the slow write, in case the device stalls only now and then. */
+/** The cool-down is at least this many times as long as the slow write, in case the device stalls only now and then. */
 const pauseFactor = 30;
 /**
  * A small write in the thread pool counts as slow above this duration, which includes the wait for a busy event loop.

@@ -1,4 +1,7 @@
-/** Counts the keys of an interval by adding up the counts of its runs. Only the runs at its two ends are read. */
+/**
+ * Counts the keys of an interval by adding up the cached counts of the sorted runs (sortedRuns.ts) that it spans. Only
+ * the first and the last run are scanned.
+ */
 import type { Interval } from "./bytes.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { countAt, RunCount } from "./runCount.ts";

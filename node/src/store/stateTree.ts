@@ -111,7 +111,7 @@ function* rehash<Item>(tree: Tree<Item>): Steps<string> {
       if (isLeaf(change)) insertLeaf(tree, change);
       else removeLeaf(tree, -change);
     }
-    // The subtree's top may still get another parent, so it is hashed at the end.
+    // The root of this subtree may still get another parent, so it is hashed at the end.
     const top = findSubtreeTop(tree, subtree, depth);
     if (nodes.isStale(top)) yield* hashStale(tree, [top], 1);
     if (depth > 0) yield;

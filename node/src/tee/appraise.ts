@@ -49,12 +49,12 @@ export type Reference = {
 /**
  * Checks that need only the quote and its event log.
  *
- * @param quote.mrConfigId form 1 contains the compose hash; other forms are shown, but not compared
+ * @param quote.mrConfigId version 1 contains the compose hash; other versions are shown, but not checked
  */
 export function platformChecks({ quote, log }: Pick<Evidence, "quote" | "log">): readonly Check[] {
   return [
     check("QE vendor", intelVendorId, quote.qeVendorId),
-    // Zeros mean Intel. A module from another signer would be for development.
+    // All zeros means that Intel signed the module. A module from any other signer is a development build.
     check("TDX module's signer", zeros(48), quote.mrSignerSeam),
     ...tdAttributeChecks(quote.tdAttributes),
     digestCheck(log),
@@ -150,29 +150,38 @@ function ruleCheck(name: string, actual: string | null, expected: string, ok: bo
 }
 
 function factCheck(name: string, value: string | null): Check {
-  return ruleCheck(name, value, "one before system-ready, of the right length", value !== null);
+  return ruleCheck(
+    name,
+    value,
+    "an event of the right length, logged before the system-ready event",
+    value !== null,
+  );
 }
 
 function digestCheck({ wrongDigest }: EventLog): Check {
   if (wrongDigest === null)
-    return check("event log, digests", "those of the events", "those of the events");
+    return check(
+      "event log, digests",
+      "each digest matches its event",
+      "each digest matches its event",
+    );
   const { event, expected, actual } = wrongDigest;
   return check("event log, digests", `${expected} for ${event}`, actual);
 }
 
 /**
- * Form 1 consists of the byte 01, the compose hash, and zeros. Older machines leave the field empty, and newer machines
- * include more in the hash.
+ * Version 1 of the MR config id consists of the byte 01, the compose hash, and zeros. Older machines leave the field
+ * empty, and newer machines include more in the hash.
  */
 function configCheck(mrConfigId: string, composeHash: string): Check {
-  const form = mrConfigId.slice(0, 2);
-  if (form === "01") return check("MR config id", `01${composeHash}${zeros(15)}`, mrConfigId);
+  const version = mrConfigId.slice(0, 2);
+  if (version === "01") return check("MR config id", `01${composeHash}${zeros(15)}`, mrConfigId);
   const description =
-    mrConfigId === zeros(48) ? "empty" : `of form ${form}, not compared: ${mrConfigId}`;
+    mrConfigId === zeros(48) ? "empty" : `version ${version}, not checked: ${mrConfigId}`;
   return ruleCheck(
     "MR config id",
     description,
-    "empty, of form 01 with the compose hash, or another",
+    "empty, version 1 with the compose hash, or another version (not checked)",
     true,
   );
 }

@@ -90,7 +90,10 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     // A proof is never older than its block. Where blocks are frequent, this check is enough.
     const isRecentBlock = headBlock.timestampMs - block.timestampMs <= ageMsMax;
     const byChainMs = isRecentBlock ? 0 : await ageByChain(proofBlockNumber, headBlock, blockAt);
-    const ageMs = Math.max(byChainMs, Math.round(heights.knownForMs(outdatedBy(proofBlockNumber))));
+    const ageMs = Math.max(
+      byChainMs,
+      Math.round(heights.knownForMs(getOutdatingHeight(proofBlockNumber))),
+    );
     if (ageMs <= ageMsMax) return;
     throw new QuoteError(
       { code: "quote.stale", ageMs, ageMsMax },
@@ -146,7 +149,8 @@ export async function selectProofBlock({ head, blockAt }: Blocks): Promise<Block
 }
 
 /** The height from which a boot would have named a later block than the given one. */
-const outdatedBy = (proofBlockNumber: bigint): bigint => proofBlockNumber + blocksBehindHead + 1n;
+const getOutdatingHeight = (proofBlockNumber: bigint): bigint =>
+  proofBlockNumber + blocksBehindHead + 1n;
 
 /**
  * The proof's age in milliseconds by the chain's clock, which no host can turn back.
@@ -158,7 +162,7 @@ export async function ageByChain(
   newest: Block,
   blockAt: Blocks["blockAt"],
 ): Promise<number> {
-  const number = outdatedBy(proofBlockNumber);
+  const number = getOutdatingHeight(proofBlockNumber);
   if (number >= newest.number) return 0;
   const outdatingBlock = (await blockAt(number)) ?? newest;
   return newest.timestampMs - outdatingBlock.timestampMs;

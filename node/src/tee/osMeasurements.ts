@@ -3,7 +3,7 @@
  *
  * [{ "name": "dstack-0.5.8", "mrTd": "…", "rtmr0": "…", "rtmr1": "…", "rtmr2": "…" }]
  *
- * Each value is 48 bytes of hex. `rtmr0` may be left out: it covers the virtual machine's shape
+ * Each value is 48 bytes of hex. `rtmr0` may be left out: it covers the virtual machine's configuration
  * (processors, memory, devices) as well, and so differs between machines that run one image.
  */
 

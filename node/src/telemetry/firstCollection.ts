@@ -52,6 +52,6 @@ async function collectAll(): Promise<void> {
   const session = new Session();
   session.connect();
   await session.post("HeapProfiler.collectGarbage");
-  // V8 is still inside the session when the response arrives.
+  // Disconnect in a later turn, because V8 is still using the session when the response arrives.
   setImmediate(() => session.disconnect());
 }

@@ -16,7 +16,10 @@ export type Channel = {
   listen(onFrame: (body: Uint8Array) => Rejection | null): void;
   /** Never blocks. Returns `null`, or why the frame was dropped. */
   send(frame: Uint8Array): Drop | null;
-  /** Counts one more sweep in which nothing was received. Returns the number of consecutive silent sweeps. */
+  /**
+   * Called at each periodic keep-alive check (a sweep). Returns the number of consecutive sweeps since anything was
+   * received.
+   */
   countSilence(): number;
   reject(rejection: Rejection): void;
   /** Ends the connection once the buffer is sent, or after `closeMs`. */

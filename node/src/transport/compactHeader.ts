@@ -8,7 +8,7 @@
  *     3 request-read-index   id, confirmedTerm, whether there is a confirmedTerm
  *     4 response-read-index  id, index, term
  *
- * **Safety assumes** nothing about the bytes. Every value of a count or a hash is one that header.ts accepts, so only
+ * **Safety assumes** nothing about the bytes. Any bytes decode to a count or a hash that header.ts accepts, so only
  * the length and the flag need a check.
  */
 import type { Hash, Mandate, Term } from "../consensus/state/ids.ts";

@@ -20,5 +20,8 @@ export type TransportContext = {
   readonly trafficWith: (member: MemberId) => Traffic;
 };
 
-/** A channel that was silent for more sweeps than this was silent for at least `silenceMs`. */
-export const sweepsPerSilence = 5;
+/**
+ * A sweep is the periodic keep-alive check of all channels. A channel that has received nothing for more sweeps than
+ * this has been silent for at least `silenceMs`.
+ */
+export const silentSweepsMax = 5;

@@ -31,7 +31,7 @@ export type Repeater = {
 };
 
 type Heartbeat = { readonly key: BootKey; readonly target: Target; readonly frame: Uint8Array };
-/** The main thread's message on each turn. */
+/** The message that the main thread sends to the repeater thread on each turn. */
 type Turn = { readonly heartbeats: readonly Heartbeat[]; readonly allowedMs: number };
 type LastAppend = {
   readonly peerEndpoint: string;
@@ -61,7 +61,8 @@ export function createRepeater({
     const { lateMs, repeatMs } = limits;
     const options = { ...tlsOptions(identity), ALPNProtocols: [heartbeatProtocol] };
     const workerData = { options, lateMs, repeatMs };
-    // The code is passed as text. To load it from a file, the thread would need another 12 MB for TypeScript.
+    // The code is passed as text. To load it from a file, the thread would need another 12 MB for the TypeScript
+    // loader.
     const worker = new Worker(`(${repeat})()`, { eval: true, workerData });
     worker.on("message", ({ ms, heartbeats }: Repeated) => {
       count("repeated_heartbeats_total", {}, heartbeats);

@@ -5,7 +5,7 @@ import type { Boot, BootKey } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
 import type { PeerRequest, PeerResponse } from "../runtime/ports.ts";
 import { decodeFrame, type Frame } from "./codec.ts";
-import { sweepsPerSilence, type TransportContext } from "./context.ts";
+import { silentSweepsMax, type TransportContext } from "./context.ts";
 import { createFrameReader } from "./frame.ts";
 import { faultSchema } from "./header.ts";
 import type { Limits } from "./limits.ts";
@@ -74,7 +74,7 @@ export function createInbound(context: TransportContext): Inbound {
   function sweep(): void {
     for (const { boot, link } of channels.values()) {
       // The dialling side sends a ping every sweep.
-      if (link.countSilence() <= sweepsPerSilence) continue;
+      if (link.countSilence() <= silentSweepsMax) continue;
       const reason = `nothing received for ${limits.silenceMs} ms`;
       rejections.logFailure("the channel's keep-alive", boot.member, reason);
       link.destroy();

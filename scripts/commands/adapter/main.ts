@@ -24,11 +24,11 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 export async function openAdapter(options: AdapterOptions, log: (sentence: string) => void) {
   const jobContext = await openJobs(options);
-  const [stopping, ending] = [new AbortController(), new AbortController()];
-  const account = withBudget(jobContext.account, options.budget ?? 0n, stopping.signal);
+  const [spendingAbort, serverAbort] = [new AbortController(), new AbortController()];
+  const account = withBudget(jobContext.account, options.budget ?? 0n, spendingAbort.signal);
   const budgetedContext = { ...jobContext, account };
   const payments = createPayments(account, log);
-  const leases = createLeaseRenewer(budgetedContext.market, log, ending.signal);
+  const leases = createLeaseRenewer(budgetedContext.market, log, serverAbort.signal);
   const server = createServer({
     ...options,
     members: await findMembers(options),
@@ -41,20 +41,20 @@ export async function openAdapter(options: AdapterOptions, log: (sentence: strin
       log,
     }),
     onPoll: leases.sendWorkerHeartbeat,
-    stopSignal: ending.signal,
+    stopSignal: serverAbort.signal,
   });
   await reportHalfPostedJobs(budgetedContext.market, log);
   await listen(server, options.port);
-  const settling = settleEarnings({ ...budgetedContext, log }, ending.signal);
+  const settling = settleEarnings({ ...budgetedContext, log }, serverAbort.signal);
   return {
     url: `http://${host}:${options.port}`,
     address: budgetedContext.market.address,
     async close(): Promise<void> {
-      stopping.abort();
+      spendingAbort.abort();
       await payments.finish();
       // Let the responses to the finished payments go out before the connections are closed.
       await nextTurn();
-      ending.abort();
+      serverAbort.abort();
       await settling;
     },
   };

@@ -70,10 +70,10 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** @returns the path of the etcd program to compare with, or null if there is no comparison */
-function findEtcdProgram({ vsEtcd, scale: runScaleTests }: BenchOptions): string | null {
+function findEtcdProgram({ vsEtcd, scale: scaleParts }: BenchOptions): string | null {
   const { PATH: path } = process.env;
   if (vsEtcd) return findEtcd(path);
-  return runScaleTests === null ? null : findEtcdOnPath(path);
+  return scaleParts === null ? null : findEtcdOnPath(path);
 }
 
 /** @param systems collects the started clusters, which the caller must stop */

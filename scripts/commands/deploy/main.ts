@@ -114,11 +114,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
     signer: signer?.address ?? null,
   });
   const voter = { deployment, rpc: rpcUrl, founderSigner };
-  const {
-    governanceSteps: forVotes,
-    otherSteps: others,
-    proposal,
-  } = splitStepsBySender(voter, steps);
+  const { governanceSteps, otherSteps: others, proposal } = splitStepsBySender(voter, steps);
   const planSummary = formatPlan(steps, price);
   if (dryRun) {
     const extraLines = deployment.creation === undefined ? proposal : [addressText];
@@ -141,7 +137,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const viewBefore = waitsForFinality ? await readKmsView(rpc, app, "latest") : null;
   const remainingSteps = [
     ...(await sendSteps(rpc, others, { signer, log: printLine })),
-    ...forVotes,
+    ...governanceSteps,
   ];
   const contractExists = isDeployed || signer !== null;
   // Drop the creation arguments. The contract must not be created again, even if an RPC endpoint later fails to show

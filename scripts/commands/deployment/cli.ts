@@ -139,7 +139,7 @@ function addWriteCommands(deployment: Command, onTask: OnTask): void {
     withTimeout(addNamedCommand(deployment, verb, description));
   addWaitingCommand(
     "rollback",
-    "restore the previous healthy version; fronts added since then stay",
+    "restore the previous healthy version; front ports added since then are kept",
   )
     .option("--to <version>", "the version to restore, as `versions` lists it", (text) =>
       wholeNumber(text, 1, 999_999_999),

@@ -46,7 +46,9 @@ const recordSchema = z.object({
   digest: z.string(),
   /** The old store's revision at the time of the copy. */
   revision: z.string(),
+  /** Tables that could not be copied, because only their service can write them. */
   guarded: z.array(z.string()).readonly(),
+  /** Users that existed in both clusters before the copy. */
   namesakes: z.array(z.string()).readonly(),
 });
 type MoveRecord = z.output<typeof recordSchema>;

@@ -20,6 +20,7 @@ export { checkKeysBy } from "../../operations/verify/keys.ts";
 export type Roster = SavedRoster;
 
 type Verdict = {
+  /** Whether the receipt or proof is valid. */
   readonly holds: boolean;
   /** The checks, each with its result. */
   readonly steps: readonly VerificationStep[];

@@ -24,6 +24,7 @@ const miningTimeoutMs = 120_000;
 
 type Report = {
   readonly composeHash: string;
+  /** The inputs that the hash does not pin, such as an image without a digest. */
   readonly openEnds: readonly string[];
   readonly call: OwnerCall | null;
   readonly outcome: Outcome | null;

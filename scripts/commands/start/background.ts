@@ -91,7 +91,7 @@ function appendToLog(layout: Layout, line: string): void {
   try {
     appendFileSync(layout.log("starter"), `${new Date().toISOString()} ${line}\n`);
   } catch {
-    // Even without its log, the starter has to supervise its processes.
+    // Even without its log, the supervisor has to keep managing its processes.
   }
 }
 

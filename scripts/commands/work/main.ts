@@ -96,14 +96,14 @@ export async function main(args: readonly string[]): Promise<Result> {
  * Settles the worker's earnings. It never uses a member's wallet, because a second sender on that account would block
  * the member's own transactions.
  */
-async function settle(options: WorkOptions, market: Market, ending: AbortSignal): Promise<void> {
+async function settle(options: WorkOptions, market: Market, signal: AbortSignal): Promise<void> {
   if (options.rpc === undefined && getNamedMembers(options) !== undefined) {
     printLine('without --rpc, rewards wait for somebody to "job settle" them');
     return;
   }
   const rpc = await findChain(options, callTimeoutMs);
   const account = createAccount(await loadOrCreateKey(options.key), rpc);
-  await settleEarnings({ market, rpc, account, log: printLine }, ending);
+  await settleEarnings({ market, rpc, account, log: printLine }, signal);
 }
 
 function toPolicy(options: WorkOptions): Policy | null {
@@ -116,13 +116,13 @@ function listenForInterrupts(): {
   readonly drainSignal: AbortSignal;
   readonly abortSignal: AbortSignal;
 } {
-  const [finishing, leaving] = [new AbortController(), new AbortController()];
+  const [drainController, abortController] = [new AbortController(), new AbortController()];
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
-      if (finishing.signal.aborted || signal !== "SIGINT") leaving.abort();
+      if (drainController.signal.aborted || signal !== "SIGINT") abortController.abort();
       else printLine("accepting no more jobs; press Ctrl-C again to release the running ones");
-      finishing.abort();
+      drainController.abort();
     });
   }
-  return { drainSignal: finishing.signal, abortSignal: leaving.signal };
+  return { drainSignal: drainController.signal, abortSignal: abortController.signal };
 }

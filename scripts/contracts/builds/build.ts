@@ -71,8 +71,8 @@ export const currentBuild: Build = {
     supply: 1_000_000,
     proposalThreshold: 1_000,
     quorumPercent: 10,
-    // Three proposals in a row take less time than the cool-down of stakes, so voters for a harmful proposal can still
-    // be slashed.
+    // Three consecutive proposals take less time than the unstaking cool-down, so voters for a harmful proposal can
+    // still be slashed.
     pace: { votingDelay: day, votingPeriod: 5 * day, delay: 2 * day },
     developmentPace: { votingDelay: 1, votingPeriod: 30, delay: 1 },
   },

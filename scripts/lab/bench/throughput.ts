@@ -30,7 +30,7 @@ export async function warmUp(systems: readonly BenchSystem[], seconds: number): 
   for (const system of systems) await measure(system, step);
 }
 
-/** @returns one measurement for each subject, in their order */
+/** @returns one measurement for each system, in their order */
 export async function measureAlternately(
   systems: readonly BenchSystem[],
   step: Step,

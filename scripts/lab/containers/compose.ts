@@ -91,9 +91,9 @@ function containerNodes(node: FindNode, log: Log): NodeFaults {
   return {
     kill: withLogging(kill, "killed"),
     async start(number) {
-      const { networkOwner: holder } = node(number);
+      const { networkOwner } = node(number);
       // Docker cannot start a container that shares the network namespace of a stopped container.
-      if (holder !== undefined) await start(holder);
+      if (networkOwner !== undefined) await start(networkOwner);
       await withLogging(start, "started")(number);
     },
     pause: withLogging(pause, "paused"),

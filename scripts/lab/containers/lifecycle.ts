@@ -38,7 +38,7 @@ export async function removeImage(image: string): Promise<void> {
 }
 
 /** Writes the compose file of a project that does not run yet. */
-export async function writeModel(options: ContainersOptions): Promise<Project> {
+export async function writeComposeFile(options: ContainersOptions): Promise<Project> {
   const { layout, project, image } = options;
   const base = await baseProject(image).compose(["config", "--format", "json"]);
   const user = `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;

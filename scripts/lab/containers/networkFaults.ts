@@ -48,10 +48,10 @@ export function createContainerNetworkFaults({
         .map(async (mesh) => {
           const isConnected = node.addresses.has(mesh.network);
           const shouldBeConnected = disconnected.get(mesh)?.includes(node.number) !== true;
-          const holder = node.networkOwner ?? node.name;
-          if (isConnected && !shouldBeConnected) await disconnect(mesh.network, holder);
+          const networkOwner = node.networkOwner ?? node.name;
+          if (isConnected && !shouldBeConnected) await disconnect(mesh.network, networkOwner);
           if (!isConnected && shouldBeConnected && !keepEarlierCuts)
-            await connect(mesh.network, holder, getPeerHostName(node));
+            await connect(mesh.network, networkOwner, getPeerHostName(node));
         }),
     );
     await Promise.all(changes);

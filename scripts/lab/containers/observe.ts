@@ -11,7 +11,7 @@ import {
 } from "../../target/docker/clusterContainers.ts";
 import type { ContainerDescription } from "../../target/docker/descriptions.ts";
 import { docker } from "../../target/docker/docker.ts";
-import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";
+import { noAgentLabel, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
 /** @param listFaultLabels returns the labels of any further faults on a node */
 export async function observe(
@@ -25,7 +25,7 @@ export async function observe(
       containers.nodes.map((node) => {
         const clone = containers.clones.find(({ number }) => number === node.number);
         const marks = [
-          ...(nodesWithAgent.has(node.number) ? [] : [agentlessMark]),
+          ...(nodesWithAgent.has(node.number) ? [] : [noAgentLabel]),
           ...listFaultLabels(node),
           ...(clone?.status === "running" ? [clonedLabel] : []),
         ];

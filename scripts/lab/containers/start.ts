@@ -32,7 +32,7 @@ import {
   removeImage,
   saveLog,
   saveLogs,
-  writeModel,
+  writeComposeFile,
 } from "./lifecycle.ts";
 import type { Project } from "./project.ts";
 import { openRpcRoute, type RpcRoute } from "./rpcRoute.ts";
@@ -127,7 +127,7 @@ async function startProject({
   const rpcRoute = await openRpcRoute(chainUrl(layout), image);
   const { endpoints } = rpcRoute;
   cleanups.push(() => endpoints?.close());
-  const project = await writeModel({
+  const project = await writeComposeFile({
     layout,
     project: `dstack-chaos-${id}`,
     image,

@@ -243,7 +243,7 @@ async function heal({ cluster, before }: FaultContext): Promise<void> {
   await cluster.clearFaults();
   await clones.endAll();
   for (const number of nodesInState("paused", before)) await nodes.resume(number);
-  // The clone and the original may have kept replacing each other until neither was restarted.
+  // A clone and its original replace each other whenever one restarts, so the original may now be down.
   const { nodes: now } = await cluster.observe();
   for (const { number, process } of now) if (process === "down") await nodes.start(number);
   // Nodes that got false RPC responses reread the chain only when there is a new block.

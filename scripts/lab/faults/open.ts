@@ -18,13 +18,13 @@ export async function openCluster(
   const cluster = await findLocalCluster({ dataDir, allowsCompose: dataDirIsDefault });
   if (cluster.kind === "compose") return loadAndOpenCompose(cluster.project, log);
   const { layout } = cluster;
-  const starter = {
+  const supervisor = {
     async execute(request: FaultRequest) {
       await requestChange(layout, request, log);
     },
     notes: () => fetchFaultLabels(layout),
   };
-  return openProcesses(layout, starter, log);
+  return openProcesses(layout, supervisor, log);
 }
 
 /** Imports the Compose support only when it is needed. */

@@ -13,7 +13,7 @@ const hiddenSuffix = ".away";
 
 export function localAgents(
   layout: Layout,
-  { execute }: Starter,
+  { execute }: SupervisorClient,
   log: (line: string) => void,
 ): AgentFaults {
   const socketPath = (number: number) =>
@@ -53,8 +53,11 @@ export function localAgents(
   };
 }
 
-/** The launcher that runs the cluster's processes. It is either in this process or behind the control socket. */
-export type Starter = {
+/**
+ * Access to the supervisor, which runs the cluster's processes. It is either in this process or behind the control
+ * socket.
+ */
+export type SupervisorClient = {
   execute(request: FaultRequest): Promise<void>;
   notes(): Promise<readonly NodeFaultLabel[]>;
 };

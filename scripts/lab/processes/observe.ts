@@ -8,11 +8,11 @@ import type { NodeFaultLabel } from "../../local/control/messages.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import { guestSocket } from "../../target/layout.ts";
 import type { ClusterRecord } from "../../target/record.ts";
-import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";
+import { noAgentLabel, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
 const chainTimeoutMs = 2_000;
 
-/** @param notes the faults on individual nodes that the starter reports */
+/** @param notes the faults on individual nodes that the supervisor reports */
 export async function observe(
   record: ClusterRecord,
   notes: readonly NodeFaultLabel[],
@@ -32,7 +32,7 @@ function describeNode(record: ClusterRecord, number: number, notes: readonly Nod
     number,
     url: nodeUrl(record, number),
     process: readProcessState(record, nodeName(number)),
-    marks: [...(hasAgent(record, number) ? [] : [agentlessMark]), ...nodeFaults],
+    marks: [...(hasAgent(record, number) ? [] : [noAgentLabel]), ...nodeFaults],
   };
 }
 

@@ -1,5 +1,5 @@
 /**
- * Fault injection for the cluster that `npm start` runs. Faults are sent to its starter process, or applied directly to
+ * Fault injection for the cluster that `npm start` runs. Faults are sent to its supervisor process, or applied directly to
  * its disks.
  */
 
@@ -26,7 +26,7 @@ import {
   type FaultInjector,
   noSavedDiskError,
 } from "../faultInjector.ts";
-import { localAgents, type Starter } from "./agents.ts";
+import { localAgents, type SupervisorClient } from "./agents.ts";
 import { observe } from "./observe.ts";
 
 const rpcTimeoutMs = 10_000;
@@ -36,15 +36,15 @@ const initialRole = "unregistered";
 /** @throws ChangeError that says how to start a cluster, if none runs on the data directory */
 export function openProcesses(
   layout: Layout,
-  starter: Starter,
+  supervisor: SupervisorClient,
   log: (line: string) => void,
 ): FaultInjector {
   const { basePort, blockTimeSeconds } = requireRunningRecord(layout);
   const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, rpcTimeoutMs);
   const nodeCommand = (act: "kill" | "start" | "pause" | "resume") => (number: number) =>
-    starter.execute({ kind: "node-fault", act, number });
+    supervisor.execute({ kind: "node-fault", act, number });
   const clusterCommand = (act: "stop-chain" | "start-chain" | "let-go") => () =>
-    starter.execute({ kind: "part-fault", act });
+    supervisor.execute({ kind: "part-fault", act });
   const getContract = async () => {
     const { deployment } = requireRunningRecord(layout);
     if (deployment !== null) return deployment.contract;
@@ -52,8 +52,8 @@ export function openProcesses(
   };
   return {
     async observe() {
-      // A starter that is starting or stopping accepts no requests, and has no injected faults to report.
-      const notes = await starter.notes().catch(() => []);
+      // A supervisor that is starting or stopping accepts no requests, and has no injected faults to report.
+      const notes = await supervisor.notes().catch(() => []);
       return observe(requireRunningRecord(layout), notes);
     },
     contracts: async () => findContracts(rpc, await getContract()),
@@ -63,7 +63,7 @@ export function openProcesses(
       pause: nodeCommand("pause"),
       resume: nodeCommand("resume"),
     },
-    clones: localClones(layout, starter),
+    clones: localClones(layout, supervisor),
     disks: localDisks(layout, log),
     chain: {
       ...createBlockControls(rpc, getContract),
@@ -71,8 +71,8 @@ export function openProcesses(
       start: clusterCommand("start-chain"),
       blockTimeSeconds,
     },
-    agents: localAgents(layout, starter, log),
-    applyFault: starter.execute,
+    agents: localAgents(layout, supervisor, log),
+    applyFault: supervisor.execute,
     clearFaults: clusterCommand("let-go"),
     async handOver(leader, successor) {
       const record = requireRunningRecord(layout);
@@ -85,7 +85,7 @@ export function openProcesses(
   };
 }
 
-function localClones(layout: Layout, { execute }: Starter): CloneFaults {
+function localClones(layout: Layout, { execute }: SupervisorClient): CloneFaults {
   const isCloneRunning = (number: number) =>
     requireRunningRecord(layout).processes.some(({ name }) => name === cloneName(number));
   return {

@@ -18,7 +18,7 @@ import {
 import { createDiskConditions } from "../diskFaults/conditions.ts";
 import { openSmallDisks } from "../disks.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
-import type { Starter } from "./agents.ts";
+import type { SupervisorClient } from "./agents.ts";
 import { openProcesses } from "./processes.ts";
 
 /** @throws StartError. Then nothing is left running */
@@ -48,7 +48,7 @@ export async function startProcesses(
     await shutDown(null, false);
     throw error;
   });
-  const cluster = openProcesses(layout, inProcessStarter(started), () => undefined);
+  const cluster = openProcesses(layout, inProcessSupervisor(started), () => undefined);
   return {
     cluster,
     nodes: started.nodes.map(({ name, url }) => ({ name, url })),
@@ -72,8 +72,8 @@ export async function startProcesses(
   };
 }
 
-/** Calls the starter directly, not over its socket: each fault has begun when the call returns. */
-function inProcessStarter({ faults }: Cluster): Starter {
+/** Calls the supervisor directly, not over its socket: each fault has begun when the call returns. */
+function inProcessSupervisor({ faults }: Cluster): SupervisorClient {
   return {
     execute: async (request) => void (await faults.execute(request)),
     notes: async () => faults.listLabels(),

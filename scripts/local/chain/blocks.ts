@@ -21,7 +21,7 @@ export type Blocks = {
    * @returns the number of blocks that were reverted
    */
   revert(how: "reorg" | "rollback", blocks: number): Promise<number>;
-  /** The mandates that have started on the chain, in on-chain order. */
+  /** The mandate numbers of all `MandateStarted` events, in on-chain order. */
   mandates(): Promise<readonly number[]>;
 };
 

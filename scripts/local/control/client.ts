@@ -33,8 +33,7 @@ export async function requestChange(
 }
 
 /**
- * Fetches the faults on individual nodes from the starter.
- * @throws ChangeError
+ * Fetches the faults on individual nodes from the starter, the process that runs the cluster. @throws ChangeError
  */
 export async function fetchFaultLabels(layout: Layout): Promise<readonly NodeFaultLabel[]> {
   const notes: NodeFaultLabel[] = [];

@@ -1,4 +1,7 @@
-/** Faults that only the starter, as the parent of the processes, can inject or heal. Each is a single step. */
+/**
+ * Faults that only the starter (the `start` process) can inject or heal, because it is the parent of the cluster's
+ * processes. Each request is a single action, such as killing one node.
+ */
 
 import { ChangeError } from "../../lib/failure.ts";
 import { waitUntilStopped } from "../../lib/stopped.ts";
@@ -100,7 +103,10 @@ export function createFaults(
   }
 }
 
-/** Clones: second processes of nodes. The supervisor stops them in the same way as the originals. */
+/**
+ * A clone is a second process of a node, which runs on a copy of its disk. The supervisor stops clones in the same way
+ * as the originals.
+ */
 function createClones(
   faultInjection: FaultDependencies["faultInjection"],
   supervisor: FaultDependencies["supervisor"],

@@ -1,5 +1,5 @@
 /**
- * The messages that `dstack-cluster join`, `leave` and `fault` exchange with the starter, as one JSON document per
+ * The messages that `dstack-cluster join`, `leave` and `fault` exchange with the starter (the process that runs `dstack-cluster start`), as one JSON document per
  * line. The client sends a request, and the starter responds with progress messages and then the result.
  */
 import { z } from "zod";
@@ -7,7 +7,7 @@ import { readJson } from "../../lib/readJson.ts";
 import { nodeNumberMax } from "../../target/ports.ts";
 
 const timeoutMsMax = 86_400_000;
-/** `null`: the starter's own default. */
+/** `null` selects the starter's default timeout. */
 const timeoutMs = z.number().int().positive().max(timeoutMsMax).nullable();
 
 const nodeNumber = z.number().int().min(1).max(nodeNumberMax);
@@ -16,7 +16,7 @@ const numbers = z.array(nodeNumber).min(1).readonly();
 export const clockOffMsMax = 1_000 * 86_400_000;
 export const linkDelayMsMax = 60_000;
 
-/** How a node's RPC endpoint behaves. "true" is correct behaviour, and every other value is a fault. */
+/** How a node's RPC endpoint behaves. "true" is correct behaviour, and every other value is a fault; "away" means unreachable. */
 export const rpcBehaviours = [
   "true",
   "away",
@@ -79,7 +79,11 @@ const environmentFaultSchemas = [
   }),
 ] as const;
 
-/** Faults that only the starter can inject. Each is a single step, and `dstack-cluster fault` combines them. */
+/**
+ * Faults that only the starter can inject. Each is a single action, and `dstack-cluster fault` combines them.
+ * `part-fault` concerns the chain or the guest agents, and its action `let-go` clears all network, RPC and clock
+ * faults.
+ */
 const faultSchemas = [
   z.strictObject({
     kind: z.literal("node-fault"),
@@ -103,7 +107,9 @@ export const requestSchema = z.discriminatedUnion("kind", [
     timeoutMs,
   }),
   ...faultSchemas,
-  /** Asks for the faults on nodes that cannot be seen from outside. */
+  /**
+   * Lists the injected faults on each node that other processes cannot observe. Each is returned as a `note` response.
+   */
   z.strictObject({ kind: z.literal("notes") }),
 ]);
 

@@ -1,6 +1,5 @@
 /**
- * The socket on which a running cluster accepts requests for membership changes and faults. Only the user who runs the
- * starter can open it.
+ * The socket on which a running cluster accepts requests for membership changes and faults. Only the user who started the cluster can open it.
  */
 import { chmod, rm } from "node:fs/promises";
 import { createServer, type Socket } from "node:net";
@@ -21,7 +20,7 @@ const requestBytesMax = 4_096;
 const requestTimeoutMs = 5_000;
 
 /**
- * Listens at `path`, replacing any socket file that a killed starter left there.
+ * Listens at `path`, replacing any socket file that a killed `start` process left there.
  *
  * @throws Error if it cannot listen
  */

@@ -30,7 +30,7 @@ export type Changes = {
   /** @returns the new node's number, once it serves as a member */
   join(options: ChangeOptions): Promise<number>;
   leave(number: number, options: LeaveOptions): Promise<void>;
-  /** Continues departures that an earlier starter began. */
+  /** Resumes node removals that were in progress when the cluster was last stopped. */
   resume(): void;
   /** Called when the cluster stops. Waiting clients get an error. */
   close(): void;

@@ -47,7 +47,7 @@ export async function depart(change: MemberChange, wallet: string): Promise<void
 
 type LeavingNode = {
   readonly wallet: string;
-  /** Whether the node may have been in a roster. A pending node that is dropped never was. */
+  /** Whether the node may have been in a roster. False for a node that is removed while it is still pending. */
   readonly mayHaveBeenMember: boolean;
   /** The first mandate seen without the node; `null` while it is a member. */
   readonly removedInMandate: number | null;
@@ -105,7 +105,7 @@ async function requestRemoval(operator: Operator, wallet: string): Promise<Membe
   return requestRemovalIn(await operator.membership(), operator, wallet);
 }
 
-/** Also works for a node that was removed before it started again, and so registered again. */
+/** Also handles a node that was removed while it was down, and that registered again when it restarted. */
 async function requestRemovalIn(
   { members, pending }: Membership,
   operator: Operator,

@@ -1,4 +1,4 @@
-/** Adds, updates and removes nodes in the record. */
+/** Adds, updates and removes nodes in the cluster record, the file that describes a local cluster. */
 
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";

@@ -5,13 +5,13 @@ import { get } from "../../target/request.ts";
 const defaultTimeoutMs = 1_000;
 
 const statusSchema = z.object({
-  /** `slot`: its slot on the contract; `null`: it is not a member. */
+  /** `slot` is the node's slot on the contract, or `null` if it is not a member. */
   node: z.object({ slot: z.number().nullable() }),
   role: z.enum(["leader", "follower", "recovering", "pending", "unregistered"]),
   /** Like all numbers here, `null` while the node does not know it yet. */
   term: z.number().nullable(),
   mandate: z.number().nullable(),
-  /** The present leader; `null`: there is none. */
+  /** The current leader, or `null` if there is none. */
   leader: z.object({ endpoint: z.string(), mandate: z.number() }).nullable(),
   commitIndex: z.number().nullable(),
   waitingFor: z.string().optional(),

@@ -89,7 +89,8 @@ function workerWrites({
   /** The cluster identifies a device by its address, so a second device on this adapter would replace the first. */
   async function asDevice(id: string, call: () => Promise<object>) {
     if (deviceId !== null && deviceId !== id && id.toLowerCase() !== market.address) {
-      refuse(409, "device.other", `this adapter is the device ${deviceId}: expected one for ${id}`);
+      const detail = `this adapter already serves device ${deviceId}; start a separate adapter for device ${id}`;
+      refuse(409, "device.other", detail);
     }
     const result = await call();
     if (id.toLowerCase() !== market.address) deviceId = id;

@@ -218,6 +218,6 @@ export function pipeSockets(from: Socket, to: Socket): void {
   from.setNoDelay();
   from.pipe(to);
   from.on("error", () => from.destroy());
-  // The last bytes may still be on their way.
+  // Close only after the buffered bytes have been written.
   from.once("close", () => to.destroySoon());
 }

@@ -35,7 +35,7 @@ export type WaitOptions = {
 
 /** The longest poll interval is Ethereum's block time. */
 const pollMs = { first: 250, max: 12_000 } as const;
-/** More than twice the usual time. */
+/** More than twice the time that finality usually takes. */
 const timeoutMsDefault = 45 * 60_000;
 
 /** @param extraHashes compose hashes that the deployment has not recorded yet */

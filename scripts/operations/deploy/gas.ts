@@ -31,7 +31,7 @@ const nodeGas = {
 const dayMs = 86_400_000;
 
 /**
- * The gas that a node uses in a day if it leads all day, restarts once and deposes a leader once. All nodes of a stable
+ * The gas that a node uses in a day if it leads all day, restarts once and submits one vote of no confidence. All nodes of a stable
  * cluster together use less, apart from their registration.
  */
 export function dailyGas(anchorEveryMs: number | null): bigint {

@@ -1,4 +1,4 @@
-/** Reads the membership contract's state for everything that a deployment wants. */
+/** Reads the parts of the membership contract's state that a deployment depends on. */
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";

@@ -1,4 +1,4 @@
-/** Reads the chain's state for everything that a deployment wants. The plan is made from it. */
+/** Reads the parts of the chain's state that a deployment depends on. The plan is made from them. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { createViemActions } from "../../lib/viem.ts";

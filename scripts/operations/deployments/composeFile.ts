@@ -258,7 +258,10 @@ function listVolumes({ volumes = [] }: Service) {
   );
 }
 
-/** By default Docker grants a container every capability that a replica may have. The service refuses any other. */
+/**
+ * By default Docker grants a container every capability that a replica may have. The cluster's deployments service
+ * refuses any other capability.
+ */
 function toCapabilities({ cap_add = [], cap_drop = [] }: Service) {
   const remaining = capabilities.filter(
     (name) => !cap_drop.includes("ALL") && !cap_drop.includes(name),
@@ -280,5 +283,5 @@ function toHealthCheck({ healthcheck = {} }: Service): NonNullable<SpecInput["he
   };
 }
 
-/** The body of `POST /deploy`. The service knows the defaults. */
+/** The body of `POST /deploy`. The cluster's deployments service fills in the defaults. */
 export type SpecInput = z.input<typeof deploymentSpec>;

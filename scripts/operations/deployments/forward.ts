@@ -18,7 +18,7 @@ import { fetchDeployment } from "./wait.ts";
 
 /** Timeout for a connection, before the next replica is tried, and for fetching the replicas' URLs. */
 const connectTimeoutMs = 3_000;
-/** A replica that has to stop still serves for two seconds. */
+/** Shorter than the two seconds for which a replica keeps serving when it has to stop. */
 const pollIntervalMs = 1_000;
 /** TCP keep-alive is needed because a machine that fails does not close its connections. */
 const keepAliveMs = 30_000;

@@ -38,7 +38,7 @@ export async function waitUntilHealthy(
     const lines = formatProgress(shown, names);
     for (const line of lines) if (!previousLines.includes(line)) log(`${elapsed()} ${line}`);
     previousLines = lines;
-    // A replica that is being restarted gives no reason for a moment.
+    // Keep the last reason, because a replica briefly reports none while it is being restarted.
     lastReason = findReason(shown, names) ?? lastReason;
     const nowMs = performance.now();
     healthySinceMs = isRolledOut(shown) ? (healthySinceMs ?? nowMs) : null;

@@ -48,7 +48,7 @@ export async function findTarget(
   }
   const { RPC_KEYS, DATABASE_PASSWORD } = await readEnvironment(folder, "node1");
   const { values, contract } = deployment;
-  // Each member has its own addresses, which are in the contract.
+  // These are placeholders, because each member has its own addresses, which are in the contract.
   const addresses = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
   const variables = {
     ...values,

@@ -1,6 +1,6 @@
 /** Stakes, proposes, votes and executes proposals. The signing options are those of `deploy`. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { developer } from "../../contracts/deploymentBook.ts";
+import { developmentAccount } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
@@ -90,7 +90,7 @@ export async function resolveGovernance(options: JobsOptions, governance: string
 function localSigner(signer: SignerOptions): SignerOptions {
   const { passwordFile: _, ...methods } = signer;
   const isNamed = Object.values(methods).some((method) => method !== undefined && method !== false);
-  return isNamed ? signer : { ...signer, unlocked: developer };
+  return isNamed ? signer : { ...signer, unlocked: developmentAccount };
 }
 
 /** A development chain mines blocks only on request, and its time does not advance until then. */

@@ -1,4 +1,4 @@
-/** Signatures instead of transactions: a ballot for anybody to submit, and a permit for the tokens that are staked. */
+/** Uses signatures instead of transactions: signed ballots, which anybody can submit, and token permits for staking. */
 
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";

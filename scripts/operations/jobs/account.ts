@@ -73,7 +73,7 @@ async function waitUntilMined(
   throw new Error(`the transaction to ${purpose} has no result yet: ${hash} is not mined yet`);
 }
 
-/** Gives the account coins on a development chain, where everybody has enough to try things out. */
+/** On a development chain, funds an empty account with test ether. */
 export async function fundOnDevelopmentChain(
   account: Pick<Account, "address">,
   rpc: Endpoint,

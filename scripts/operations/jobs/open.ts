@@ -46,7 +46,7 @@ export async function openJobs(options: SigningJobsOptions) {
   const { market, rpc, content, privateKey } = await openToSign(options);
   const account = createAccount(privateKey, rpc);
   if (await fundOnDevelopmentChain(account, rpc))
-    printLine(`a development chain: ${account.address} got 10 ether`);
+    printLine(`funded ${account.address} with 10 test ether (development chain)`);
   const book =
     (await fetchFollowedBook(market)) ?? (await findJobAddresses(rpc, market.contract)).jobBook;
   await readVersion(rpc, book, "JobBook");

@@ -43,7 +43,7 @@ export type ReputationContext = {
   readonly rpc: Endpoint;
 };
 
-/** This may take a while: the leader has to ask its enclave first. */
+/** This may take a while, because the leader first has to get the wallet from its enclave. */
 async function fetchWriter(market: ReputationContext["market"]): Promise<string> {
   const deadlineMs = Date.now() + walletTimeoutMs;
   while (Date.now() < deadlineMs) {

@@ -95,7 +95,7 @@ export function findAffectedKeys(
 /** The names of the target's keys that a copy deletes or replaces. */
 export type Losses = { readonly deleted: readonly string[]; readonly replaced: readonly string[] };
 
-/** @param guarded tables that are left as they are */
+/** @param guarded the guarded tables, which only their own service can write, and which a copy leaves unchanged */
 export function findLosses(
   present: readonly ListedKey[],
   wanted: readonly ListedKey[],

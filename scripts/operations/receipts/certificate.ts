@@ -96,7 +96,7 @@ function checkQuorum(
   validCount: number,
   { members, mandate, block }: SavedRoster,
 ): VerificationStep {
-  // A quorum of the members registered so far proves nothing.
+  // Before genesis the roster is incomplete, so a quorum of it proves nothing.
   if (mandate === 0) return failed("quorum", "the contract's mandate 1 has not begun");
   const needed = quorumSize(members.length);
   const summary = `of ${members.length} members signed, ${needed} are needed`;
@@ -129,8 +129,8 @@ function checkBeginning(
       );
 }
 
-function toCheckpoint({ index, ...words }: Certified["checkpoint"]): Checkpoint {
-  const { beginning, logRoot, stateHash } = words;
+function toCheckpoint({ index, ...hexHashes }: Certified["checkpoint"]): Checkpoint {
+  const { beginning, logRoot, stateHash } = hexHashes;
   const hashes = { logRoot: toHash(logRoot), stateHash: toHash(stateHash) };
   return { beginning: toHash(beginning), index, ...hashes };
 }

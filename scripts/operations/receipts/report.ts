@@ -15,7 +15,7 @@ export type EntryContent = {
   readonly term: number;
   /** Milliseconds since the Unix epoch, as the leader noted it. */
   readonly time: number;
-  /** The entry's content: for a command, what it wrote; null for a mark. */
+  /** The entry's content: for a command, what it wrote; null for a `mark` entry, at which replicas hash their state. */
   readonly content: unknown;
 };
 

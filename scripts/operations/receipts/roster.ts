@@ -54,7 +54,7 @@ const rosterSchema = z.discriminatedUnion("format", [
   }),
 ]);
 
-/** Contracts of the first release counted cold terms instead of beginnings. */
+/** Recognises roster files of the first release, which have `coldTerm` instead of `beginning`. */
 const firstReleaseSchema = z.object({ format: z.literal(1), term: count, coldTerm: count });
 
 export type SavedRoster = Readonly<z.infer<typeof rosterSchema>>;

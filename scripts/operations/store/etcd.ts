@@ -26,7 +26,7 @@ export type Access = Member & {
   readonly user: { readonly name: string; readonly password: string } | null;
   /** The token of a user who has signed in already. */
   readonly token?: string | undefined;
-  /** Paths of files. */
+  /** `cacert`, `cert` and `key` are file paths. */
   readonly cacert?: string | undefined;
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
@@ -204,7 +204,8 @@ function requireSuccess(response: HttpResponse): Readonly<Record<string, unknown
 function describeRefusal(response: HttpResponse): string {
   const { url, status } = response;
   const fields = response.body;
-  if (fields === null) return `${url} responded with status ${status} and no JSON: is it an etcd client URL?`;
+  if (fields === null)
+    return `${url} responded with status ${status} and no JSON: is it an etcd client URL?`;
   const { error, message, detail } = fields;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);
   const isUnauthenticated = reason.includes("user name is empty");

@@ -32,7 +32,7 @@ export type MemberVerdict = {
   readonly findings: readonly Finding[];
   /** The TLS key that clients may pin, in curl's format; null if the member fails verification or has no such key. */
   readonly pin: string | null;
-  /** Name of the root at the end of the quote's certificate chain; null: nothing could be read. */
+  /** The name of the root certificate in the quote's certificate chain; null if the chain could not be read. */
   readonly ownRoot: string | null;
 };
 

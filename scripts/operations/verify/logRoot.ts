@@ -26,6 +26,7 @@ export type MemberCheckpoint = SignedCheckpoint & { readonly wallet: MemberId };
 export type Fork = {
   readonly beginning: Hash;
   readonly index: number;
+  /** The conflicting signed checkpoints. */
   readonly words: readonly MemberCheckpoint[];
 };
 
@@ -39,7 +40,7 @@ export type LogComparison = {
 };
 
 /**
- * Returns the checkpoints that the member signed (`words`), and a description of each checkpoint with another signer
+ * Returns the checkpoints that the member signed (`checkpoints`), and a description of each checkpoint with another signer
  * (`foreign`).
  */
 export async function verifyCheckpointSignatures(
@@ -60,17 +61,17 @@ export async function verifyCheckpointSignatures(
 
 /**
  * @param roster.members the members that responded, out of `rosterSize`
- * @param words the members' signed checkpoints, in any order; duplicates are ignored
+ * @param checkpoints the members' signed checkpoints, in any order; duplicates are ignored
  */
 export function compareLogs(
   roster: { readonly members: readonly MemberId[]; readonly rosterSize: number },
-  words: readonly MemberCheckpoint[],
+  checkpoints: readonly MemberCheckpoint[],
   { anchor, beginnings }: Pick<ContractView, "anchor" | "beginnings">,
 ): LogComparison {
   const { members } = roster;
   const isLater = createIsLater(beginnings);
   const findNewest = createFindNewest(isLater);
-  const groupsByPosition = groupByPosition(words);
+  const groupsByPosition = groupByPosition(checkpoints);
   const forks = [...groupsByPosition.values()].filter(isFork).map(toFork);
   const common = findNewest(
     [...groupsByPosition.values()].filter(
@@ -199,9 +200,9 @@ function isOutvoted(group: CheckpointGroup, id: MemberId, rosterSize: number): b
   return findAgreeing(group, id).length < quorumSize(rosterSize);
 }
 
-function groupByPosition(words: readonly MemberCheckpoint[]): CheckpointGroups {
+function groupByPosition(checkpoints: readonly MemberCheckpoint[]): CheckpointGroups {
   const groupsByPosition = new Map<string, MemberCheckpoint[]>();
-  for (const entry of words) {
+  for (const entry of checkpoints) {
     const group = groupsByPosition.get(positionKey(entry.checkpoint)) ?? [];
     const isKnown = group.some((known) => known.wallet === entry.wallet && !differ(known, entry));
     if (!isKnown) groupsByPosition.set(positionKey(entry.checkpoint), [...group, entry]);

@@ -25,7 +25,9 @@ export type Attempt = {
   readonly ended: Promise<Outcome>;
   /** Stops the job's program and releases the job. */
   release(): void;
-  /** Suspends or resumes the job, as this machine's owner needs. The worker keeps its claim meanwhile. */
+  /**
+   * Suspends the job while this machine's owner needs the machine, or resumes it. The worker keeps its claim meanwhile.
+   */
   suspend(isSuspended: boolean): void;
   /** Processors that the job may be using now. */
   cpu(): number;
@@ -253,7 +255,7 @@ async function fetchEnv(market: Market, { fence, job }: ClaimedJob): Promise<Env
   const { env } = await market
     .signedCall<{ readonly env: string }>(envRoute, request, { id })
     .catch((error: unknown) => {
-      // This is the job's fault, and no sign that somebody else has the job.
+      // This refusal is caused by the job itself. Unlike other refusals, it does not mean that the claim is lost.
       const isForeign = error instanceof RefusedError && error.code === "env.foreign";
       throw isForeign ? new Error(`its variables: ${error.message}`) : error;
     });

@@ -36,7 +36,7 @@ type DecidedJob = {
 
 const pollIntervalMs = 10_000;
 const jobsMax = 200;
-/** Gas limit of the whole transaction that settles a job, with a fee for stakes. */
+/** Gas limit of the whole transaction that settles a job, including the payment of a fee to the staking contract. */
 const settleGas = 250_000n;
 
 /**

@@ -43,7 +43,10 @@ export async function openFolders(owner: string): Promise<Folders> {
 
 const processFile = "process.json";
 
-/** Any user could create a file with one of these names, and so get this user's processes killed. */
+/**
+ * Ownership is checked because another user could create a file with one of these names, and so get this user's
+ * processes killed.
+ */
 const isOwnedByThisUser = (path: string): boolean =>
   lstatSync(path).uid === (process.getuid?.() ?? 0);
 

@@ -51,7 +51,8 @@ export async function openMarket({
   token,
 }: MarketOptions): Promise<Market> {
   const domain = await fetchDomain(members, contract);
-  // The member that responds checks the routes: the services come from the cluster, not from this program.
+  // The client is untyped: the services are defined in the cluster, not in this program, so the responding member
+  // validates the routes.
   const client = openClient(members, token);
   const { call } = client.service<never>() as unknown as {
     call(route: string, options: object): Promise<never>;

@@ -55,9 +55,9 @@ export function appendFileList(
     ({ path }, index) => `${cids[index]}  ${printable(path).slice(-pathLengthMax)}\n`,
   );
   const lines = [
-    ...(files.length > 1 ? ["The worker handed in these files of /output:\n", ...fileLines] : []),
+    ...(files.length > 1 ? ["The worker submitted these files from /output:\n", ...fileLines] : []),
     ...(leftOut > 0
-      ? [`The worker left out what is no plain file, such as links: ${leftOut}\n`]
+      ? [`Skipped entries that are not regular files, such as links: ${leftOut}\n`]
       : []),
   ];
   if (lines.length === 0) return printed;

@@ -45,11 +45,11 @@ export async function createAppAuthority(
   return { appId, ...app, issuers };
 }
 
-type Party = { readonly name: string; readonly keys: P256KeyPair };
+type NamedKeyPair = { readonly name: string; readonly keys: P256KeyPair };
 
 async function issueAuthority(
-  subject: Party,
-  issuer: Party,
+  subject: NamedKeyPair,
+  issuer: NamedKeyPair,
   pathLength: number,
   extensions: readonly Extension[],
 ): Promise<string> {

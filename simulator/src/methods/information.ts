@@ -30,7 +30,9 @@ export function info(instance: Instance): Readonly<Record<string, string>> {
   };
 }
 
-/** Version: the release, and a revision that no build of the real agent has. */
+/**
+ * Version: returns the emulated agent's version, and an all-zero git revision, which no build of the real agent has.
+ */
 export function version(instance: Instance): { readonly version: string; readonly rev: string } {
   return { version: instance.app.settings.agentVersion.text, rev: `git:${"0".repeat(20)}` };
 }

@@ -1,4 +1,4 @@
-/** The issuers and subjects of certificates under the development root. All of them are derived from the seed. */
+/** The issuers and subjects of certificates under the development root CA. All of them are derived from the seed. */
 import { sha1 } from "@noble/hashes/legacy";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
 import { deriveSecret } from "../keys/kdf.ts";

@@ -63,7 +63,7 @@ test("an interrupted script heals its fault, and exits with 1", async () => {
   await expect.poll(status, { timeout: 60_000 }).toMatch(/ down /);
   running.process.kill("SIGINT");
   expect(await running.exited).toBe(1);
-  expect(running.output()).toMatch(/FAILED: interrupted\.\n.*Healing: start_node node\d\n$/);
+  expect(running.output()).toMatch(/FAILED: interrupted\.\n.*Restarting node\d\.\n$/);
   expect(await status()).not.toMatch(/ down /);
 });
 

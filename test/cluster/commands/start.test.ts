@@ -93,11 +93,11 @@ test("processes left by a killed `start` command are reported by the next `start
 
   const again = await runScript("start", startArgs(place));
   expect(again).toMatchObject({ code: 1 });
-  expect(again.output).toMatch(/a cluster is already running on .* \(starter, pid \d+\)/);
+  expect(again.output).toMatch(/a cluster is already running on .* \(supervisor, pid \d+\)/);
 
-  const starter = Number(/starter, pid (\d+)/.exec(again.output)?.[1]);
-  process.kill(starter, "SIGKILL");
-  expect(await pollUntil(() => identifyProcess(starter) === null, patienceMs)).toBe(true);
+  const supervisor = Number(/supervisor, pid (\d+)/.exec(again.output)?.[1]);
+  process.kill(supervisor, "SIGKILL");
+  expect(await pollUntil(() => identifyProcess(supervisor) === null, patienceMs)).toBe(true);
   const afterKill = await runScript("start", startArgs(place));
   expect(afterKill.output).toMatch(/was killed and left behind: chain \(pid \d+\), .*node1 \(pid/);
   expect(afterKill.output).toContain(`npx dstack-cluster stop --data-dir ${place.dataDir}`);

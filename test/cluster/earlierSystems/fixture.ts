@@ -13,7 +13,7 @@ import {
   followDeploymentBook,
   followGovernance,
 } from "../../../scripts/commands/start/governance.ts";
-import { developer } from "../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import type { AdaptNode } from "../../../scripts/local/context.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
@@ -30,7 +30,7 @@ export let database: Server | null = null;
 let dataDir: string | undefined;
 
 /** The first contract on the second chain. */
-export const reputationBook = ContractAddress.fromCreate({ from: developer, nonce: 0n });
+export const reputationBook = ContractAddress.fromCreate({ from: developmentAccount, nonce: 0n });
 export const frontend = "http://localhost:3000";
 /** The third node has the earlier systems' settings. Clients call the first, and look at the second. */
 export const [here, there, third] = [0, 1, 2];

@@ -4,7 +4,7 @@ import * as Hex from "ox/Hex";
 import { expect } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
-import { developer } from "../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
 import {
   call,
   cluster,
@@ -38,7 +38,7 @@ import {
 import { getAdapterClient } from "./unchanged.ts";
 
 const tokens = (count: number) => `${BigInt(count) * ether}`;
-const account = `/api/tokenomics/balance?address=${developer}`;
+const account = `/api/tokenomics/balance?address=${developmentAccount}`;
 
 /** Members hold nobody's key: they return the transactions, and the client's wallet sends them. */
 async function act(what: string, body: object): Promise<void> {
@@ -56,9 +56,9 @@ const staked = once(async () => {
 const proposed = once(async () => {
   await staked();
   await act("proposals", {
-    proposer: developer,
+    proposer: developmentAccount,
     description: "a gift",
-    calls: [{ to: developer }],
+    calls: [{ to: developmentAccount }],
   });
   await expectEventually("/api/tokenomics/proposals", [{ description: "a gift" }]);
   return (await read("/api/tokenomics/proposals"))[0].id as string;
@@ -130,7 +130,9 @@ export const fogCompute: readonly Row[] = [
   }),
   row("F11", "a proposal is made and listed", async () => {
     const id = await proposed();
-    expect(await read("/api/tokenomics/proposals")).toMatchObject([{ id, proposer: developer }]);
+    expect(await read("/api/tokenomics/proposals")).toMatchObject([
+      { id, proposer: developmentAccount },
+    ]);
   }),
   row("F12", "a vote is weighted by the voter's stake", async () => {
     const id = await proposed();
@@ -156,7 +158,7 @@ export const fogCompute: readonly Row[] = [
     const data = AbiFunction.encodeData(AbiFunction.from("function payIn()"));
     await transact({ to, data, value: Hex.fromNumber(ether) });
     const claimable = async () =>
-      BigInt((await read(`/api/tokenomics/rewards?address=${developer}`)).claimable);
+      BigInt((await read(`/api/tokenomics/rewards?address=${developmentAccount}`)).claimable);
     await soon(() => passSeconds(1).then(claimable)).toBeGreaterThan(0n);
   }),
   row(

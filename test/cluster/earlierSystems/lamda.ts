@@ -5,7 +5,7 @@ import { expect } from "vitest";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
 import { currentBuild } from "../../../scripts/contracts/builds/build.ts";
-import { developer } from "../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
 import { reputationBookCreation } from "../../../scripts/contracts/reputationBook.ts";
 import {
   call,
@@ -51,10 +51,10 @@ import { getAdapterClient, unchangedWorker } from "./unchanged.ts";
 const openBook = once(async () => {
   const fetchWallet = async () => (await call("POST /api/v1/reputation/wallet")).wallet;
   await soon(fetchWallet).not.toBeNull();
-  const terms = { chainId: 4_242, owner: developer, writer: await fetchWallet() };
+  const terms = { chainId: 4_242, owner: developmentAccount, writer: await fetchWallet() };
   // Without the salt, which is for the factory.
   const data = Hex.slice(reputationBookCreation(terms, currentBuild).data, 32);
-  await secondChain.rpc("eth_sendTransaction", [{ from: developer, data }]);
+  await secondChain.rpc("eth_sendTransaction", [{ from: developmentAccount, data }]);
   await soon(() => secondChain.rpc("eth_getCode", [reputationBook, "latest"])).not.toBe("0x");
   await secondChain.rpc("anvil_setBalance", [terms.writer, Hex.fromNumber(ether)]);
 });

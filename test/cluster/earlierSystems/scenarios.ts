@@ -10,7 +10,10 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { signerAddress } from "../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
 import { main as doctor } from "../../../scripts/commands/doctor/main.ts";
-import { developer, developmentBookCreation } from "../../../scripts/contracts/deploymentBook.ts";
+import {
+  developmentAccount,
+  developmentBookCreation,
+} from "../../../scripts/contracts/deploymentBook.ts";
 import { computeJobAddresses } from "../../../scripts/contracts/jobBook.ts";
 import { waitForReceipt } from "../../../scripts/lib/viem.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
@@ -158,7 +161,7 @@ export const paidJob = once(async () => {
 export async function transact(...transactions: readonly object[]): Promise<void> {
   for (const transaction of transactions) {
     // An estimate may be too low a second later, when votes need a checkpoint more.
-    const sent = { from: developer, gas: Hex.fromNumber(1_000_000), ...transaction };
+    const sent = { from: developmentAccount, gas: Hex.fromNumber(1_000_000), ...transaction };
     const hash = await chain().call("eth_sendTransaction", [sent]);
     expect(await waitForReceipt(chain(), hash as Hex.Hex, 60_000)).toMatchObject({
       status: "success",

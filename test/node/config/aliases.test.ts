@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { foreignNames } from "../../../node/src/config/aliases.ts";
+import { otherSystemsVariableNames } from "../../../node/src/config/aliases.ts";
 import { readConfig, variableNames } from "../../../node/src/config/config.ts";
 import type { Environment } from "../../../node/src/config/values.ts";
 
@@ -45,7 +45,7 @@ test.each([
   expect(read(environment).config).toMatchObject(config);
 });
 
-test.each(foreignNames)(
+test.each(otherSystemsVariableNames)(
   "the ignored variable %s causes one warning, which does not repeat its value",
   (name) => {
     const { warnings } = read({ [name]: "top secret" });
@@ -66,7 +66,9 @@ test.each([
     "STARKNET_RPC_URL CONTRACT_ABI_PATH NETWORK ENABLE_EVENT_INDEXING START_BLOCK INDEXER_POLL_INTERVAL LOG_LEVEL LOG_DIR",
   ],
 ])("no variable of %s is silently ignored", (_, names) => {
-  expect([...variableNames, ...foreignNames]).toEqual(expect.arrayContaining(names.split(" ")));
+  expect([...variableNames, ...otherSystemsVariableNames]).toEqual(
+    expect.arrayContaining(names.split(" ")),
+  );
 });
 
 test("command-line options override variables, and are validated in the same way", () => {

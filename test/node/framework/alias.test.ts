@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import {
   type Alias,
   createCommandFinder,
-  readInAnyCase,
+  parseInputAllowingSnakeCase,
   translateFields,
 } from "../../../node/src/framework/alias.ts";
 import { service, z } from "../../../node/src/framework/service.ts";
@@ -78,15 +78,17 @@ test("field names are not translated in input that the schema would refuse anywa
 
 test("a call's primary route accepts snake_case names only if the names as sent are invalid", () => {
   const input = { container_spec: { env: { my_path: "a" }, open_ports: [{ host_port: 1 }] } };
-  expect(readInAnyCase(body, "body", input)).toEqual({
+  expect(parseInputAllowingSnakeCase(body, "body", input)).toEqual({
     data: { containerSpec: { env: { my_path: "a" }, openPorts: [{ hostPort: 1 }] } },
   });
   const loose = z.looseObject({ hostPort: z.int().optional() });
-  expect(readInAnyCase(loose, "body", { host_port: 1 })).toEqual({ data: { host_port: 1 } });
-  expect(readInAnyCase(port, "body", { host_port: 1, hostPort: 2 })).toEqual({
+  expect(parseInputAllowingSnakeCase(loose, "body", { host_port: 1 })).toEqual({
+    data: { host_port: 1 },
+  });
+  expect(parseInputAllowingSnakeCase(port, "body", { host_port: 1, hostPort: 2 })).toEqual({
     problems: [expect.stringContaining("unknown field")],
   });
-  expect(readInAnyCase(port, "body", { host_port: "one" })).toEqual({
+  expect(parseInputAllowingSnakeCase(port, "body", { host_port: "one" })).toEqual({
     problems: [expect.stringContaining("body.hostPort: expected")],
   });
 });

@@ -104,7 +104,7 @@ test("a follower passes commands to the core to be declined, instead of holding 
   expect(taken(follower)).toBe(1);
 });
 
-test("calls wait while the leader moves to a new term of its own", () => {
+test("calls wait while the leader starts a new term in which it remains leader", () => {
   const { intake, propose, taken } = setUp();
   propose(3);
   intake.read(4);

@@ -108,7 +108,7 @@ test.for([
   // Everything arrives, but the sync fails: the data may not be durable.
   { arriving: "all of it", arrivingBytes: 10_000 },
 ])(
-  "after a failed sync with $arriving written, the whole frame is written again to a new segment",
+  "a frame is rewritten in full to a new segment if its sync fails after the disk stored $arriving",
   async (given) => {
     const disk = faultyDisk(realDisk("none"));
     const directory = temporaryFolder();

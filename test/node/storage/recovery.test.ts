@@ -171,7 +171,7 @@ test.for(forgeries)(
   },
 );
 
-test("truncating the log at damage does not revive an older branch after the snapshot", async () => {
+test("truncating a damaged log does not restore overwritten entries that follow the snapshot", async () => {
   const old = firstEntries(12, "old");
   const fork = old[4] ?? expect.fail();
   const replacing = entriesAfter(fork, 4, "new");

@@ -68,7 +68,7 @@ test("every key is proven absent in an empty state", () => {
   expect(hashFromProof(proof)).toBe(hash);
 });
 
-test("a proof refers to the last state hash until the computation of the next hash starts", () => {
+test("proofs are made against the previous state hash until the computation of the next one starts", () => {
   const changing = createFilledState(300);
   expect(changing.prove("key 1")).toBeNull();
   const before = changing.hash();

@@ -110,7 +110,7 @@ test("events in boot registers, or of other types, do not identify the applicati
   expect(read([inBoot, otherType]).facts.appId).toBeNull();
 });
 
-test("a payload of the wrong length is ignored, and hides later events of its name", () => {
+test("an event whose payload has the wrong length is ignored, and so are later events with the same name", () => {
   const { facts } = read([runtime("app-id", "aa"), runtime("app-id", appId)]);
   expect(facts.appId).toBeNull();
 });

@@ -128,7 +128,7 @@ test("a stale part of the collateral does not replace a newer version, and does 
   expect((await issued()).identity).toBe(first.identity);
 });
 
-test("only the configured root can name another URL for its revocation list", async () => {
+test("a CRL URL is fetched only if it comes from the configured root certificate", async () => {
   const requestedPaths: string[] = [];
   const inside = createServer((request, response) => {
     requestedPaths.push(request.url ?? "");

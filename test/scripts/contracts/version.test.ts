@@ -7,7 +7,10 @@ import {
   currentBuild,
   releasedBuilds,
 } from "../../../scripts/contracts/builds/build.ts";
-import { deploymentBookCreation, developer } from "../../../scripts/contracts/deploymentBook.ts";
+import {
+  deploymentBookCreation,
+  developmentAccount,
+} from "../../../scripts/contracts/deploymentBook.ts";
 import { encodeCreation, factory } from "../../../scripts/contracts/factory.ts";
 import {
   governanceCreations,
@@ -38,17 +41,23 @@ test.for([
   "each contract of version %i is found, and reports its version",
   async ([version, build]) => {
     const membership = Hex.padLeft(Hex.fromNumber(version), 20);
-    const terms = { chainId: 31_337, owner: developer, writer: membership };
-    const [token, governance] = governanceCreations(membership, developer, build.votes.pace, build);
+    const terms = { chainId: 31_337, owner: developmentAccount, writer: membership };
+    const [token, governance] = governanceCreations(
+      membership,
+      developmentAccount,
+      build.votes.pace,
+      build,
+    );
     const reputationBook = reputationBookCreation(terms, build);
     const created = [
       ...jobContractCreations(membership, build),
-      deploymentBookCreation(membership, developer, build),
+      deploymentBookCreation(membership, developmentAccount, build),
       reputationBook,
       token,
       governance,
     ];
-    for (const { data } of created) await transact(anvil, { from: developer, to: factory, data });
+    for (const { data } of created)
+      await transact(anvil, { from: developmentAccount, to: factory, data });
 
     expect(await findReputationBook(rpc, terms)).toEqual(reputationBook);
     const parts = Object.values(await readGovernanceAddresses(rpc, governance.address));
@@ -72,6 +81,6 @@ test("the workloads contract keeps the address at which released nodes read it",
 });
 
 test("the governance contract's creation code stays well below the chain's limit of 49,152 bytes", () => {
-  const [, { data }] = governanceCreations(developer, developer);
+  const [, { data }] = governanceCreations(developmentAccount, developmentAccount);
   expect(Hex.size(data)).toBeLessThan(49_152 - 1_500);
 });

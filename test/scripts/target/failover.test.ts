@@ -90,7 +90,7 @@ test("failover waits and retries only after a temporary failure", async () => {
   );
 });
 
-test("a request without a time limit moves on from a paused member", async () => {
+test("a request without a timeout fails over from a paused member", async () => {
   const members = [await paused(), await healthy()];
   const respondingMember = await createFailover(members).send((member, signal) =>
     fetch(member, { signal }).then(

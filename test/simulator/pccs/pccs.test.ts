@@ -49,7 +49,7 @@ describe("the revocation list", () => {
     ["platform", "Simulated SGX PCK Platform CA"],
     ["processor", "Simulated SGX PCK Processor CA"],
   ])(
-    "the revocation list of the %s authority is signed by that authority, whose chain leads to the root",
+    "the CRL of the %s CA is signed by that CA, whose certificate chains to the root",
     async (ca, name) => {
       const simulator = await startWithPccs();
       const path = `/sgx/certification/v4/pckcrl?ca=${ca}&encoding=der`;
@@ -85,7 +85,7 @@ describe("the revocation list", () => {
     expect(new X509Crl(pem).rawData).toEqual((await fetchCrl(simulator, "platform")).rawData);
   });
 
-  test("with the pck-revoked fault, the platform authority's list revokes the device, and the processor authority's list stays empty", async () => {
+  test("with the pck-revoked fault, the Platform CA's CRL revokes the device, and the Processor CA's CRL stays empty", async () => {
     const simulator = await startWithPccs({ collateralFaults: ["pck-revoked"] });
     const [entry, ...others] = (await fetchCrl(simulator, "platform")).entries;
     expect(entry?.serialNumber).toBe(pckSerial);

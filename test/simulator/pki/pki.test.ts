@@ -45,7 +45,7 @@ describe("the root", () => {
 });
 
 describe("the chain", () => {
-  test("the certificate chain leads from the device through the platform authority to the root", async () => {
+  test("the device's certificate chains through the Platform CA to the root", async () => {
     const [pck, authority, root] = parsePckChain(await createPki(defaultSeed, "default"));
 
     expect(pck.checkIssued(authority) && pck.verify(authority.publicKey)).toBe(true);

@@ -68,7 +68,7 @@ function listNames({ store, revisions }: ReadContext, prefix: Bytes): readonly s
   visitKeys(store.system, prefixInterval(prefix), revisions.system, ({ key }) => {
     return names.push(JSON.parse(key.slice(prefix.length)) as string) > 0;
   });
-  // Sorts as etcd does. The keys are in the order of the names' JSON.
+  // Sort by the names' UTF-8 bytes, as etcd does. The store's keys are ordered by the JSON-encoded names instead.
   return names.sort((a, b) => (toUtf8(a) < toUtf8(b) ? -1 : 1));
 }
 

@@ -38,7 +38,10 @@ export function initializeCallMetrics({ count }: Pick<Meters, "count">): void {
   }
 }
 
-/** Counts the start of a call. @returns a function that counts its end by code; only the first time counts */
+/**
+ * Counts the start of a call.
+ * @returns a function that records the call's end with its status code; repeated calls of it are ignored
+ */
 export function countCall({ count, observe }: Meters, path: string): (code: number) => void {
   const methodLabels = labelsByPath.get(path);
   // Unknown methods are not counted, because anybody could otherwise create any number of labels.

@@ -4,8 +4,8 @@
 export const callEndedError = new Error("the call has ended");
 
 /**
- * Creates a real AbortSignal only if somebody listens to it. Such a signal takes 1 µs and 1 KB of garbage, and most
- * calls end before anybody needs it.
+ * Creates a real AbortSignal only if somebody listens to it. Creating one takes 1 µs and allocates 1 KB, and most calls
+ * end before anybody needs it.
  */
 export class LazySignal {
   aborted = false;

@@ -1,6 +1,7 @@
 /**
- * The events of one revision belong together, but may be too large for one message. A client that asks for fragments
- * gets them in several messages, and all but the last say that more follow.
+ * Splits a watch response into fragments. The events of one revision are delivered together, but may be too large for
+ * one message. A client that asks for fragments gets them in several messages, and all but the last have `fragment`
+ * set.
  */
 import { measureKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import type { Event, WatchResponse } from "../../stateMachine/etcd/schema.ts";

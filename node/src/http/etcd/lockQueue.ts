@@ -92,8 +92,8 @@ async function enqueue(
 }
 
 /**
- * Executes an operation only while the entry is held.
- * @returns whether it did
+ * Executes an operation only if the entry's key still exists with the same creation revision.
+ * @returns whether the operation was executed
  */
 export async function executeIfHeld(
   call: Call,

@@ -30,7 +30,8 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
       return hashKeys(call, revision);
     },
   ),
-  // etcd hashes its whole database, which differs between members. This hash can be compared.
+  // etcd hashes its whole database, which differs between members. This hash covers only the keys, so it can be
+  // compared between members.
   "etcdserverpb.Maintenance/Hash": method(schema.hashRequest, schema.hashResponse, async (call) => {
     await requireRoot(call);
     const { header, hash } = await hashKeys(call, 0);

@@ -120,7 +120,10 @@ const rangeBudget = createResponseBudget({
 
 /** Smaller responses do not count towards the budget: other limits apply to them. */
 const largeBytes = largeResponseBytes;
-/** A longer response takes no more memory, because it is encoded while it is sent. */
+/**
+ * The most memory that is counted for a response's encoded bytes, because a longer response is encoded while it is
+ * sent.
+ */
 const encodedBytesMax = 2 * 1_024 * 1_024;
 /**
  * The memory for one key in a response that is not encoded yet. The key itself is shared with the store, and so is its

@@ -26,8 +26,8 @@ const callsPerTurn = 256;
  * in one chunk.
  */
 const immediateCallsMax = 8;
-/** The share of a turn's calls that earlier turns may have used up. */
-const carriedShareMax = 1 / 8;
+/** The fraction of the per-turn quota that calls may use before a callback is scheduled to reset the quota. */
+const quotaResetThreshold = 1 / 8;
 
 export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
   const waiting = createRoundRobin<Wire, WaitingCall>();
@@ -54,8 +54,10 @@ export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
         call.start();
       } else waiting.add(call.stream.wire.address, call.stream.wire, call);
     }
-    // A few calls count towards later turns too, so that a single call needs no callback.
-    if (isTurnScheduled || (startsAtOnce && remaining > perTurn * (1 - carriedShareMax))) return;
+    // While little of the quota is used, it is not reset and the count carries over to later turns. This saves a
+    // `setImmediate` for each single call.
+    if (isTurnScheduled || (startsAtOnce && remaining > perTurn * (1 - quotaResetThreshold)))
+      return;
     isTurnScheduled = true;
     setImmediate(runTurn);
   };

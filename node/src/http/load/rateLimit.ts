@@ -59,7 +59,8 @@ export function createRateLimit(
   function countRequest(caller: string): number {
     const now = nowMs();
     if (now >= windowEndsMs) {
-      // All counts start again together, so there is nothing to sweep, and only callers of the last second are stored.
+      // All counters are reset together, so no per-caller cleanup is needed, and only the callers of the last second
+      // are stored.
       counts.clear();
       windowEndsMs = now + secondMs;
     }

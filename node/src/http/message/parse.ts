@@ -20,7 +20,10 @@ export class JsonError extends Error {
 }
 
 type Fields = Record<string, unknown>;
-/** An open list or object. A list's values are on the common stack from `begin` on, and are copied when it closes. */
+/**
+ * A list or object that is still being parsed. A list's values are on the shared stack `listValues`, starting at index
+ * `begin`, and are copied out when the list closes.
+ */
 type Container = { readonly fields: Fields | null; readonly begin: number; name: string };
 type Cursor = { readonly json: string; position: number };
 

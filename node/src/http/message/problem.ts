@@ -156,7 +156,9 @@ function formatDetail(fault: Fault, message: string): string {
   }
 }
 
-/** Details that a program would otherwise have to parse out of the sentence (RFC 9457, section 3.2). */
+/**
+ * Extension members with details that a program would otherwise have to parse out of `detail` (RFC 9457, section 3.2).
+ */
 function problemExtensions(fault: Fault): Readonly<Record<string, unknown>> {
   switch (fault.code) {
     case "request.invalid":

@@ -15,7 +15,7 @@ export function assignRequestId({ headers }: IncomingMessage, response: ServerRe
   response.setHeader(header, id);
 }
 
-/** Under node:http there is a response. In tests that call the routes directly, there is none. */
+/** Returns null if there is no node:http response, as in tests that call the routes directly. */
 export function getRequestId(response?: ServerResponse): string | null {
   const id = response?.getHeader(header);
   return typeof id === "string" ? id : null;

@@ -1,4 +1,7 @@
-/** Describes aliases for OpenAPI: the input of the routes behind them, under the names that their clients use. */
+/**
+ * Describes aliases for OpenAPI. An alias has the same input as its target route, but under the names that the alias's
+ * clients use.
+ */
 import type { Alias, AliasTarget } from "../../framework/alias.ts";
 import { jsonType } from "../message/response.ts";
 

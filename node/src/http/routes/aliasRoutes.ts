@@ -74,7 +74,7 @@ async function handleAlias(
   }
   const declared = calls.get(to);
   if (declared?.call.kind !== "command") {
-    // A response that is reshaped has another length.
+    // If the response is reshaped, its Content-Length changes, so a HEAD request has to be dispatched as a GET.
     const isHead = req.method === "HEAD" && reshape === undefined;
     const response = await dispatch(
       rewriteRequest(alias, { to, declared, fields, isHead }, context),

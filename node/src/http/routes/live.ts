@@ -4,7 +4,7 @@
  * Pages of any origin may read it, like `/status`: it takes no token, shows no keys, and accepts no messages. All
  * streams share one document, so a stream costs one write a second.
  *
- * Liveness assumes: a client that reads nothing for a while loses its stream, not the node.
+ * Liveness assumes: a client that reads nothing for a while is disconnected, so it cannot block the node.
  */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
@@ -73,7 +73,8 @@ export function serveLive(
   }
 
   function sendTo(client: Client, text: string): void {
-    // The waiting document is already out of date, so another one would not help.
+    // If the previous document is still unsent, skip this one: it would also be out of date by the time the client
+    // reads it.
     client.missedCount = client.socket.bufferedAmount > 0 ? client.missedCount + 1 : 0;
     if (client.missedCount === 0) client.socket.send(text);
     else if (client.missedCount > limits.missedMax) drop(client, "stalled");

@@ -319,7 +319,7 @@ async function health({ service, services }: AppOptions, context: Context): Prom
   );
 }
 
-/** Inactive services only reserve keys. */
+/** A service without calls, daemons, timers or effects is inactive: it only reserves keys. */
 const isActive = ({ calls, daemons, timers, effects }: AnyService): boolean =>
   calls.length + daemons.size + timers.size + effects.size > 0;
 

@@ -108,7 +108,7 @@ const problem = {
 /** @param routes all routes, to find the one that an alias stands for */
 function describeOperation(route: RouteDescription, routes: readonly RouteDescription[]): Json {
   const { path, about, alias, declared } = route;
-  // References are relative to their place in the document.
+  // Use the alias's own method and path, because each `$ref` contains the location of its schema in the document.
   const operationSchema = (targetRoute: string) =>
     describeRoute({ ...findRoute(routes, targetRoute), method: route.method, path });
   const routeSchema =
@@ -246,7 +246,7 @@ function describeResponses(
     const events = { "text/event-stream": { schema: text } };
     return { 200: { ...successResponse, content: { ...successResponse.content, ...events } } };
   }
-  // Unless it declares `returns`, only the call itself knows whether it returns anything.
+  // If a command does not declare `returns`, it is unknown whether it has a result, so both statuses are listed.
   if (kind !== "command" || returns !== undefined) return { 200: successResponse };
   return { 200: successResponse, 204: { description: "Success, without a result." } };
 }

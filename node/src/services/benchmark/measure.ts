@@ -19,6 +19,7 @@ export type Load = ReturnType<typeof toLoad>;
 export function toLoad({ type, duration, concurrency }: z.output<typeof settings>) {
   return {
     clients: concurrency ?? clientsByType[type],
+    /** The duration of the benchmark. */
     lastsMs: duration === undefined ? defaultDurationMs : Math.round(duration * 1_000),
     // Older revisions are compacted to make room for the benchmark's writes, so the writes are limited unless the
     // caller sets a duration.

@@ -39,7 +39,7 @@ async function* asAsync(pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
 /**
  * Splits a file into blocks, which are hashed one by one. It yields to the event loop after each block, because hashing
- * 64 MiB without a break would keep a leader silent for a third of a second.
+ * 64 MiB without a break would stall a leader's heartbeats for a third of a second.
  *
  * @returns views of one shared buffer, each valid until the next block is requested. Allocating a new buffer would cost
  * more than hashing it

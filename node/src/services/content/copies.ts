@@ -8,7 +8,10 @@ import type { FileRow, MemberContext } from "./table.ts";
 
 const repairIntervalMs = 10_000;
 
-/** `readPart` requests a file's bytes from the offset `at`. `take` asks the receiver to fetch a copy from the member `preferredMembers`. */
+/**
+ * `part` requests the bytes of that file from the offset `at`. `take` asks the receiver to fetch a copy of that file
+ * from the member `from`.
+ */
 const request = z.union([
   z.strictObject({ part: cid, at: z.int().min(0) }),
   z.strictObject({ take: cid, from: z.string() }),

@@ -31,7 +31,8 @@ export function createDiskFileStore(folder: string): FileStore {
       const file = await nullIfMissing(open(filePath(cid)));
       if (file === null) return null;
       try {
-        // Allocate without zeroing: zeroing would take the main thread longer than the read takes its I/O thread.
+        // Allocate without zeroing, because zeroing on the main thread would take longer than the read itself takes on
+        // an I/O thread.
         const part = Buffer.allocUnsafeSlow(partBytes);
         const { buffer, bytesRead } = await file.read(part, 0, partBytes, offset);
         return buffer.subarray(0, bytesRead);

@@ -37,7 +37,7 @@ export function createKuboFileStore(url: string): FileStore {
   return {
     has,
     async readPart(cid, offset) {
-      // For a missing file, the node would search the whole network.
+      // Check first that the file is pinned. Otherwise Kubo would search the whole IPFS network for a missing file.
       if (offset === 0 && !(await has(cid))) return null;
       const range = { offset: String(offset), length: String(partBytes) };
       const { succeeded, bytes } = await call("cat", { arg: cid, offline: "true", ...range });

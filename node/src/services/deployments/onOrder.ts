@@ -1,4 +1,7 @@
-/** Applies the events of a contract that requests deployments. Each event is applied once, in order. */
+/**
+ * Applies orders, which are the events with which a contract requests a change to a deployment. Each event is applied
+ * once, in sequence.
+ */
 import { type Timer, z } from "../../framework/service.ts";
 import type { ChainEvent } from "../events/handlers.ts";
 import { type Change, parseDeploymentBookEvent } from "./book.ts";

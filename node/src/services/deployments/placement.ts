@@ -149,9 +149,9 @@ function explainUnresolvedImage(context: DeploymentTables, { name }: Deployment)
 function freesRoom(
   context: PlacementContext,
   deployment: Deployment,
-  { stop: stopReplica }: RolloutStep,
+  { stop: replicasToStop }: RolloutStep,
 ): boolean {
-  const stoppingKeys = stopReplica.map(({ id }) => `${deployment.name}/${id}`);
+  const stoppingKeys = replicasToStop.map(({ id }) => `${deployment.name}/${id}`);
   const replicas = toRows(
     [...context.replicas.entries()].filter(
       ([replicaKey, { wanted }]) => wanted && !stoppingKeys.includes(replicaKey),

@@ -44,7 +44,7 @@ export type PreviousVersion = z.output<typeof former>;
 
 /** A version of a deployment that was healthy. */
 const version = former.extend({
-  /** Counts a deployment's healthy versions, from 1. */
+  /** The sequence number among the deployment's healthy versions, from 1. */
   number: z.int(),
   /** When the deployment was created. This distinguishes the deployment from an earlier one with the same name. */
   createdMs: time,
@@ -160,11 +160,11 @@ export type Member = z.output<typeof member>;
 const undoable = z.object({
   name: deploymentName,
   before: deployment.nullable(),
-  /** Whether the order removed the deployment. */
+  /** Whether the event removed the deployment. */
   isRemoval: z.boolean().default(false),
   transaction: z.string().default(""),
   /**
-   * Whether the chain reverted the order after somebody had changed the deployment again. That later change was kept.
+   * Whether the chain reverted the event after somebody had changed the deployment again. That later change was kept.
    */
   isOverruled: z.boolean().default(false),
 });

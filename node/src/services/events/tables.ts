@@ -9,7 +9,7 @@ const sharedFieldOptions = (name: string) => ({
 export const chainEvent = z.object({
   /** The name under which its contract is followed. */
   source: z.string(),
-  /** Counts the source's confirmed events, from 1. */
+  /** The sequence number among the source's confirmed events, from 1. */
   nth: z.int(),
   name: z.string(),
   /**
@@ -83,7 +83,7 @@ export const initialHandlerState: HandlerState = handler.parse({});
  */
 export const chainWanted = value(z.boolean(), sharedFieldOptions("wanted"));
 
-/** For services that handle events: add these to their own tables. Only this folder writes them. */
+/** For services that handle events: add these to their own tables. Only the code in this folder writes them. */
 export const onChain = {
   /** The newest confirmed block. Deadlines run on its `timestamp`, never on a host's clock. */
   chainTime: value(block, sharedFieldOptions("time")),

@@ -50,7 +50,7 @@ export function onTokenEvent(
     [to, signedValue],
   ] as const) {
     const balance = sum(balances.get(account), change);
-    // Anyone can transfer an amount of 0 between any two accounts.
+    // Do not store zero balances, because anyone can transfer an amount of 0 between any two accounts.
     if (balance === "0") balances.delete(account);
     else balances.set(account, balance);
   }

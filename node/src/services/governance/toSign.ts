@@ -31,7 +31,10 @@ const steps = {
   execute: AbiFunction.from(`function execute(${proposal}) payable`),
 };
 
-/** The largest uint256. Proposal ids are hashes, so many of them have the same number of digits. */
+/**
+ * The largest uint256. Limiting the number of digits is not enough: proposal ids are hashes, so many of them have as
+ * many digits as this number.
+ */
 const uint256Max = String(2n ** 256n - 1n);
 export const uint256 = z
   .string()
@@ -157,7 +160,7 @@ function withVotes<Calls>(base: Service<typeof governanceTables, Calls>) {
             proposal: uint256,
             side: z.enum(sides),
             reason: z.string().max(1_000).default(""),
-            /** The governor's `nonces(voter)`. */
+            /** For a signed ballot: `voter` is the signer, and `nonce` is the governor's `nonces(voter)`. */
             voter: address.optional(),
             nonce: uint256.optional(),
           })

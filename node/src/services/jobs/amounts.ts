@@ -66,7 +66,7 @@ function findTransfer({ event, to }: HistoryEntry, { chain }: Job): Transfer | n
   return { from: "escrowed", to: to === "confirmed" ? "paid" : "refunded" };
 }
 
-/** The sums by outcome and token: for the chain's own coin, and the first other tokens. */
+/** The sums by outcome and token, for the chain's native coin and the other tokens in `shownTokens`. */
 export function readAmounts(
   tables: Pick<QueryContext<AmountTables, unknown, unknown>, keyof AmountTables> & Jobs,
 ) {

@@ -141,7 +141,7 @@ function runSchedule(context: JobTables, schedule: Schedule): Schedule {
   if (previousJob !== undefined && (previousJob.status === "open" || isHeld(previousJob))) {
     return { ...schedule, skipped: schedule.skipped + 1 };
   }
-  // The chain's clock stands still while the chain is unreachable.
+  // Use the later of the two clocks, because the known chain time does not advance while the chain is unreachable.
   const now = Math.max(currentMoment(context)?.chainNow ?? 0, Math.floor(context.now / 1_000));
   const refuse = (_status: number, code: string): never => {
     throw new Error(`the job of a schedule was refused: ${code}`);

@@ -170,9 +170,12 @@ export type SubmittedResult = z.output<typeof submittedResult>;
 
 /** The part of a job that changes. */
 export const job = z.object({
-  /** `j17` for the cluster's own jobs; `c5` for the contract's fifth. */
+  /**
+   * Such as `j17` for a job that was posted without a reward, or `c5` for the job that has the id 5 in the job book
+   * contract.
+   */
   id: z.string(),
-  /** Counts all jobs from 1, in the order in which they came. */
+  /** The sequence number among all jobs, from 1, in creation order. */
   number: z.int(),
   creator: address,
   /** For a job that was funded on the chain, both are null until its description is submitted. */
@@ -199,7 +202,10 @@ export const job = z.object({
   quality: z.number().min(0).max(100).nullable(),
   /** The creator's objection to the result, for the arbiter. */
   disputeReason: z.string().nullable().default(null),
-  /** Whether no arbiter decided its dispute. Then worker and creator get half of the reward each. */
+  /**
+   * Whether its dispute timed out without an arbiter's decision. The worker and the creator then each get half of the
+   * reward.
+   */
   isHalved: z.boolean().default(false),
   /** The most recent error. It is kept during later attempts. */
   lastError: z.string().nullable(),
@@ -223,7 +229,7 @@ export const job = z.object({
   priority: z.int(),
   minReputation: z.int(),
   provider: address.nullable(),
-  /** In the token's smallest unit. A null `token` is the chain's own coin. */
+  /** In the token's smallest unit. A null `token` means the chain's native coin. */
   reward: z.string(),
   token: address.nullable(),
   /** Only for jobs that were funded on the chain. */

@@ -6,7 +6,7 @@ import { type TimerContext, table, value, z } from "../../framework/service.ts";
 import { clusterEventTables, recordClusterEvent } from "../events/clusterEvents.ts";
 import { onChain } from "../events/handlers.ts";
 import { parameterChanges } from "../governance/tables.ts";
-import { type Judgement, updateReputation } from "../market/reputation.ts";
+import { type ReputationEvent, updateReputation } from "../market/reputation.ts";
 import { reputation, workers } from "../market/workers.ts";
 import { strategies } from "../scheduler/strategy.ts";
 import { nonces } from "../signed.ts";
@@ -101,9 +101,9 @@ export function applyEvent(
   if (changed === null) return null;
   if (actor !== null && (actor === job.worker || event.kind === "claimed"))
     recordUsage(context, actor);
-  for (const [address, judgement] of listJudgements(job, changed, event)) {
+  for (const [address, reputationEvent] of listReputationEvents(job, changed, event)) {
     const worker = context.workers.get(address);
-    if (worker !== undefined) updateReputation(context, worker, judgement);
+    if (worker !== undefined) updateReputation(context, worker, reputationEvent);
   }
   if (event.kind === "lost" && job.status === "assigned") recordIgnoredOffer(context, job);
   if (event.kind === "claimed" && job.status === "assigned") recordClaimLatency(context, job);
@@ -219,7 +219,10 @@ export function applyOverdueEvents(context: JobTables, job: Job): Job {
   return changed === null ? job : applyOverdueEvents(context, changed);
 }
 
-/** The keys in `lookup` under which a job is found. */
+/**
+ * The keys in `lookup` under which a job is found. `held/` lists the jobs that a worker was offered or has claimed,
+ * `asks/` lists a creator's unfinished jobs, and `takenBack/` lists unfinished jobs whose funding the chain reverted.
+ */
 function indexKeys(job: Job): readonly string[] {
   const paddedNumber = padDigits(job.number, 12);
   const involvedWorkers = new Set([
@@ -270,14 +273,19 @@ export function displayStatus({ status, paused }: Job): Job["status"] | "paused"
 
 export const padDigits = (count: number, length: number) => String(count).padStart(length, "0");
 
-type WorkerJudgement = readonly [worker: string, Judgement];
+type WorkerReputationEvent = readonly [worker: string, ReputationEvent];
 
 /**
  * Lists the reputation changes for an event. A job ends only once, so a worker's payment and reputation change for its
  * result are also applied only once.
  */
-function listJudgements(job: Job, changed: Job, event: Event): readonly WorkerJudgement[] {
-  if (changed.status === "confirmed" || event.kind === "rejected") return judgeResults(changed);
+function listReputationEvents(
+  job: Job,
+  changed: Job,
+  event: Event,
+): readonly WorkerReputationEvent[] {
+  if (changed.status === "confirmed" || event.kind === "rejected")
+    return listResultReputationEvents(changed);
   if (job.worker === null || (job.status !== "preparing" && job.status !== "running")) return [];
   // No penalty for the timeout, because a creator could harm a worker by naming it as provider for work that takes too
   // long.
@@ -288,13 +296,13 @@ function listJudgements(job: Job, changed: Job, event: Event): readonly WorkerJu
 }
 
 /** All workers with the same result get the same change of reputation, but only one is paid. */
-function judgeResults({
+function listResultReputationEvents({
   id: job,
   status,
   worker,
   answers,
   ...rest
-}: Job): readonly WorkerJudgement[] {
+}: Job): readonly WorkerReputationEvent[] {
   const result = answers.find((answer) => answer.worker === worker)?.digest;
   const [agreeing, dissenting] = [
     answers.filter(({ digest }) => digest === result),
@@ -306,12 +314,12 @@ function judgeResults({
   const earned = { token: rest.token ?? zeroAddress, amount: rest.reward };
   return [
     ...agreeing.map(
-      ({ worker: address }): WorkerJudgement => [
+      ({ worker: address }): WorkerReputationEvent => [
         address,
         address === worker ? { ...confirmed, earned } : confirmed,
       ],
     ),
-    ...dissenting.map((answer): WorkerJudgement => [answer.worker, rejected]),
+    ...dissenting.map((answer): WorkerReputationEvent => [answer.worker, rejected]),
   ];
 }
 

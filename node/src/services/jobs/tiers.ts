@@ -1,4 +1,4 @@
-/** A job's tier promises its creator how soon a worker begins. */
+/** A job's tier is its service level: the time within which a worker should start it. */
 import { z } from "../../framework/service.ts";
 
 const startWithinMs = {

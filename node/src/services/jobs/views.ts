@@ -108,7 +108,7 @@ export const jobsQuery = z.object({
 
 /** Wraps a table for watches that need only future changes, so that the existing rows are not sent first. */
 export function changesOnly<Row>(table: Rows<Row>): Rows<Row> {
-  // The watch itself uses the table's other properties.
+  // Inherit from the table, because the watch uses the table's other properties.
   return Object.setPrototypeOf({ entries: () => [].values() }, table);
 }
 

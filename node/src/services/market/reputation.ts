@@ -21,7 +21,7 @@ type ReputationContext = Pick<
 > &
   ClusterEventContext;
 
-export type Judgement = {
+export type ReputationEvent = {
   readonly job?: string;
   /** In the token's smallest unit. */
   readonly earned?: { readonly token: string; readonly amount: string };
@@ -59,10 +59,10 @@ const failures: ReadonlySet<string> = new Set(["rejected", "failed", "abandoned"
 export function updateReputation(
   context: ReputationContext,
   worker: Worker,
-  judgement: Judgement,
+  event: ReputationEvent,
 ): Worker {
-  const { reason, job = null, earned } = judgement;
-  const quality = judgement.reason === "confirmed" ? judgement.quality : null;
+  const { reason, job = null, earned } = event;
+  const quality = event.reason === "confirmed" ? event.quality : null;
   const before = worker.reputation;
   const delta = deltas[reason](readEffectiveParameters(context.parameterChanges), before, quality);
   const score = Math.min(1000, Math.max(0, before + delta));
@@ -103,7 +103,7 @@ export function updateReputation(
 
 function addEarnings(
   { totalEarnings }: Worker,
-  { token, amount }: NonNullable<Judgement["earned"]>,
+  { token, amount }: NonNullable<ReputationEvent["earned"]>,
 ) {
   if (amount === "0") return totalEarnings;
   return { ...totalEarnings, [token]: `${BigInt(totalEarnings[token] ?? 0) + BigInt(amount)}` };

@@ -43,11 +43,11 @@ export const worker = z.object({
   reputation: z.int().min(0).max(1000),
   jobsCompleted: z.int(),
   jobsFailed: z.int(),
-  /** Keyed by token, in its smallest unit. The zero address stands for the chain's own coin. */
+  /** Keyed by token, in its smallest unit. The zero address stands for the chain's native coin. */
   totalEarnings: z.record(z.string(), z.string()),
   capabilities,
   contact: z.string().nullable(),
-  /** The lowest reward for which it gets jobs, in the smallest unit of the chain's own coin. */
+  /** The lowest reward for which it gets jobs, in the smallest unit of the chain's native coin. */
   minReward: amount.default("0"),
   /** The recent average time from an offer to its claim, as leaders saw it; null if it has not claimed an offer yet. */
   latencyMs: z.number().nullable().default(null),

@@ -19,7 +19,7 @@ import type { KeyRing } from "./keys.ts";
  */
 const headBytesMax = 16 * 1024;
 const responseBytesMax = 4 * 1_048_576;
-/** Bounds the memory for open requests. */
+/** Bounds the memory for requests in flight. */
 const inFlightMax = 64;
 
 /** The relay gets this instead of an encrypted response. It reveals nothing about the request. */

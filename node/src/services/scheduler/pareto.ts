@@ -17,7 +17,7 @@ type Search = {
   readonly evaluationsMax: number;
 };
 
-/** Enough for four merits, and few enough to allow many generations. */
+/** Large enough for four objectives (merits), and small enough to allow many generations. */
 const populationSize = 40;
 
 /** @returns the best layout by the weights on the Pareto front, and the size of that front */

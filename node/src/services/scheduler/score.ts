@@ -27,7 +27,8 @@ export function createMeritCalculator(
   const highestPrice = prices.at(-1) ?? 1;
   return ({ latencyMs, verified, reputation, price }) => ({
     latency: 1 / (1 + (latencyMs ?? referenceLatencyMs) / referenceLatencyMs),
-    // Reputation alone never reaches the trust with which a verified worker begins.
+    // Verification and reputation each make up half, so an unverified worker always has less trust than a newly
+    // verified one.
     trust: ((verified ? 1 : 0) + reputation / 1000) / 2,
     cost: 1 / (1 + (price > 0 ? price : highestPrice) / median),
   });

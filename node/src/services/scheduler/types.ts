@@ -7,7 +7,7 @@ export type Resources = {
 };
 
 export type Worker = {
-  /** Compared literally, so use lower case everywhere or nowhere. */
+  /** The comparison is case-sensitive, so all addresses must use the same case. */
   readonly address: string;
   readonly verified: boolean;
   /** 0 to 1000. */

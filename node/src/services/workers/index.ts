@@ -68,7 +68,7 @@ const deleteTimer = base.timer("forget", z.object({ address }), (context) => {
     for (const [id] of rows.entries(`${worker.address}/`)) rows.delete(id);
   }
   context.workers.delete(worker.address);
-  // Its nonce is kept, so that nobody can repeat its signed calls, to whichever service.
+  // The worker's nonce is kept, so that nobody can replay its signed calls to any service.
 });
 
 /** Whether the worker was never verified, and never had a job. */

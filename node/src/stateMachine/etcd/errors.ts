@@ -157,7 +157,7 @@ export function findStatusCode(text: string): number {
   return Object.values(errors).find(([errorText]) => errorText === text)?.[1] ?? codes.internal;
 }
 
-/** Whether the error is about the caller rather than the request. */
+/** Whether this is an authentication or permission error, as opposed to an error in the request itself. */
 export function isDenial({ message }: Error): boolean {
   return [errors.permissionDenied, errors.guardedKey, errors.userEmpty].some(
     ([text]) => text === message,

@@ -4,7 +4,7 @@
  *
  * "Lease time" is the sum of the times that leaders have counted on their monotonic clocks. It stops while there is no
  * leader, so it never runs faster than real time, and no wall clock affects it. The store holds one checkpoint of the
- * lease time, and for each long lease a lease time that is not before its last grant or renewal. An idle lease
+ * lease time, and for each long lease a renewal timestamp in lease time, which is at or after its last grant or renewal. An idle lease
  * therefore costs no writes. A renewal stores a time in the future, so that further renewals until then need no writes
  * either.
  *

@@ -15,7 +15,7 @@ export type Permission = {
   readonly range_end: Bytes;
 };
 export type User = {
-  /** Empty if the user has no password and signs in another way. */
+  /** Empty if the user has no password and authenticates in another way. */
   readonly password: string;
   readonly roles: readonly string[];
   /** The log index at which the user was added. It distinguishes the user from an earlier user of the same name. */

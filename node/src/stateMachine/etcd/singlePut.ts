@@ -9,7 +9,7 @@ import { type Bytes, toBytes } from "../../store/bytes.ts";
 
 /** `TxnRequest.success`, `RequestOp.request_put`, `TxnResponse.responses` and `ResponseOp.response_put`. */
 const tags = { success: "\x12", requestPut: "\x12", responses: "\x1a", responsePut: "\x12" };
-/** `TxnResponse.succeeded`, which is true when there are no guards. */
+/** `TxnResponse.succeeded`, which is true when the transaction has no compares. */
 const succeeded = "\x10\x01";
 
 /** @param put an encoded `PutRequest` */

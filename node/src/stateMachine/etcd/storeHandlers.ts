@@ -101,7 +101,7 @@ export const storeHandlers = {
     yield* requireWriteOnLeaseKeys(transaction, lease);
     return { more: yield* revoke(transaction, lease) };
   }),
-  /** Sent by the leader itself when a lease's time is over. Clients cannot request it. */
+  /** Sent by the leader itself when a lease expires. Clients cannot request it. */
   "etcd/lease-expire": longHandler(
     leaseRevokeRequest,
     leaseRevokeResponse,

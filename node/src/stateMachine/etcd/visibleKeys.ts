@@ -1,5 +1,5 @@
 /**
- * Hides the cluster's internal keys from clients. A range, guard, deletion or watch covers them only if it names them
+ * Hides the cluster's internal keys from clients. A range, compare, deletion or watch covers them only if it names them
  * explicitly. Otherwise a request for "all keys" would list the services' tables, and deleting all keys would always
  * fail.
  *
@@ -23,8 +23,8 @@ export function visibleIntervals(interval: Interval): readonly Interval[] {
 }
 
 /**
- * The next page of a range begins after a key that was returned, so it names the internal keys only if the first page
- * did.
+ * Whether the interval explicitly asks for the internal keys. The next page of a range begins after a key that was
+ * returned, so this is true for a later page only if it was true for the first.
  */
 function namesInternalKeys({ from, to }: Interval): boolean {
   const isByName =

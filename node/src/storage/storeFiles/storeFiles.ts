@@ -2,7 +2,7 @@
  * The files that hold the store, next to the journal. All keys and the hashes of large values are in memory. The values
  * are in `*.values`, the keys in `*.index`, and a snapshot's state is a manifest that lists these files.
  *
- * Safety does not depend on the disk: the manifest is sealed, and everything else is checked against it. Invariant: a
+ * Safety does not depend on the disk: the manifest is authenticated by an HMAC (its seal), and everything else is checked against it. Invariant: a
  * manifest exists only once its files are durable, and they stay until a later manifest is durable.
  */
 import { join } from "node:path";

@@ -1,8 +1,7 @@
 /**
  * Fetches collateral from a caching service (PCCS), or from Intel's own (PCS).
  *
- * The library that verifies quotes could do this too. But it fetches only the processor authority's
- * revocation list, whichever authority certified the platform, and it has no timeout.
+ * The library that verifies quotes could do this too. But it fetches only the Processor CA's CRL, whichever CA certified the platform, and it has no timeout.
  *
  * It uses node:http instead of fetch, which costs 24 MB of resident memory.
  *

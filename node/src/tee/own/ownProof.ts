@@ -23,7 +23,7 @@ export async function watchOwnProof(options: OwnProofOptions): Promise<void> {
   let lastReason: string | null = "";
   while (!signal.aborted) {
     const { problem, fault } = await verifyOwnProof(options);
-    // A stop ends the verification, which says nothing about the proof.
+    // A shutdown interrupts the verification, so its result says nothing about the proof.
     if (signal.aborted) return;
     options.onResult(problem);
     if (problem === null && lastReason !== null) log.info({}, "this boot's own proof is accepted");

@@ -96,7 +96,7 @@ export function toPem(chain: readonly Certificate[]): string {
  * Checks signatures and names from the first certificate to `root`, which is the last, and that
  * every issuer is an authority. It does not check dates and revocation.
  *
- * @param length the exact number of certificates, so that a chain cannot take a detour
+ * @param length the exact number of certificates, so that no additional intermediate CA is accepted
  * @throws CertificateError
  */
 export function expectChain(

@@ -3,7 +3,7 @@
  * key (PCK), and Intel's data about the platform in it.
  *
  * This is read here and not by the library that verifies quotes. The library leaves the PPID empty,
- * and assumes the processor authority for every platform.
+ * and assumes the Processor CA for every platform.
  *
  * @see Intel SGX PCK Certificate and CRL Profile Specification, 1.3.5
  * @see Intel TDX DCAP quoting library, "Quote Format", version 4
@@ -47,11 +47,11 @@ export type Pck = {
   readonly tcb: { readonly components: readonly number[]; readonly pceSvn: number };
   /** The security version of the enclave that signed the quote. The PCK vouches for it. */
   readonly enclaveSvn: number;
-  /** Which of Intel's authorities certified the platform. That authority's revocation list applies. */
+  /** Whether Intel's Platform CA or its Processor CA certified the platform. That CA's CRL applies. */
   readonly authority: "platform" | "processor";
 };
 
-/** The scope of collateral: a model of platforms, and the authority that certified them. */
+/** The scope of collateral: a platform model, and the CA that certified the platform. */
 export type Model = Pick<Pck, "fmspc" | "authority">;
 
 export const formatModel = ({ fmspc, authority }: Model): string => `${fmspc}-${authority}`;

@@ -11,7 +11,7 @@ export class QuoteError extends ClusterError<QuoteFault> {}
 
 /** Hex is lower-case without 0x. */
 export type Quote = {
-  /** 16 bytes: the maker of the enclave that signed. */
+  /** 16 bytes: the vendor of the quoting enclave (QE), which signed the quote. */
   readonly qeVendorId: string;
   /** 16 bytes: the versions of the TDX module and its loader. */
   readonly teeTcbSvn: string;
@@ -90,7 +90,7 @@ function expectField(name: string, actual: number, expected: number): void {
   if (actual !== expected) throw malformed(`its ${name} is ${actual}, ${expected} expected`);
 }
 
-/** @param reason the end of a sentence */
+/** @param reason a clause that follows "not a TDX quote:" in the message */
 export function malformed(reason: string): QuoteError {
   return new QuoteError({ code: "quote.malformed", reason }, `not a TDX quote: ${reason}`);
 }

@@ -1,6 +1,5 @@
 /**
- * The attributes of a trust domain: 64 bits that its host chose when it created the domain. Each of
- * them reveals something to the host, or takes something from the domain.
+ * The attributes of a trust domain: 64 bits that its host chose when it created the domain. Most of them expose the domain's state to the host or turn off a protection.
  *
  * @see Intel TDX Module Base Architecture Specification, TD attributes
  */

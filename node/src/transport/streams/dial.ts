@@ -29,8 +29,8 @@ export function createDial({ identity, limits, findRoute }: DialOptions): Dial {
   const secureContext = createSecureContext(tls);
   const limit = createConcurrencyLimiter(limits.streamDialsMax);
   /**
-   * Boots of releases without streams. They count each attempt as an unverified connection, so they are not dialled
-   * again.
+   * Boots that run an older release without streams. They count each attempt as an unverified connection, so they are
+   * not dialled again.
    */
   const oldBoots = new Map<MemberId, BootKey>();
 

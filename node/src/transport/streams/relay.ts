@@ -108,7 +108,8 @@ function copy(
     () => {
       onEnd();
       to.end();
-      // `drain` never follows an end, and the rest of `from` has to be read for it to close.
+      // Resume `from` now: `to` emits no `drain` after it has ended, and `from` closes only once its remaining data is
+      // read.
       from.socket.resume();
     },
   );

@@ -1,5 +1,5 @@
 /**
- * Puts a proxy in every path between a subject's members, so that a partition works in the same way for every system under test.
+ * Puts a proxy in every path between a cluster's members, so that a partition works in the same way for every system under test.
  *
  * Linux only: /proc shows which member opened a connection.
  */

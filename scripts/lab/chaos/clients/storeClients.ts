@@ -83,8 +83,8 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
   const changes = createChanges();
   const stopping = new AbortController();
   const cursors = nodes.map(({ name }) => changes.follow(`the watch of ${name}`, firstRevision));
-  const watching = cursors.map((follower, node) =>
-    watchWithFailover({ nodes, follower, node, nowNs, signal: stopping.signal }),
+  const watching = cursors.map((cursor, node) =>
+    watchWithFailover({ nodes, follower: cursor, node, nowNs, signal: stopping.signal }),
   );
   const clients = [
     ...Array.from({ length: transactingCount }, (_, nth) =>
@@ -95,7 +95,7 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
     ),
   ];
   return {
-    watchedRevision: () => Math.min(...cursors.map((follower) => follower.lastRevision())),
+    watchedRevision: () => Math.min(...cursors.map((cursor) => cursor.lastRevision())),
     async finish() {
       await Promise.all(clients);
       let finalCheck: FinalCheck = { haveLeasesExpired: false, watchGap: null };
@@ -137,7 +137,7 @@ async function checkFinalState(
     if (reply.outcome === "ok") {
       const { leases, header } = reply.response;
       const revision = header?.revision ?? 0;
-      const laggingIndex = cursors.findIndex((follower) => follower.lastRevision() < revision);
+      const laggingIndex = cursors.findIndex((cursor) => cursor.lastRevision() < revision);
       const laggingRevision = cursors[laggingIndex]?.lastRevision();
       const watchGap =
         laggingRevision === undefined
@@ -203,12 +203,13 @@ async function pause({ pauseMs, signal }: ClientState, random: Random): Promise<
 }
 
 type WatchOptions = Pick<StoreClientOptions, "nodes" | "nowNs" | "signal"> & {
+  /** The watch's cursor, not a Raft follower. */
   readonly follower: WatchCursor;
   readonly node: number;
 };
 
 /**
- * Watches the keys below `chaos/` and the cluster's internal keys, from the last revision that `follower` has seen. It
+ * Watches the keys below `chaos/` and the cluster's internal keys, from the last revision that `cursor` has seen. It
  * starts at `node`, and fails over to the next node when the stream ends. No other keys are written, so the watch must
  * receive every revision.
  */

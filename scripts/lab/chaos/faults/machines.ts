@@ -124,7 +124,7 @@ const clone: Fault = {
       affected: [target],
       async heal() {
         await clones.endAll();
-        // The clone and the original may have kept replacing each other until neither was restarted.
+        // The clone and the original replace each other whenever one restarts, so the original may now be down.
         await nodes.start(target);
       },
     };

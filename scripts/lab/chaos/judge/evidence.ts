@@ -32,6 +32,7 @@ export type Evidence = {
   readonly finals: readonly NodeFinalState[];
   /** Why the cluster was unhealthy at the end, or after a fault. */
   readonly stuck: string | null;
+  /** How long this process waited for a CPU, interval by interval. */
   readonly processor: readonly ProcessorSpan[];
 };
 

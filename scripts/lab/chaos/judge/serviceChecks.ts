@@ -26,7 +26,7 @@ export function checkWriteAvailability({ operations, strikes, processor }: Evide
     .filter((operation) => operation.outcome === "ok" && isWrite(operation))
     .sort((a, b) => a.completedNs - b.completedNs);
   const lastCompletedNs = operations.reduce(
-    (lastFault, { completedNs }) => Math.max(lastFault, completedNs),
+    (latestNs, { completedNs }) => Math.max(latestNs, completedNs),
     0,
   );
   return mergeFindings(

@@ -94,7 +94,7 @@ test("11.9 a member whose attestation was rejected counts as unreachable, so no 
   expect(removedBy(d)).toEqual([d.member]);
 });
 
-test("11.9 a leader that rejects the attestation of the members of its quorum has lost its quorum", () => {
+test("11.9 a leader loses its quorum if it rejects the attestations of the members that it needs for one", () => {
   const cluster = createServingCluster([a, b, c]);
   cluster.pass(300);
   cluster.take(a, refusing(b, c));

@@ -179,12 +179,15 @@ function misled(snapshot: boolean): Replica {
 test.each([
   { holds: "entries alone", snapshot: false, reason: "misled" },
   { holds: "a snapshot", snapshot: true, reason: "invariant" },
-])("5.8 a replica that committed entries in a forged cluster halts: $reason with $holds", (of) => {
-  const { effects } = step(misled(of.snapshot), receive(a, makeAppend(view, { entries: log })));
-  const [halt] = findEffects(effects, "halt");
-  expect(halt).toMatchObject({ reason: of.reason });
-  expect(halt?.detail).toContain(madeUp);
-});
+])(
+  "5.8 a replica that committed entries in a forged cluster halts with the reason $reason if it has $holds",
+  (of) => {
+    const { effects } = step(misled(of.snapshot), receive(a, makeAppend(view, { entries: log })));
+    const [halt] = findEffects(effects, "halt");
+    expect(halt).toMatchObject({ reason: of.reason });
+    expect(halt?.detail).toContain(madeUp);
+  },
+);
 
 const cold = withColdStart(view, [a2, b2, c2], 2);
 const others = (of = cold, entries = log) => {

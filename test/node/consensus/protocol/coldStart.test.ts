@@ -178,7 +178,7 @@ test("10.2 boots are checked against the log that the promises select, not again
   expect(findEffects(effects, "cold-start")).toMatchObject([{ mandate: 3 }]);
 });
 
-test("10.2 an earlier roster that is still needed also counts for a cold start", () => {
+test("10.2 the decision to request a cold start also considers an earlier roster whose quorum is still needed", () => {
   const [start] = makeEntries([[1, termStart([a, c, d])]]);
   const before = makeView(makeRoster([a, c, d]), 1, c);
   const view = makeView(makeRoster([a, b]), 2, a, before.roster);

@@ -4,7 +4,7 @@ import { a, a2, b, b2, c, d } from "../boots.ts";
 import { findEffects, makeRoster, makeView, propose } from "../support.ts";
 import { createServingCluster } from "./cluster.ts";
 
-test("10.2 a boot with a longer log does not block a cold start that the promises show to be needed", () => {
+test("10.2 a restarted member with a longer log does not block a cold start when the promises show that one is needed", () => {
   const cluster = createServingCluster([a, b, c, d]);
   cluster.cut(b, c, d);
   cluster.take(a, propose(1));

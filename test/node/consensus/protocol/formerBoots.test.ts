@@ -51,7 +51,7 @@ function requestColdStartWithOldBoots() {
   return { cluster, second };
 }
 
-test("10.7 replaced boots do not become valid again through a cold start's term-start entry that only they and its leader have", () => {
+test("10.7 an uncommitted cold-start entry that only its leader and replaced boots have does not make those boots valid again", () => {
   const { cluster, second } = requestColdStartWithOldBoots();
 
   cluster.cut(a2, b);

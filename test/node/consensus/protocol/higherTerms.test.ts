@@ -137,7 +137,7 @@ test.each([
   { says: "an earlier mandate", shown: view },
   { says: "another roster", shown: makeView(makeRoster([a, b, d]), 2, a) },
 ])(
-  "4.7 a leader whose mandate the chain reverted for $says keeps leading for ten times SUSPECT_AFTER_MS",
+  "4.7 a leader keeps leading for ten times SUSPECT_AFTER_MS if a reorganisation replaces its mandate with $says",
   ({ shown }) => {
     const cluster = createClusterWithRevertedMandate(shown);
     cluster.pass(9_900);

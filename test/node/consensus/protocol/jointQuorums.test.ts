@@ -178,7 +178,7 @@ test.each([
   { of: "as many members as the genesis had", genesisSize: 3, stage: "starting" },
   { of: "another number of members", genesisSize: 4, stage: "gathering" },
 ])(
-  "4.15 a cold start of $of without a log leaves the leader in the stage $stage",
+  "4.15 if all logs are empty, the leader of a cold start of $of is in the stage $stage",
   ({ genesisSize, stage }) => {
     const cold = withColdStart({ ...makeView(before, 4, a), beginnings: [] }, before, 5);
     expect(getStage(gatherEmptyPromises({ ...cold, genesisSize }))).toBe(stage);

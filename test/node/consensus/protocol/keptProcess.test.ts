@@ -113,7 +113,7 @@ test("10.12 a log with many superseded beginnings remembers the oldest and the n
   expect([superseded[0], superseded.at(-1)]).toEqual([first, beginningAt(99)]);
 });
 
-test("10.12 a superseded log ranks below only a log with the beginning that superseded it", () => {
+test("10.12 a superseded log counts as less up to date only when compared with a log whose beginning superseded it", () => {
   const endingIn = (number: number) => ({ index: 5, term: term(number), hash: first });
   const old = { last: endingIn(9), beginning: first };
   const unrelated = { last: endingIn(8), beginning: third };

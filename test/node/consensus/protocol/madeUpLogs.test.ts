@@ -31,7 +31,7 @@ test.each([
   { holding: "a log without a snapshot", snapshots: false },
   { holding: "a snapshot", snapshots: true },
 ])(
-  "10.5 members that have $holding keep it in a cold start to which one member brings a forged log",
+  "10.5 members that have $holding keep it during a cold start in which one member has a forged log",
   (of) => {
     const realView = makeView(makeRoster([a, b, c]), 1, a);
     const cluster = createServingCluster([a, b, c]);

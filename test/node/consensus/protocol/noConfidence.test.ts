@@ -254,7 +254,7 @@ test.each([
   { self: c, others: [b, d], turnMs: 200 },
   { self: d, others: [b, c], turnMs: 400 },
 ])(
-  "8.7 members submit the votes in slot order, with a delay of $turnMs ms for this slot",
+  "8.7 members submit the votes after a delay that grows with their slot: $turnMs ms",
   ({ self, others, turnMs }) => {
     const agreed = agreedAt(self, others);
     const submitsAfter = (ms: number) =>

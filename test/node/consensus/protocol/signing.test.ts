@@ -141,7 +141,7 @@ test.each([
   { of: "an earlier", shown: once, signed: view },
   { of: "a later", shown: once, signed: twice },
 ])(
-  "12.6 a member does not sign a checkpoint for $of beginning than the contract's newest",
+  "12.6 a member does not sign a checkpoint that has $of beginning than the newest one in the contract",
   (cold) => {
     const { said: logged, entries } = createLogWithCheckpoint(null, newestBeginning(cold.signed));
     const other = registered(b, cold.shown, [a, c]);

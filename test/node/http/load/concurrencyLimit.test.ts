@@ -49,7 +49,7 @@ test("one fast call in an interval keeps the concurrency limit from being lowere
   expect(window.allowed()).toBe(limits.callsInitial);
 });
 
-test("time spent waiting for a new leader does not lower the concurrency limit, and does not hide a real queue", () => {
+test("time spent waiting for a new leader does not lower the concurrency limit, but queueing in the same interval does", () => {
   const { clock, window, call } = open();
   call(60, "leaderless");
   expect(window.allowed()).toBe(limits.callsInitial);

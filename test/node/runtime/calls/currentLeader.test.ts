@@ -50,7 +50,7 @@ test.each([
   ["starting", true, true],
   ["gathering", true, true],
 ] as const)(
-  "whether the contract's leader counts as leading (stage %s, previously active: %s) is %s",
+  "the contract's leader in the stage %s (previously active: %s) counts as leading: %s",
   (stage, wasActiveBefore, isLeading) => {
     const replica = registered(a, makeView(roster, 1, a), [b, c]);
     const leadership = replica.leadership;

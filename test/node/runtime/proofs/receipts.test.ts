@@ -200,7 +200,7 @@ test("an entry that was compacted away has no receipt any more", async () => {
   await expect(node.of(13)).resolves.toMatchObject({ prevHash: prefixed(entries[11]?.hash ?? "") });
 });
 
-test("a certificate ahead of this member's commit index does not hide the previous certificate", async () => {
+test("a member keeps serving the previous signed checkpoint until its commit index reaches the new one", async () => {
   const node = createNode(createTestReplica({ entries, certificate: await certified(20), roster }));
   await node.of(3);
   node.become(

@@ -92,7 +92,7 @@ test("an at-most-once deployment waits for a dead machine until the contract rem
   expect(replicas()).toMatchObject([{ state: "pending" }]);
 });
 
-test("a replica belongs to the first boot of its member that reports on it", async () => {
+test("a replica is bound to the first boot of its member that reports its state, and not to a clone", async () => {
   const fleet = createFleet();
   await fleet.say();
   await fleet.call("POST /deploy", { name: "web", ...atMostOnceSpec });

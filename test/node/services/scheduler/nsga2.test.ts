@@ -79,7 +79,7 @@ test("with no generations, the Pareto front consists of the non-dominated seeds"
   );
 });
 
-test("a seed that was crowded out still excludes the solutions that it dominates", () => {
+test("the Pareto front omits solutions that a seed dominates, even if crowding distance removed that seed from the population", () => {
   const [left, right, middle, crowded] = ["0,10", "12,-5", "4,4", "10,0"] as const;
   // The first child replaces the middle one, and the second child replaces the first. Only `crowded` is better than
   // the second.

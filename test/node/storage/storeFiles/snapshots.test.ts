@@ -108,7 +108,7 @@ test.each([
   expect(journal.recovered).toMatchObject({ snapshot: null, damage: { isAccepted: false } });
 });
 
-test("a snapshot that the disk refuses is reported, and the next snapshot is complete", async () => {
+test("a snapshot that fails on a full disk is reported, and the next snapshot is complete", async () => {
   const disk = faultyDisk(realDisk("none"));
   const member = await openMember({ disk });
   await fill(member, 3);

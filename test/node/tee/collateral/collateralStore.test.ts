@@ -38,7 +38,7 @@ function createTestStore(pccs: Pccs, directory: string, of = pki) {
 
 const pathContains = (name: string) => (path: string) => path.includes(name);
 
-test("collateral is fetched once, for the authority that certified the platform", async () => {
+test("collateral is fetched once, for the CA that issued the platform's certificate", async () => {
   const pccs = await startPccs(pki);
   const { usable } = createTestStore(pccs, temporaryFolder());
   const [first, second] = await Promise.all([usable(), usable()]);

@@ -47,7 +47,7 @@ test("frames and messages are parsed however their bytes are split", () => {
   }
 });
 
-test("each connection calls repeatedly, and a response without a message is a failure", async () => {
+test("each connection sends calls in a loop, and a response without a message counts as a failure", async () => {
   let turn = 0;
   const url = await serve((stream, path) => {
     expect(path).toBe("/etcdserverpb.KV/Txn");

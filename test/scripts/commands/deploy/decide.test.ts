@@ -64,7 +64,7 @@ test("a removed member is asked to leave, and its number is not reused", () => {
   expect(() => chooseDeployment(before, all, 1)).toThrow(/the last member cannot be removed/);
 });
 
-test("voting tokens are given to one account, once", () => {
+test("the account that gets the voting tokens is remembered, and cannot be changed", () => {
   const [founder, other] = [`0x${"f0".repeat(20)}`, `0x${"f1".repeat(20)}`];
   const before = chooseDeployment(null, parseOptions(...first), 1);
   expect(before.founder).toBeNull();

@@ -4,7 +4,10 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { type Build, releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { findContracts } from "../../../../scripts/contracts/contracts.ts";
-import { deploymentBookCreation, developer } from "../../../../scripts/contracts/deploymentBook.ts";
+import {
+  deploymentBookCreation,
+  developmentAccount,
+} from "../../../../scripts/contracts/deploymentBook.ts";
 import { type Creation, factory } from "../../../../scripts/contracts/factory.ts";
 import {
   computeTimelockAddress,
@@ -57,12 +60,13 @@ function createDeployment(contract: Address): Deployment & { readonly contract: 
     kms: contract,
     contract,
     jobBook: true,
-    founder: developer,
+    founder: developmentAccount,
   };
 }
 
 async function create(creations: readonly Creation[]): Promise<void> {
-  for (const { data } of creations) await transact(anvil, { from: developer, to: factory, data });
+  for (const { data } of creations)
+    await transact(anvil, { from: developmentAccount, to: factory, data });
 }
 
 test.for(releasedBuilds().map((build, at) => [at, build] as const))(
@@ -113,9 +117,14 @@ test("a development chain that an earlier version set up keeps its contracts", a
   const [build] = releasedBuilds() as [Build];
   const [jobs, book] = [
     jobContractCreations(contract, build),
-    deploymentBookCreation(contract, developer, build),
+    deploymentBookCreation(contract, developmentAccount, build),
   ];
-  const votes = governanceCreations(contract, developer, build.votes.developmentPace, build);
+  const votes = governanceCreations(
+    contract,
+    developmentAccount,
+    build.votes.developmentPace,
+    build,
+  );
   await create([...jobs, book, ...votes]);
   expect(await findContracts(rpc, contract)).toEqual({
     contract,

@@ -6,7 +6,7 @@ import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { lockDirectory } from "../../../../node/src/storage/lock.ts";
 import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { main as governanceCommand } from "../../../../scripts/commands/governance/main.ts";
-import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
 import { pace, readGovernanceAddresses } from "../../../../scripts/contracts/governance.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
@@ -41,7 +41,7 @@ test("a rehearsal with --rpc leaves that chain running, and explains how governa
     "--dir",
     dir,
     "--governed",
-    developer,
+    developmentAccount,
   ]);
   const { contract = "" } = rehearsed.document as { readonly contract?: string };
   const [, options = "", governance = ""] =
@@ -49,7 +49,9 @@ test("a rehearsal with --rpc leaves that chain running, and explains how governa
   expect(options).toContain(anvil.url);
   expect(rehearsed.text).toContain(`governance propose --call ${contract} 'acceptOwnership()'`);
 
-  expect(rehearsed.text).toMatch(new RegExp(`governance stake .* --unlocked ${developer}\\n`));
+  expect(rehearsed.text).toMatch(
+    new RegExp(`governance stake .* --unlocked ${developmentAccount}\\n`),
+  );
   expect(rehearsed.text).not.toContain("--account");
   const [, command = ""] = /npx dstack-cluster deploy (.*)$/.exec(rehearsed.text ?? "") ?? [];
   const resumed = await main([...command.split(" "), "--dry-run"]);
@@ -65,7 +67,7 @@ test("a rehearsal with --rpc leaves that chain running, and explains how governa
   await anvil.rpc("eth_sendTransaction", [{ from: timelock, to: contract, data: "0x79ba5097" }]);
   const rehearsal = join(dir, "rehearsal");
   const rehearsalArgs = ["--dir", rehearsal, "--record", join(rehearsal, "releases.json")];
-  const again = await main([...chain, ...rehearsalArgs, "--unlocked", developer, "--yes"]);
+  const again = await main([...chain, ...rehearsalArgs, "--unlocked", developmentAccount, "--yes"]);
   expect(again.text).toContain(`It belongs to its governance, ${governance}.`);
   expect(again.text).not.toContain("acceptOwnership");
 
@@ -78,7 +80,7 @@ test("a rehearsal with --rpc leaves that chain running, and explains how governa
   const fourth = ["--members", "4", "--member", `node4=0x${"a4".repeat(20)}`];
   const deploy = (by: string) =>
     main([...chain, ...rehearsalArgs, "--unlocked", by, "--yes", ...fourth]);
-  const incomplete = await deploy(developer);
+  const incomplete = await deploy(developmentAccount);
   expect(incomplete).toMatchObject({
     exitCode: 1,
     text: expect.stringContaining("run this command again"),
@@ -86,7 +88,7 @@ test("a rehearsal with --rpc leaves that chain running, and explains how governa
   const [, proposing = ""] =
     /npx dstack-cluster governance (propose .*)/.exec(incomplete.text ?? "") ?? [];
   expect(proposing).toContain(`'mintNodeAccess(address,string)' ${operator} node4 --rpc`);
-  const voting = [...chain, "--governance", governance, "--unlocked", developer, "--yes"];
+  const voting = [...chain, "--governance", governance, "--unlocked", developmentAccount, "--yes"];
   await governanceCommand(["stake", "200000", ...voting]);
   await advanceTime(1);
   const words = proposing.replaceAll("'", "").split(" ");

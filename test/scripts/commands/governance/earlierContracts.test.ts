@@ -9,7 +9,7 @@ import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
 import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
-import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
 import { encodeCreation, factory } from "../../../../scripts/contracts/factory.ts";
 import {
   governanceCreations,
@@ -41,10 +41,10 @@ let jobBook: string;
 
 beforeAll(async () => {
   anvil = await startAnvil();
-  const outbox = await openOutbox(createRpcEndpoint(anvil.url, 0, patienceMs), developer);
+  const outbox = await openOutbox(createRpcEndpoint(anvil.url, 0, patienceMs), developmentAccount);
   const [build] = releasedBuilds();
   if (build === undefined) throw new Error("no release's build is kept");
-  const [token, votes] = governanceCreations(somebody, developer, pace, build);
+  const [token, votes] = governanceCreations(somebody, developmentAccount, pace, build);
   const book = AbiConstructor.encode(AbiConstructor.fromAbi(jobBookAbi), {
     bytecode: build.bytecode.jobBook,
     args: [somebody],
@@ -61,7 +61,16 @@ beforeAll(async () => {
 afterAll(() => anvil?.stop());
 
 const runAsDeveloper = (...args: readonly string[]) =>
-  main([...args, "--rpc", anvil.url, "--governance", governance, "--unlocked", developer, "--yes"]);
+  main([
+    ...args,
+    "--rpc",
+    anvil.url,
+    "--governance",
+    governance,
+    "--unlocked",
+    developmentAccount,
+    "--yes",
+  ]);
 async function advanceTime(seconds: number): Promise<void> {
   await anvil.rpc("evm_increaseTime", [seconds]);
   await anvil.rpc("evm_mine");

@@ -8,7 +8,7 @@ import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts"
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
-import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
 import { factory } from "../../../../scripts/contracts/factory.ts";
 import {
   type GovernanceAddresses,
@@ -39,8 +39,8 @@ beforeAll(async () => {
   const membership = { kmsRoot: `0x${"11".repeat(20)}`, appId, genesisSize: 3 };
   ({ contract } = await deployMembership(anvil, membership));
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  const outbox = await openOutbox(rpc, developer);
-  for (const { data, address } of governanceCreations(contract, developer, pace)) {
+  const outbox = await openOutbox(rpc, developmentAccount);
+  for (const { data, address } of governanceCreations(contract, developmentAccount, pace)) {
     await outbox.send("create it", { to: factory, data });
     await outbox.waitUntilMined(patienceMs);
     governance = address;
@@ -59,7 +59,7 @@ const chainArgs = () => ["--rpc", anvil.url, "--governance", governance];
 const runReadOnly = (...args: readonly string[]) => main([...args, ...chainArgs()]);
 const runAs = (account: string, ...args: readonly string[]) =>
   main([...args, ...chainArgs(), "--unlocked", account, "--yes"]);
-const runAsDeveloper = (...args: readonly string[]) => runAs(developer, ...args);
+const runAsDeveloper = (...args: readonly string[]) => runAs(developmentAccount, ...args);
 async function advanceTime(seconds: number): Promise<void> {
   await anvil.rpc("evm_increaseTime", [seconds]);
   await anvil.rpc("evm_mine");
@@ -116,7 +116,7 @@ test("governance takes ownership of the contract through a --call proposal", asy
   const accepting = ["--call", contract, "acceptOwnership()", ...minting];
   const { document, text } = await runAsDeveloper("propose", ...accepting, "--why", "It is ours");
   const { id } = document as Proposed;
-  const voteCommand = `vote ${id} for --rpc ${anvil.url} --governance ${governance} --unlocked ${developer}`;
+  const voteCommand = `vote ${id} for --rpc ${anvil.url} --governance ${governance} --unlocked ${developmentAccount}`;
   expect(text).toContain(voteCommand);
   expect(text).toMatch(/begins in 24 hours, and ends in 6 days/);
   await expect(runAsDeveloper("propose", ...accepting, "--why", "It is ours")).rejects.toThrow(
@@ -170,17 +170,19 @@ test("a ballot is signed by the voter, and can be submitted by anybody", async (
   const { id } = (await runAsDeveloper("propose", "REPUTATION_FIRST=400")).document as Proposed;
   await advanceTime(pace.votingDelay + 1);
   await expect(runAs(other, "vote", id, "for", "--sign")).rejects.toThrow("had no stake when");
-  const before = await anvil.rpc("eth_getTransactionCount", [developer, "latest"]);
+  const before = await anvil.rpc("eth_getTransactionCount", [developmentAccount, "latest"]);
   const signed = await runAsDeveloper("vote", id, "for", "--sign");
   const file = join(temporaryFolder(), "ballot.json");
   await writeFile(file, signed.text ?? "");
   expect((await runReadOnly("show", id)).document).toMatchObject({ votes: { for: 0n } });
   expect(await runAs(other, "cast", file)).toMatchObject({ exitCode: 0 });
-  expect(await anvil.rpc("eth_getTransactionCount", [developer, "latest"])).toBe(before);
+  expect(await anvil.rpc("eth_getTransactionCount", [developmentAccount, "latest"])).toBe(before);
   expect((await runReadOnly("show", id)).document).toMatchObject({
     votes: { for: 200_000n * ether },
   });
-  await expect(runAs(other, "cast", file)).rejects.toThrow(`${developer} has voted on it already`);
+  await expect(runAs(other, "cast", file)).rejects.toThrow(
+    `${developmentAccount} has voted on it already`,
+  );
 });
 
 test("an invalid ballot is reported with the reason", async () => {
@@ -215,9 +217,9 @@ test("an invalid ballot is reported with the reason", async () => {
     /ballot.json: proposal: expected at most 256/,
   );
   const { governor } = addresses;
-  const fields = { proposal: "99", side: "for", voter: developer, nonce: "1" } as const;
+  const fields = { proposal: "99", side: "for", voter: developmentAccount, nonce: "1" } as const;
   const typed = ballotToSign({ chainId: 31_337, governor }, fields);
-  const signature = await anvil.rpc("eth_signTypedData_v4", [developer, typed]);
+  const signature = await anvil.rpc("eth_signTypedData_v4", [developmentAccount, typed]);
   await refused({ ...fields, signature }).toThrow(
     /ballot.json is for the proposal 99: expected one/,
   );
@@ -267,7 +269,7 @@ test("a vote can change the governor's own rules, such as its guardian", async (
   const callRequest = { to: addresses.governor, data: AbiFunction.encodeData(guardian) };
   const guardianNow = async () =>
     AbiFunction.decodeResult(guardian, await anvil.rpc("eth_call", [callRequest, "latest"]));
-  expect((await guardianNow()).toLowerCase()).toBe(developer);
+  expect((await guardianNow()).toLowerCase()).toBe(developmentAccount);
   const propose = (...call: readonly string[]) =>
     runAsDeveloper("propose", "--call", addresses.governor, ...call);
   await expect(propose("setGuardian(address)", zeroAddress)).rejects.toThrow(
@@ -292,8 +294,10 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
   // anvil responds before it mines, and time must advance only after that.
   await vi.waitUntil(() => anvil.rpc("eth_getTransactionReceipt", [hash]), patienceMs);
   await advanceTime(14 * days);
-  expect((await runReadOnly("show", developer)).document).toMatchObject({ rewardWei: ether });
-  expect(await runAs(other, "claim", developer)).toMatchObject({ exitCode: 0 });
+  expect((await runReadOnly("show", developmentAccount)).document).toMatchObject({
+    rewardWei: ether,
+  });
+  expect(await runAs(other, "claim", developmentAccount)).toMatchObject({ exitCode: 0 });
   expect(await runAsDeveloper("unstake", "50000")).toMatchObject({ exitCode: 0 });
   await expect(runAsDeveloper("withdraw")).rejects.toThrow(
     "50,000 tokens can be withdrawn in 56 days",
@@ -310,7 +314,7 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
   );
   await advanceTime(56 * days);
   expect(await runAsDeveloper("withdraw")).toMatchObject({ exitCode: 0 });
-  expect((await runReadOnly("show", developer)).document).toMatchObject({
+  expect((await runReadOnly("show", developmentAccount)).document).toMatchObject({
     balance: 850_001n * ether,
     staked: 149_999n * ether,
     cooling: 0n,
@@ -318,12 +322,20 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
 });
 
 test("`carry --wait` queues and executes a passed proposal, and reports a defeated one", async () => {
-  const outbox = await openOutbox(createRpcEndpoint(anvil.url, 0, patienceMs), developer);
+  const outbox = await openOutbox(createRpcEndpoint(anvil.url, 0, patienceMs), developmentAccount);
   const quick = { votingDelay: 1, votingPeriod: 10, delay: 1 };
-  const [, { data, address }] = governanceCreations(contract, developer, quick);
+  const [, { data, address }] = governanceCreations(contract, developmentAccount, quick);
   await outbox.send("create it", { to: factory, data });
   await outbox.waitUntilMined(patienceMs);
-  const quickArgs = ["--rpc", anvil.url, "--governance", address, "--unlocked", developer, "--yes"];
+  const quickArgs = [
+    "--rpc",
+    anvil.url,
+    "--governance",
+    address,
+    "--unlocked",
+    developmentAccount,
+    "--yes",
+  ];
   const runOnQuickGovernor = (...args: readonly string[]) => main([...args, ...quickArgs]);
   await runOnQuickGovernor("stake", "200000");
   await advanceTime(1);

@@ -9,7 +9,7 @@ test("the node that is alone on its side is disconnected from a shared network",
   expect(nodesToDisconnect(all, { numbers: [1, 2, 3] })).toEqual([]);
 });
 
-test("the network between two nodes loses one of them if the partition separates the two, and neither otherwise", () => {
+test("one of two nodes is disconnected from their shared network only if the partition separates them", () => {
   const pair = { numbers: [1, 4] };
   expect(nodesToDisconnect(pair, { numbers: [1, 2] })).toEqual([1]);
   expect(nodesToDisconnect(pair, { numbers: [1, 4] })).toEqual([]);

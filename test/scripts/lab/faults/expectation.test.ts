@@ -8,7 +8,7 @@ import {
   expectWithout,
 } from "../../../../scripts/lab/faults/expectation.ts";
 import { findUnmetExpectation } from "../../../../scripts/lab/faults/reaction.ts";
-import { agentlessMark } from "../../../../scripts/lab/observation.ts";
+import { noAgentLabel } from "../../../../scripts/lab/observation.ts";
 import { cutOffLabel } from "../../../../scripts/local/control/messages.ts";
 import {
   down,
@@ -81,7 +81,7 @@ test("a minority is expected to refuse requests, with a note that says why", () 
   expect(expectOthersRegardless([1, 2, 3], healthyObservation).note).toBeNull();
 });
 
-test("nothing is expected of a node that is partitioned in one direction only", () => {
+test("a node that is partitioned in one direction only is not checked", () => {
   expect(expectAfterPartition([1], healthyObservation, false).sides).toEqual([[1], [2, 3]]);
   expect(expectAfterPartition([1], healthyObservation, true).sides).toEqual([[2, 3]]);
 });
@@ -97,7 +97,7 @@ test("nodes at the ends of cut links may or may not serve, and the other nodes m
   expect(expectAfterCuts([1], cut)).toMatchObject({ sides: [[3]], unchecked: [1, 2] });
 });
 
-test("nothing is expected of a fault's targets, nor of nodes that were already partitioned or recovering", () => {
+test("a fault's targets are not expected to serve, nor are nodes that were already partitioned or recovering", () => {
   const trouble = "no active leader is known";
   const recovering = { ...followerStatus(1, 1), role: "recovering" } as const;
   for (const change of [{ marks: [cutOffLabel] }, { status: recovering }]) {
@@ -141,7 +141,7 @@ test("an impaired node is not expected to serve if it is unhealthy or restarts",
     sides: [[1], [3]],
     note: expect.stringContaining("needs every member: node2 (cut off)"),
   });
-  const stillHealthy = withNode(healthyObservation, 2, { marks: [agentlessMark] });
+  const stillHealthy = withNode(healthyObservation, 2, { marks: [noAgentLabel] });
   expect(expectRunningNodes(stillHealthy).sides).toEqual([[1, 2, 3]]);
   expect(expectAfterReturn("restart", [2], stillHealthy).sides).toEqual([[1, 3]]);
   const slowed = withNode(healthyObservation, 2, {

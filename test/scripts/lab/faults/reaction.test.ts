@@ -21,7 +21,7 @@ test("a cluster that serves under one leader meets the expectation", () => {
   expect(findUnmetExpectation(healthyObservation, withAnyLeader([1, 2, 3]))).toBeNull();
 });
 
-test("nodes that serve under a reverted mandate have not settled", () => {
+test("nodes that serve under a reverted mandate are reported as outdated", () => {
   const mandate = healthyObservation.nodes[0]?.status?.leader?.mandate ?? expect.fail();
   expect(findOutdatedNodes(healthyObservation, mandate)).toBeNull();
   expect(findOutdatedNodes(healthyObservation, mandate - 1)).toContain(
@@ -98,7 +98,7 @@ test("a leadership transfer is complete once the successor leads", () => {
   ).toBeNull();
 });
 
-test("the other nodes may follow a leader of which nothing is expected, or elect another leader", () => {
+test("if the leader is exempt from the checks, the other nodes may keep following it or elect another leader", () => {
   const expected = { ...withAnyLeader([2, 3]), unchecked: [1] };
   expect(findUnmetExpectation(healthyObservation, expected)).toBeNull();
   const unhealthy = withNode(healthyObservation, 1, { trouble: "no active leader is known" });

@@ -5,7 +5,7 @@ import {
   formatMemberTable,
   formatStatusTable,
 } from "../../../../scripts/lab/faults/table.ts";
-import { agentlessMark } from "../../../../scripts/lab/observation.ts";
+import { noAgentLabel } from "../../../../scripts/lab/observation.ts";
 import {
   down,
   healthyObservation,
@@ -51,7 +51,7 @@ test("an unhealthy node's row shows its reason and faults, and a long reason fol
   const trouble = "x".repeat(300);
   const unhealthy = withNode(healthyObservation, 2, {
     trouble,
-    marks: [agentlessMark, { text: "clock +1h", hampers: false }],
+    marks: [noAgentLabel, { text: "clock +1h", hampers: false }],
   });
   expect(formatMemberTable(unhealthy)).toContain(
     `10      ${"x".repeat(69)}… (no guest agent, clock +1h)\n`,

@@ -34,7 +34,7 @@ test("a soak run passes if no series grows", () => {
   expect(hasPassed(findings, passingAudit)).toBe(true);
 });
 
-test.each(seriesNames)("%s is reported if it grows beyond its bound, and not below it", (name) => {
+test.each(seriesNames)("%s is reported only if its growth exceeds its limit", (name) => {
   const { growthMax } = series[name];
   const growing = (growth: number) =>
     analyzeSamples(
@@ -56,7 +56,7 @@ test("samples of a stopped node and missing values are ignored", () => {
   expect(hasPassed(findings, passingAudit)).toBe(true);
 });
 
-test("acknowledged writes must count exactly once, and unacknowledged ones may count", () => {
+test("acknowledged writes must be applied exactly once, and unacknowledged ones may or may not be applied", () => {
   const auditVerdict = (after: number) => auditWrites(outcome, 5, after).verdict;
   expect(auditVerdict(104)).toBe("acknowledged writes are lost");
   expect([105, 106, 107].map(auditVerdict)).toEqual(Array(3).fill("each counted once"));

@@ -173,7 +173,7 @@ test("a replaced member's token is reclaimed and assigned again", async () => {
   expect(await planMissingSteps(replaced)).toMatchObject({ steps: [], later: [] });
 });
 
-test("steps that another owner must send are left to that owner", async () => {
+test("transactions that need a different owner account are returned instead of being sent", async () => {
   const desired = await createDesiredState();
   const other = makeAddress("0f");
   const found = await readChain(rpc, desired, { isDeployed: false, owner: other });

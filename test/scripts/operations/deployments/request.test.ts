@@ -63,7 +63,7 @@ test.each([
   await expect(building).rejects.toThrow(reason);
 });
 
-test("a new deployment keeps no settings, and has its secrets sealed", async () => {
+test("a new deployment inherits no settings, and its secrets are encrypted", async () => {
   const { fullSpec, kept } = await buildRequest(clusterWith(null), {
     ...request,
     secrets: { A: "1" },

@@ -12,7 +12,7 @@ const module = "scripts/commands/demo/words.wasm";
 /** Never used: the command needs no cluster and no chain here. */
 const context = {} as JobContext;
 
-test("nothing is paid for a job whose files can't be used", async () => {
+test("a job is not funded if its module is invalid or an input file is missing", async () => {
   const folder = temporaryFolder();
   const text = join(folder, "words.wat");
   await writeFile(text, "(module)");

@@ -94,7 +94,7 @@ test("the fee is shown beside the reward", async () => {
   expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % set by governance$/m);
 });
 
-test("a disputed job shows the reason, and a finished job shows where the money is", async () => {
+test("a disputed job shows the reason, and a finished job shows whether its reward has been paid", async () => {
   const textFor = async (overrides: Partial<JobView>) =>
     formatJob(
       await inspectJob(marketWith({ ...submittedJob, ...overrides }, null, resultBytes), {

@@ -116,7 +116,7 @@ test("app-compose.json does not depend on the order of the values, or on whether
   );
 });
 
-test("a value is refused if a node would refuse it, or if the cluster may not set it", () => {
+test("a value is refused if a node would refuse it, or if its variable cannot be set for the whole cluster", () => {
   expect(findValueProblems(cluster)).toEqual([]);
   expect(
     findValueProblems({ RPC_URLS: "http://chain", DURABILITY: "often", COLDSTART: "all" }),

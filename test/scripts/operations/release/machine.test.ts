@@ -84,7 +84,7 @@ test("the local Compose file has the same machine service and shared ports that 
   expect(node.environment).toMatchObject(environment);
 });
 
-test("an added service's ports are published by the machine service, and its values keep their meaning for Compose", async () => {
+test("an added service's ports are published by the machine service, and its escapes and octal values are preserved", async () => {
   const fields = `ports: ["443:8443"], command: "echo $$HOME", configs: [{ source: c, mode: 0440 }]`;
   const text = `name: mine\n${serviceWith(fields)}\nconfigs: { c: { content: no } }`;
   const { services, configs } = parseCompose(await renderWithServices(text));

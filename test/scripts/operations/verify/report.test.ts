@@ -248,7 +248,7 @@ test("the report shows an unpinned contract, a root that is not Intel's, and lag
   );
 });
 
-test("a one-line refusal also explains how to trust another root", () => {
+test("the one-line summary of a failed verification also explains how to trust another root certificate", () => {
   const members = withFailures(0, 1, 5);
   expect(formatRefusal(createReport({ members }))).toMatch(/^NOT verified: 0 of 3 [^.]*\.$/);
   const simulated = members.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" }));
@@ -257,7 +257,7 @@ test("a one-line refusal also explains how to trust another root", () => {
   );
 });
 
-test("one example shows how to pin the key of a member that passes", () => {
+test("the report has one example curl command, which pins the TLS key of a verified member", () => {
   expect(formatReport(createReport())).not.toContain("--pinnedpubkey");
   const pinned = passing.map((member) => ({
     ...member,

@@ -89,7 +89,7 @@ test("a revoked member fails while it is on the roster, but a departing member p
   expect(listFailures({}, { departing: true })).toEqual([]);
 });
 
-test("a missing response fails or skips its checks", () => {
+test("checks that need a missing response fail or are skipped", () => {
   const findings = find({ status: none, members: none });
   expect(findings.map(({ check, result }) => `${check}: ${result}`)).toEqual([
     "standing: ok",

@@ -48,7 +48,7 @@ async function settleAndCollectReports(
   return reports;
 }
 
-test("a worker settles the jobs that it earned, and reports any obstacle", async () => {
+test("a worker settles the jobs that it is owed a reward for, or reports why it cannot", async () => {
   expect(await settleAndCollectReports({}, cost)).toEqual([
     "c5: not settled yet: it was asked to settle it",
   ]);

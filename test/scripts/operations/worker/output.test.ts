@@ -22,11 +22,11 @@ test("a job's result consists of the regular files, including those in folders, 
   expect(output.files.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(paths);
   expect(appendFileList("done", output, ["c1", "c2", "c1"]).split("\n")).toEqual([
     "done",
-    "The worker handed in these files of /output:",
+    "The worker submitted these files from /output:",
     "c1  Bericht März.txt",
     "c2  frames/a.txt",
     "c1  z",
-    "The worker left out what is no plain file, such as links: 3",
+    "Skipped entries that are not regular files, such as links: 3",
     "",
   ]);
 });

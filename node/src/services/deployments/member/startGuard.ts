@@ -95,7 +95,7 @@ export function createGuardClient({ socket, folder, lastHeartbeatMs }: GuardOpti
   };
 }
 
-/** @returns the guard's role, or the reason why it cannot work; null if no guard has responded */
+/** @returns `guardRole` if the guard is working, or the reason why it is not; null if no guard has responded */
 function sendToGuard(path: string, text: string): Promise<string | null> {
   return new Promise((resolve) => {
     const socket = connect(path, () => socket.write(text));
@@ -153,7 +153,10 @@ async function startGuardContainer(
 /** The end of a tar archive, and so an empty archive. */
 const emptyArchive = Buffer.alloc(1_024);
 
-/** For a node outside containers: an empty image, which needs no registry. */
+/**
+ * Returns the guard's container settings for a node that does not run in a container. The image is empty and created
+ * locally, so no registry is needed.
+ */
 async function describeThisProcess(engine: Engine): Promise<OwnContainer> {
   const query = { fromSrc: "-", repo: "dstack-cluster-guard" };
   // Reuse the existing image. Each new image would take over the name, and leave the previous image dangling.

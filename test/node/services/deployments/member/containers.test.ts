@@ -93,7 +93,7 @@ test("engine errors are redacted for replicas with sealed variables, and passed 
   expect(errorMessage).not.toContain("opensesame");
 });
 
-test("a container is detected as having lost its mounted folder if the folder was removed and recreated", async () => {
+test("a container's mounted folder counts as lost if the folder was removed and recreated", async () => {
   const path = temporaryFolder();
   const { ino } = await stat(path);
   const sees = (folder: string | null) => seesFolder({ folder } as Container, path);

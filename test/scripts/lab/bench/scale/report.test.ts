@@ -31,7 +31,7 @@ test.each([
   ["leases", "leases.idle", 3, false],
   ["keys", "keys.peak", 1, null],
 ] as const)(
-  "benchmark part %s: row %s with %d against etcd's 100 meets its goal: %s",
+  "benchmark %s, metric %s: when we measure %d and etcd 100, the target is met: %s",
   (part, id, ours, isMet) => {
     const row = compareFigures(part, 1, pair(id, ours, 100)).find((each) => each.id === id);
     expect(row).toMatchObject({ ours, etcd: 100, ratio: ours / 100, isMet });

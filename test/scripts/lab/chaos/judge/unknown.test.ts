@@ -87,7 +87,7 @@ test("revisions that the watches did not receive are unknown, not violations", (
   ]);
 });
 
-test("delays on an overloaded machine are unknown, not violations", () => {
+test("delays on an overloaded machine are reported as inconclusive, not as violations", () => {
   const fault = faultRecord({ startedNs: 10e9, healNs: 20e9, healedNs: 20e9, writesGoOn: true });
   const run = { strikes: [fault], stuck: "after kill: node1 does not answer" };
   const spans = (share: number) =>

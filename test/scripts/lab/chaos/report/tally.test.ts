@@ -54,7 +54,7 @@ test("a skipped fault has no recovery time", () => {
   expect(measureRecoveries(operations, [{ ...killed, skipped: "it needs root" }])).toEqual([]);
 });
 
-test("a spread has the minimum, median and maximum, and the longest gap is found", () => {
+test("computeSpread returns the minimum, median and maximum, and longestGap the longest interval", () => {
   expect(computeSpread([3, null, 1, 2])).toEqual({ min: 1, median: 2, max: 3 });
   expect(computeSpread([1, 4])).toEqual({ min: 1, median: 2.5, max: 4 });
   expect(computeSpread([null])).toBeNull();
