@@ -69,7 +69,8 @@ export async function callWithRetries<Result>(
   const describeFailures = () =>
     connection.members.all().map((url) => {
       const reason = reasons.get(url);
-      return reason === undefined ? url : `${url} (${reason})`;
+      if (reason === undefined) return url;
+      return reason.startsWith(`${url} `) ? reason : `${url} (${reason})`;
     });
   try {
     for (;;) {

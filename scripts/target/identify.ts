@@ -6,6 +6,7 @@ import { z } from "zod";
 import type { Domain } from "../../node/src/services/typedCall.ts";
 import { describeError } from "../lib/failure.ts";
 import { createFailover, MemberError } from "./failover.ts";
+import { readHealth } from "./health.ts";
 import { get, NotMemberError, parseResponse } from "./request.ts";
 
 /** The member belongs to a cluster with a different membership contract. */
@@ -83,7 +84,8 @@ export async function fetchDomain(
 async function fetchStatus(member: string): Promise<z.infer<typeof statusSchema>> {
   const url = new URL(`${member.replace(/\/+$/, "")}/status`);
   const { status, text } = await get(url, statusTimeoutMs);
-  if (status !== 200) throw new Error(`/status returned ${status}, expected 200`);
+  const problem = readHealth({ status, text });
+  if (problem !== null) throw new Error(`/status failed: ${problem}`);
   const memberStatus = parseResponse(url, text, statusSchema);
   identifiedMembers.add(member);
   return memberStatus;

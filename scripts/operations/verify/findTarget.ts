@@ -155,7 +155,7 @@ function requireLocalRpcUrl({ dataDir }: VerifyOptions): string {
 
 function missingChainMessage({ target, dataDir }: VerifyOptions): string {
   if (target !== undefined) {
-    return `expected --rpc URL, the chain of ${target}: no local cluster in ${dataDir} has it`;
+    return `expected --rpc URL, the chain of ${target}: it does not belong to a local cluster in ${dataDir}`;
   }
   return `there is no local cluster in ${dataDir}: expected a node's URL or a contract's address`;
 }

@@ -51,3 +51,16 @@ test("a member of another cluster is not reported as unavailable", async () => {
     message: `${member} belongs to the cluster of the contract ${contract}, expected ${otherContract}; check --contract and the URL`,
   });
 });
+
+test("a member that refuses the request for its status is reported with its reason", async () => {
+  const detail = "this port uses TLS: expected an https URL";
+  const member = await serveHttp((_request, response) =>
+    response.writeHead(400).end(JSON.stringify({ detail })),
+  );
+  await expect(fetchDomain([member], null)).rejects.toThrow(detail);
+});
+
+test("a server that is not a member is named once", async () => {
+  const wrong = await serveHttp((_request, response) => response.end("{}"));
+  await expect(listDeployments([wrong])).rejects.toThrow(`can be called: ${wrong} is not a member`);
+});

@@ -34,7 +34,10 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => ["0x12"], /expected a node's http URL or a contract's address .*, got 0x12/],
   [() => [closedPortUrl, contract], /too many arguments/],
   [() => [contract, "--contract", contract], /with --contract, the argument must be a node's URL/],
-  [() => [contract], /expected --rpc URL, the chain of 0x(5f){20}: no local cluster in .+ has it/],
+  [
+    () => [contract],
+    /expected --rpc URL, the chain of 0x(5f){20}: it does not belong to a local cluster in /,
+  ],
   [() => [closedPortUrl], /expected --rpc URL, the chain of http:\/\/127\.0\.0\.1:1: no local/],
   [() => ["--data-dir", directory], /there is no local cluster in .*: expected a node's URL/],
   [() => [contract, "--rpc", "x"], /Expected an http or https URL/],
