@@ -38,7 +38,10 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
     () => [contract],
     /expected --rpc URL, the chain of 0x(5f){20}: it does not belong to a local cluster in /,
   ],
-  [() => [closedPortUrl], /expected --rpc URL, the chain of http:\/\/127\.0\.0\.1:1: no local/],
+  [
+    () => [closedPortUrl],
+    /expected --rpc URL, the chain of http:\/\/127\.0\.0\.1:1: it does not belong/,
+  ],
   [() => ["--data-dir", directory], /there is no local cluster in .*: expected a node's URL/],
   [() => [contract, "--rpc", "x"], /Expected an http or https URL/],
   [() => [contract, "--rpc", closedPortUrl, "--rpc", closedPortUrl], /Expected different URLs/],
