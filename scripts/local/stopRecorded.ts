@@ -1,16 +1,16 @@
-/** Stops a local cluster that another process (the starter) runs, using the process ids in the cluster record. */
+/** Stops a local cluster that another process (the supervisor) runs, using the process ids in the cluster record. */
 import { isRunning, type ProcessIdentity, signalVerified } from "../lib/identity.ts";
 import type { RecordedProcess } from "../lib/supervisor.ts";
 import { pollUntil } from "../lib/wait.ts";
 import { type Layout, removeTemporarySockets } from "../target/layout.ts";
 import { readRecord, writeRecord } from "../target/record.ts";
 
-/** A starter stops its processes within 5 s. Processes whose starter was killed get the same time. */
+/** A supervisor stops its processes within 5 s. Processes whose supervisor was killed get the same time. */
 const graceMs = 5_000;
 const killedWithinMs = 2_000;
 
 /**
- * Signals the starter to stop everything. If the starter was killed, signals the processes that it left behind. A
+ * Signals the supervisor to stop everything. If the supervisor was killed, signals the processes that it left behind. A
  * process is signalled only if it is in the record and still has the recorded start time.
  *
  * @returns the processes that were stopped
@@ -19,12 +19,12 @@ const killedWithinMs = 2_000;
 export async function stopRecorded(layout: Layout): Promise<readonly RecordedProcess[]> {
   const record = readRecord(layout.record);
   if (record === null) return [];
-  const starter = [record.supervisor].filter((each) => each !== null).filter(isRunning);
-  const allProcesses = [...record.processes.filter(isRunning), ...starter];
+  const supervisor = [record.supervisor].filter((each) => each !== null).filter(isRunning);
+  const allProcesses = [...record.processes.filter(isRunning), ...supervisor];
   if (allProcesses.length === 0) return [];
 
-  await terminate(starter.length > 0 ? starter : allProcesses, allProcesses);
-  // The starter has exited by now, so it cannot change the record any more.
+  await terminate(supervisor.length > 0 ? supervisor : allProcesses, allProcesses);
+  // The supervisor has exited by now, so it cannot change the record any more.
   const finalRecord = readRecord(layout.record) ?? record;
   if (finalRecord.supervisor !== null) {
     removeTemporarySockets(finalRecord.socketDir);

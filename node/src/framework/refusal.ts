@@ -4,8 +4,8 @@ import { quoted } from "../errors.ts";
 export class Refusal extends Error {
   readonly status: number;
   readonly code: string;
-  readonly; /** Additional fields of the problem document. */
-  more: Readonly<Record<string, unknown>>;
+  /** Additional fields of the problem document. */
+  readonly more: Readonly<Record<string, unknown>>;
 
   constructor(status: number, code: string, more: Readonly<Record<string, unknown>> = {}) {
     super(code);

@@ -33,7 +33,7 @@ export async function requestChange(
 }
 
 /**
- * Fetches the faults on individual nodes from the starter, the process that runs the cluster. @throws ChangeError
+ * Fetches the faults on individual nodes from the supervisor, the process that runs the cluster. @throws ChangeError
  */
 export async function fetchFaultLabels(layout: Layout): Promise<readonly NodeFaultLabel[]> {
   const notes: NodeFaultLabel[] = [];
@@ -62,7 +62,7 @@ async function* sendRequest(
       if (response.kind === "failed") throw new ChangeError(response.reason);
       yield response;
     }
-    throw new ChangeError("the starter exited before it responded");
+    throw new ChangeError("the supervisor exited before it responded");
   } finally {
     socket.destroy();
   }

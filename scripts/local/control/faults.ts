@@ -1,5 +1,5 @@
 /**
- * Faults that only the starter (the `start` process) can inject or heal, because it is the parent of the cluster's
+ * Faults that only the supervisor (the `start` process) can inject or heal, because it is the parent of the cluster's
  * processes. Each request is a single action, such as killing one node.
  */
 

@@ -1,13 +1,13 @@
 /**
- * The messages that `dstack-cluster join`, `leave` and `fault` exchange with the starter (the process that runs `dstack-cluster start`), as one JSON document per
- * line. The client sends a request, and the starter responds with progress messages and then the result.
+ * The messages that `dstack-cluster join`, `leave` and `fault` exchange with the supervisor (the process that runs `dstack-cluster start`), as one JSON document per
+ * line. The client sends a request, and the supervisor responds with progress messages and then the result.
  */
 import { z } from "zod";
 import { readJson } from "../../lib/readJson.ts";
 import { nodeNumberMax } from "../../target/ports.ts";
 
 const timeoutMsMax = 86_400_000;
-/** `null` selects the starter's default timeout. */
+/** `null` selects the supervisor's default timeout. */
 const timeoutMs = z.number().int().positive().max(timeoutMsMax).nullable();
 
 const nodeNumber = z.number().int().min(1).max(nodeNumberMax);
@@ -80,7 +80,7 @@ const environmentFaultSchemas = [
 ] as const;
 
 /**
- * Faults that only the starter can inject. Each is a single action, and `dstack-cluster fault` combines them.
+ * Faults that only the supervisor can inject. Each is a single action, and `dstack-cluster fault` combines them.
  * `part-fault` concerns the chain or the guest agents, and its action `let-go` clears all network, RPC and clock
  * faults.
  */

@@ -69,7 +69,10 @@ test("a node count that differs from the data directory's is refused", async () 
 
 test("a stale pid in cluster.json does not prevent a start", async () => {
   const stale = { name: "node1", pid: process.pid, bornAt: "long ago" };
-  const place = await usedPlace({ supervisor: { ...stale, name: "starter" }, processes: [stale] });
+  const place = await usedPlace({
+    supervisor: { ...stale, name: "supervisor" },
+    processes: [stale],
+  });
   await listenOn(place.basePort);
 
   const { output } = await runScript("start", startArgs(place));

@@ -1,4 +1,4 @@
-/** The channel between `dstack-cluster join` and the starter, with fake changes. */
+/** The channel between `dstack-cluster join` and the supervisor, with fake changes. */
 import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
@@ -45,7 +45,7 @@ async function createDataDir(isRunning: boolean): Promise<Layout> {
     blockTimeSeconds: null,
     socketDir: await makeSocketDir(layout),
     deployment: null,
-    supervisor: isRunning && self !== null ? { name: "starter", ...self } : null,
+    supervisor: isRunning && self !== null ? { name: "supervisor", ...self } : null,
     processes: [],
   };
   await writeRecord(layout.record, record);
@@ -188,7 +188,7 @@ test("the error says so if the `start` command exits before it responds", async 
   await new Promise<void>((resolve) => server.listen(controlSocket(socketDir), resolve));
   onTestFinished(() => new Promise<void>((resolve) => server.close(() => resolve())));
   const requested = requestChange(layout, joinRequest, () => undefined);
-  await expect(requested).rejects.toThrow("the starter exited before it responded");
+  await expect(requested).rejects.toThrow("the supervisor exited before it responded");
 });
 
 test("the error names the start command if no cluster runs", async () => {

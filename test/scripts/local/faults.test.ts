@@ -1,4 +1,4 @@
-/** How the starter applies faults, on a fake cluster that only records calls. */
+/** How the supervisor applies faults, on a fake cluster that only records calls. */
 import { expect, test } from "vitest";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
 import { clonedLabel, createFaults } from "../../../scripts/local/control/faults.ts";

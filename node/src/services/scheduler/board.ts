@@ -11,6 +11,7 @@ import type { Job, Worker } from "./types.ts";
 export type Board = {
   /** Tasks are placed in this order. */
   readonly tasks: readonly Task[];
+  /** The remaining capacity of each worker and of each group. */
   readonly rooms: readonly Room[];
 };
 
