@@ -116,7 +116,8 @@ async function createContext(
   if (repaired !== null) report(`chain: ${repaired}`);
   const socketDir = await makeSocketDir(layout);
   const self = identifyProcess(process.pid);
-  const supervisedBy = self === null ? null : { name: "supervisor", ...self };
+  // Released programs read this name from the record and from `stop --json`.
+  const supervisedBy = self === null ? null : { name: "starter", ...self };
   const { record, update } = await createRecordWriter(layout, {
     ...plan,
     socketDir,

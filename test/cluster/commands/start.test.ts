@@ -93,9 +93,9 @@ test("processes left by a killed `start` command are reported by the next `start
 
   const again = await runScript("start", startArgs(place));
   expect(again).toMatchObject({ code: 1 });
-  expect(again.output).toMatch(/a cluster is already running on .* \(supervisor, pid \d+\)/);
+  expect(again.output).toMatch(/a cluster is already running on .* \(starter, pid \d+\)/);
 
-  const supervisor = Number(/supervisor, pid (\d+)/.exec(again.output)?.[1]);
+  const supervisor = Number(/starter, pid (\d+)/.exec(again.output)?.[1]);
   process.kill(supervisor, "SIGKILL");
   expect(await pollUntil(() => identifyProcess(supervisor) === null, patienceMs)).toBe(true);
   const afterKill = await runScript("start", startArgs(place));

@@ -70,7 +70,7 @@ test("a node count that differs from the data directory's is refused", async () 
 test("a stale pid in cluster.json does not prevent a start", async () => {
   const stale = { name: "node1", pid: process.pid, bornAt: "long ago" };
   const place = await usedPlace({
-    supervisor: { ...stale, name: "supervisor" },
+    supervisor: { ...stale, name: "starter" },
     processes: [stale],
   });
   await listenOn(place.basePort);

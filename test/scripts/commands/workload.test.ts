@@ -79,7 +79,7 @@ test("the default contract is the local cluster's, whose owner account is unlock
     nodes: [{ number: 1, wallet: null, leaving: false }],
     lastNumber: 1,
     deployment: { chainId: 31_337, contract, appId: "22".repeat(20) },
-    supervisor: { ...self, name: "supervisor" },
+    supervisor: { ...self, name: "starter" },
     processes: [],
   });
   expect(await local()).toMatchObject({ exitCode: 0 });

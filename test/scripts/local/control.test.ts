@@ -45,7 +45,7 @@ async function createDataDir(isRunning: boolean): Promise<Layout> {
     blockTimeSeconds: null,
     socketDir: await makeSocketDir(layout),
     deployment: null,
-    supervisor: isRunning && self !== null ? { name: "supervisor", ...self } : null,
+    supervisor: isRunning && self !== null ? { name: "starter", ...self } : null,
     processes: [],
   };
   await writeRecord(layout.record, record);
