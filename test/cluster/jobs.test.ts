@@ -224,7 +224,7 @@ test("with authentication enabled, a user without permissions can still post and
   const fetchStatus = async () => (await shown(stranger.market, id)).status;
   await expect.poll(fetchStatus, patience).toBe("cancelled");
   await expect(cancelJob(stranger, id)).rejects.toThrow(
-    `${id} is cancelled: expected a job without`,
+    `${id} is cancelled: expected an active job without`,
   );
 });
 

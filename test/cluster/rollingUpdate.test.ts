@@ -145,7 +145,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   builds[third] = lastRelease;
   await cluster.restart(third);
   await expect(cluster.waitUntilServing(120_000, [third])).rejects.toThrow(
-    "cannot be read: it may have been written by a later version",
+    "cannot be read: is it a later version's?",
   );
   expect(hashFiles(getDataDir(third))).toEqual(converted);
 
