@@ -3,8 +3,8 @@ import type { Hash, MemberId } from "../state/ids.ts";
 
 export type Checkpoint = {
   /**
-   * In a log entry, this is the contract's newest beginning, as named by the last term-start. In a signed checkpoint,
-   * it is the name that distinguishes this log from all other logs (`nameOfLog`).
+   * In a log entry, this is the contract's newest beginning, as recorded in the last `term-start` entry. In a signed checkpoint,
+   * it is the log's unique id (`nameOfLog`).
    */
   readonly beginning: Hash;
   /** Index of the last entry that it covers, which is the size of the Merkle tree. */

@@ -84,16 +84,17 @@ export function measureRecoveries(
 
 /** @param writes the acknowledged writes, in order of completion */
 function measureRecovery(writes: readonly Operation[], fault: FaultRecord): Recovery {
-  const { name, startedNs, healNs, healedNs, wellNs, affected } = fault;
+  const { name, startedNs, healNs, healedNs, wellNs: healthyNs, affected } = fault;
   const findFirstWriteAfter = (ns: number, onlyUnaffectedNodes: boolean) =>
     writes.find(
-      ({ askedNs, node }) => askedNs >= ns && !(onlyUnaffectedNodes && affected.includes(node)),
+      ({ askedNs: invokedNs, node }) =>
+        invokedNs >= ns && !(onlyUnaffectedNodes && affected.includes(node)),
     );
   const sinceMs = (ns: number, first: Operation | undefined) =>
     first === undefined ? null : (first.completedNs - ns) / 1e6;
   const areAllWritersAffected =
     affected.length > 0 && writes.every(({ node }) => affected.includes(node));
-  const endNs = wellNs ?? healedNs;
+  const endNs = healthyNs ?? healedNs;
   const times = writes
     .map(({ completedNs }) => completedNs)
     .filter((ns) => ns > startedNs && ns < endNs);
@@ -102,7 +103,7 @@ function measureRecovery(writes: readonly Operation[], fault: FaultRecord): Reco
     fromStartMs: sinceMs(startedNs, findFirstWriteAfter(startedNs, !areAllWritersAffected)),
     fromHealMs: sinceMs(healNs, findFirstWriteAfter(healNs, false)),
     silentMs: longestGap([startedNs, ...times, endNs]) / 1e6,
-    wellMs: wellNs === null ? null : (wellNs - healedNs) / 1e6,
+    wellMs: healthyNs === null ? null : (healthyNs - healedNs) / 1e6,
   };
 }
 

@@ -54,7 +54,7 @@ test("an endpoint that lacks a confirmed block causes an error, not a reorganisa
   await expect(found).rejects.toThrow("the RPC endpoint has newer blocks, but not block 7");
 });
 
-test("a block that is reported in many parts is not fetched again for each part", async () => {
+test("a block whose logs need several reports is not fetched again for each part", async () => {
   const chain = plainChain();
   const amounts = Array.from({ length: 200 }, (_, at) => 7 + (at % 3));
   chain.mine(amounts);
