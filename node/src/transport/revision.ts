@@ -6,11 +6,11 @@
  * knows.
  *
  * Revision 1 of version 6 adds `damageId` and `superseded`. Revision 2 adds compact headers (compactHeader.ts), and
- * `confirmedTerm` in a request for a read index.
+ * `confirmedTerm` in a request for a read index. Revision 3 adds `cannotPay` in a report.
  */
 import type { Message } from "../consensus/message.ts";
 
-export const newestRevision = 2;
+export const newestRevision = 3;
 export const compactRevision = 2;
 const space = 0x20;
 
@@ -25,7 +25,17 @@ export function readRevision(hello: Uint8Array): number {
 
 /** The message without the fields that a peer of this revision would refuse. */
 export function forRevision(message: Message, revision: number): Message {
-  if (revision >= 1) return message;
+  if (revision >= 3) return message;
+  return revision >= 1 ? withoutRevision3(message) : withoutRevision1(withoutRevision3(message));
+}
+
+function withoutRevision3(message: Message): Message {
+  if (message.kind !== "report") return message;
+  const { cannotPay: _, ...supportedFields } = message;
+  return supportedFields;
+}
+
+function withoutRevision1(message: Message): Message {
   if (message.kind === "report" || message.kind === "promise") {
     const { damageId: _, superseded: __, ...supportedFields } = message;
     return supportedFields;

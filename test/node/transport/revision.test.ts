@@ -21,7 +21,14 @@ const log = {
   superseded,
 } as const;
 const messages: readonly Message[] = [
-  { kind: "report", mandate: mandate(1), promisedTerm: term(2), clusterVersionMax: 2, ...log },
+  {
+    kind: "report",
+    mandate: mandate(1),
+    promisedTerm: term(2),
+    clusterVersionMax: 2,
+    cannotPay: true,
+    ...log,
+  },
   { kind: "promise", term: term(2), ...log },
   {
     kind: "snapshot-chunk",
@@ -40,7 +47,7 @@ const messages: readonly Message[] = [
 /** The header of a hello, as revision 0 writes it. */
 const formerHeader = `{"kind":"hello","version":6,"chainId":${cluster.chainId},"contract":"${cluster.contract}"}`;
 
-test("messages to members of this release include the damage id and the superseded beginnings", async () => {
+test("messages to members of this release include the fields of all revisions", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await connectPeers(a, b);
   for (const message of messages) a.peers.send(b.boot, message);
@@ -54,28 +61,42 @@ test("a hello (handshake) has no field or version that a member of protocol revi
   expect(splitFrame(hello.subarray(4))).toHaveProperty("header", JSON.parse(formerHeader));
 });
 
-test("a member of protocol revision 0 gets messages without the fields that it would refuse", async () => {
-  const identity = await createBootIdentity();
-  const hello = writeFrame(formerHeader, [Buffer.from(JSON.stringify(makeProof(bob, identity)))]);
-  const frames: string[] = [];
-  const server = createServer(tlsOptions(identity), (socket) => {
-    onTestFinished(() => void socket.destroy());
-    const reader = createFrameReader(1_000_000, (body) => {
-      frames.push(Buffer.from(body).toString());
-      return null;
+test.each([
+  { revision: 0, fields: [] },
+  { revision: 1, fields: ["damageId", "superseded"] },
+  { revision: 2, fields: ["damageId", "superseded"] },
+  { revision: 3, fields: ["damageId", "superseded", "cannotPay"] },
+])(
+  "a member of protocol revision $revision gets only the fields that it knows",
+  async ({ revision, fields }) => {
+    const identity = await createBootIdentity();
+    const hello = writeFrame(formerHeader + " ".repeat(revision), [
+      Buffer.from(JSON.stringify(makeProof(bob, identity))),
+    ]);
+    const frames: string[] = [];
+    const server = createServer(tlsOptions(identity), (socket) => {
+      onTestFinished(() => void socket.destroy());
+      const reader = createFrameReader(1_000_000, (body) => {
+        frames.push(Buffer.from(body).toString());
+        return null;
+      });
+      socket.on("error", () => {});
+      socket.once("data", () => socket.write(hello));
+      socket.on("data", (chunk: Buffer) => reader.push(chunk));
     });
-    socket.on("error", () => {});
-    socket.once("data", () => socket.write(hello));
-    socket.on("data", (chunk: Buffer) => reader.push(chunk));
-  });
-  const a = await startPeer(alice);
-  a.peers.setRoster([{ member: bob, peerEndpoint: `127.0.0.1:${await listenLocally(server)}` }]);
-  await eventually(() => a.connected.length === 1);
+    const a = await startPeer(alice);
+    a.peers.setRoster([{ member: bob, peerEndpoint: `127.0.0.1:${await listenLocally(server)}` }]);
+    await eventually(() => a.connected.length === 1);
 
-  for (const message of messages) a.peers.send({ member: bob, bootKey: identity.bootKey }, message);
-  await eventually(() => messages.every(({ kind }) => frames.join().includes(`"kind":"${kind}"`)));
-  expect(frames.join()).not.toMatch(/damageId|superseded/);
-});
+    for (const message of messages)
+      a.peers.send({ member: bob, bootKey: identity.bootKey }, message);
+    await eventually(() =>
+      messages.every(({ kind }) => frames.join().includes(`"kind":"${kind}"`)),
+    );
+    const addedFields = ["damageId", "superseded", "cannotPay"];
+    expect(addedFields.filter((field) => frames.join().includes(field))).toEqual(fields);
+  },
+);
 
 test("members of this release send each other compact headers, in both directions of a channel", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
