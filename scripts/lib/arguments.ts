@@ -24,6 +24,19 @@ export function wholeNumber(text: string, min: number, max: number): number {
   throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
 }
 
+export const blockTimeSecondsMax = 3_600;
+/** Shorter intervals would keep a core busy with empty blocks. */
+const blockTimeSecondsMin = 0.05;
+
+/** @returns seconds. @throws InvalidArgumentError */
+export function blockTime(text: string): number {
+  const value = /^\d*\.?\d+$/.test(text) ? Number(text) : Number.NaN;
+  if (value >= blockTimeSecondsMin && value <= blockTimeSecondsMax) return value;
+  throw new InvalidArgumentError(
+    `Expected a number of seconds from ${blockTimeSecondsMin} to ${blockTimeSecondsMax}, such as 0.2 or 12.`,
+  );
+}
+
 export const percent = (text: string): number => wholeNumber(text, 0, 100);
 
 /** @returns the address in lower case. @throws InvalidArgumentError */

@@ -33,7 +33,7 @@ const recordSchema = z.object({
   /** Whether nodes serve clients over TLS, each with its own key. */
   tls: z.boolean().default(false),
   /** `null` means that a block is mined for each transaction. */
-  blockTimeSeconds: z.number().int().positive().nullable(),
+  blockTimeSeconds: z.number().positive().nullable(),
   /** The absolute path of the container engine's socket. If it is absent, the nodes run no deployments. */
   dockerSocket: z.string().optional(),
   /** The folder with the guest agents' sockets and the supervisor's control socket. */

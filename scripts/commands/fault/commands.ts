@@ -8,14 +8,13 @@ import type {
   Target,
 } from "../../lab/faults/action.ts";
 import { parseTarget } from "../../lab/faults/targets.ts";
-import { wholeNumber } from "../../lib/arguments.ts";
+import { blockTimeSecondsMax, wholeNumber } from "../../lib/arguments.ts";
 import { readDuration } from "../../lib/duration.ts";
 import { linkDelayMsMax, type RpcBehaviour } from "../../local/control/messages.ts";
 
 type OnAction = (action: FaultAction) => void;
 
 const blocksMax = 200;
-const blockTimeSecondsMax = 3_600;
 
 const nodeFaultDescriptions: readonly (readonly [act: NodeFault, about: string])[] = [
   ["kill", "kill a node with SIGKILL; it stays down until it is restarted"],
@@ -154,9 +153,7 @@ export function addChainCommands(command: Command, onAction: OnAction): void {
   chain
     .command("delay")
     .description("set the block time; 0 mines each transaction immediately")
-    .argument("<seconds>", "the time between blocks", (text) =>
-      wholeNumber(text, 0, blockTimeSecondsMax),
-    )
+    .argument("<seconds>", "the time between blocks, in whole seconds", parseChainDelay)
     .action((seconds: number) =>
       onAction({ kind: "block-time", seconds: seconds === 0 ? null : seconds }),
     );
@@ -172,6 +169,14 @@ export function addChainCommands(command: Command, onAction: OnAction): void {
       .argument("<blocks>", "the number of blocks", (text) => wholeNumber(text, 1, blocksMax))
       .action((blocks: number) => onAction({ kind: "take-back", how, blocks }));
   }
+}
+
+function parseChainDelay(text: string): number {
+  if (!/^\d*\.\d+$/.test(text)) return wholeNumber(text, 0, blockTimeSecondsMax);
+  throw new InvalidArgumentError(
+    "Expected whole seconds, because anvil accepts a fraction only when it starts. " +
+      `Stop the cluster, and run \`start --block-time ${text}\`.`,
+  );
 }
 
 export function addOtherCommands(command: Command, onAction: OnAction): void {

@@ -1,7 +1,7 @@
 /** Defines and checks the options of `start`, with their defaults. */
 import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
-import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
+import { blockTime, dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { ClusterSettings } from "../../local/plan.ts";
 import { basePortMax, nodeCountMax } from "../../target/ports.ts";
@@ -24,8 +24,6 @@ type ParsedOptions = Omit<StartOptions, keyof ClusterSettings> & {
   readonly tls?: boolean;
   readonly blockTime?: number;
 };
-
-const blockTimeSecondsMax = 3_600;
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseStartOptions(args: readonly string[]): StartOptions {
@@ -70,8 +68,8 @@ export function command(): Command {
     new Option("--detach", "leave it running in the background; `stop` ends it").default(false),
     new Option(
       "--block-time <seconds>",
-      "mine a block at this interval (default: one per transaction)",
-    ).argParser((text) => wholeNumber(text, 1, blockTimeSecondsMax)),
+      "mine a block at this interval, such as 0.2 or 12 (default: one per transaction)",
+    ).argParser(blockTime),
     new Option("--faults", "let `fault` inject network, clock, RPC and clone faults").default(
       false,
     ),

@@ -4,7 +4,7 @@ import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/messages.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { type FaultInjector, whilePaused } from "../faultInjector.ts";
+import { type ChainFaults, type FaultInjector, whilePaused } from "../faultInjector.ts";
 import { findLeader, nodesInState, type Observation } from "../observation.ts";
 import type { FaultAction, NodeFault, Partition } from "./action.ts";
 import {
@@ -238,8 +238,7 @@ async function stopAgents(numbers: readonly number[], { cluster }: FaultContext)
 async function heal({ cluster, before }: FaultContext): Promise<void> {
   const { agents, chain, clones, nodes } = cluster;
   await agents.restore();
-  if (before.head === null) await chain.start();
-  await chain.setBlockTime(chain.blockTimeSeconds);
+  await restoreChain(chain, before.head !== null);
   await cluster.clearFaults();
   await clones.endAll();
   for (const number of nodesInState("paused", before)) await nodes.resume(number);
@@ -248,4 +247,14 @@ async function heal({ cluster, before }: FaultContext): Promise<void> {
   for (const { number, process } of now) if (process === "down") await nodes.start(number);
   // Nodes that got false RPC responses reread the chain only when there is a new block.
   await chain.mine(1);
+}
+
+/** Makes the chain run with the block time of the cluster's start. */
+async function restoreChain(chain: ChainFaults, isRunning: boolean): Promise<void> {
+  const seconds = chain.blockTimeSeconds;
+  // anvil accepts a fraction of a second only on its command line, so only a restart restores it.
+  const isFraction = seconds !== null && !Number.isInteger(seconds);
+  if (isRunning && isFraction) await chain.stop();
+  if (!isRunning || isFraction) await chain.start();
+  if (!isFraction) await chain.setBlockTime(seconds);
 }

@@ -10,7 +10,7 @@ import { ChangeError } from "../../lib/failure.ts";
 
 /** Operations on the chain's blocks. They work whichever program runs the chain, and also through a proxy. */
 export type Blocks = {
-  /** `null` mines a block immediately for each transaction. */
+  /** @param seconds a whole number, because a running anvil refuses fractions. `null` mines a block for each transaction. */
   setBlockTime(seconds: number | null): Promise<void>;
   mine(blocks: number): Promise<void>;
   /**

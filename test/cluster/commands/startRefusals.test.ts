@@ -116,7 +116,7 @@ test.for([
   [["--nodes", "two"], "Expected a whole number from 1 to 21"],
   [["--base-port", "80"], "Expected a whole number from 1024"],
   [["--base-port", "65535"], "Expected a whole number from 1024 to 65070"],
-  [["--block-time", "0"], "Expected a whole number from 1"],
+  [["--block-time", "0"], "Expected a number of seconds from 0.05 to 3600"],
   [["--frehs"], "--fresh"],
   [["extra"], "too many arguments"],
 ] as const)("%j is refused with exit code 2", async ([args, expected]) => {

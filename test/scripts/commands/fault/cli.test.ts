@@ -78,6 +78,7 @@ test.for([
   ["slow 1 -5", "Expected a whole number from 0 to 60000"],
   ["lossy 1 101", "Expected a whole number from 0 to 100"],
   ["chain delay soon", "Expected a whole number from 0 to 3600"],
+  ["chain delay 0.2", "run `start --block-time 0.2`"],
   ["chain reorg 0", "Expected a whole number from 1 to 200"],
   ["heal 1", "too many arguments"],
   ["heal --compose p --data-dir d", "cannot be used with option"],
