@@ -24,6 +24,12 @@ type FaultResult = {
   readonly recoveries: readonly { readonly unavailableMs: number; readonly wholeMs: number }[];
 };
 
+type RecoveryReport = {
+  readonly measured: readonly FaultResult[];
+  /** Absent in reports of earlier releases. */
+  readonly chains?: readonly FaultResult[];
+};
+
 type ScaleRow = {
   readonly part: string;
   readonly label: string;
@@ -42,7 +48,7 @@ export const pagePath = join(root, "docs/performance.md");
 const tables: Readonly<Record<string, () => Table>> = {
   calls: callsTable,
   ratios: ratiosTable,
-  recovery: recoveryTable,
+  recovery: () => recoveryTable(readReport<{ recovery: RecoveryReport }>("recovery").recovery),
   scale: scaleTable,
   large: largeStoreTable,
   "membership-gas": membershipGasTable,
@@ -111,9 +117,8 @@ function listFigures({ perSecond, latencyMs, cpuMicros }: Measurement): readonly
   return [perSecond, latencyMs.p50, latencyMs.p99, cpuMicros.all];
 }
 
-function recoveryTable(): Table {
-  const { recovery } = readReport<{ recovery: { measured: readonly FaultResult[] } }>("recovery");
-  const rows = recovery.measured.map(({ fault, subject, recoveries }) => {
+export function recoveryTable({ measured, chains = [] }: RecoveryReport): Table {
+  const rows = [...measured, ...chains].map(({ fault, subject, recoveries }) => {
     const unavailable = recoveries.map(({ unavailableMs }) => unavailableMs);
     const figures = [
       Math.min(...unavailable),

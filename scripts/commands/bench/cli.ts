@@ -1,7 +1,9 @@
 /** The options of `bench`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Workload, workloads } from "../../lab/bench/load/etcd/workloads.ts";
+import type { ChainCondition } from "../../lab/bench/recovery/chain.ts";
 import { type Part, parts } from "../../lab/bench/scale/plan.ts";
+import { blockTime } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 
 export type BenchOptions = {
@@ -21,6 +23,8 @@ export type BenchOptions = {
   readonly overload: number | null;
   /** If set, only the recovery test runs, with this many leader failures of each kind. */
   readonly recovery: number | null;
+  /** The conditions of the chain under which the recovery test also kills the leader. */
+  readonly chains: readonly ChainCondition[];
   /** If set, only these large-store tests run. */
   readonly scale: readonly Part[] | null;
   /** Multiplies the numbers of keys, watchers and leases in the `scale` tests. */
@@ -28,6 +32,7 @@ export type BenchOptions = {
 };
 
 const defaultConnections = [1, 16, 64, 256];
+const defaultChains: readonly ChainCondition[] = [0.2, 2, 12, "stopped"];
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseBenchOptions(args: readonly string[]): BenchOptions {
@@ -35,6 +40,11 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
   const options = parsed.opts<BenchOptions>();
   if (options.scale === null && parsed.getOptionValueSource("size") === "cli") {
     throw new UsageError("--size applies only to --scale; add --scale, or leave --size out");
+  }
+  if (options.recovery === null && parsed.getOptionValueSource("chains") === "cli") {
+    throw new UsageError(
+      "--chains applies only to --recovery; add --recovery, or leave --chains out",
+    );
   }
   return options;
 }
@@ -99,6 +109,12 @@ export function command(): Command {
       .default(null)
       .conflicts(["failovers", "loads", "connections", "seconds"]),
     new Option(
+      "--chains <list>",
+      "the block times in seconds, or `stopped`, with which --recovery also kills the leader; `none` skips this",
+    )
+      .argParser((text) => (text === "none" ? [] : text.split(",").map(parseChainCondition)))
+      .default(defaultChains, defaultChains.join(",")),
+    new Option(
       "--scale [parts]",
       "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
     )
@@ -119,6 +135,14 @@ function parseWorkload(name: string): Workload {
   const workload = workloads.find((each) => each === name);
   if (workload !== undefined) return workload;
   throw new InvalidArgumentError(`Expected one or more of ${workloads.join(", ")}.`);
+}
+
+function parseChainCondition(text: string): ChainCondition {
+  if (text === "stopped") return text;
+  if (/^[\d.]+$/.test(text)) return blockTime(text);
+  throw new InvalidArgumentError(
+    "Expected a list such as 0.2,12,stopped, or the single word none.",
+  );
 }
 
 function parsePart(name: string): Part {

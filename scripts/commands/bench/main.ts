@@ -20,7 +20,11 @@ import { createInterruptSignal, rejectOnAbort } from "../../lab/bench/interrupti
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
 import { formatOverload } from "../../lab/bench/overload/report.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";
-import { measureRecoveries, measureRecovery } from "../../lab/bench/recovery/measure.ts";
+import {
+  measureChainRecoveries,
+  measureRecoveries,
+  measureRecovery,
+} from "../../lab/bench/recovery/measure.ts";
 import { formatRecovery } from "../../lab/bench/recovery/report.ts";
 import type { Part } from "../../lab/bench/scale/plan.ts";
 import { formatScale } from "../../lab/bench/scale/report.ts";
@@ -169,7 +173,10 @@ async function runRecovery(
 ): Promise<Result> {
   await delay(settleMs);
   await warmUp(systems, setup.options.warmUp);
-  const figures = { times, measured: await measureRecoveries(systems, times, printError) };
+  const measured = await measureRecoveries(systems, times, printError);
+  const conditions = setup.options.chains;
+  const chains = await measureChainRecoveries(systems, { conditions, times }, printError);
+  const figures = { times, measured, chains };
   return saveResults({ recovery: figures }, setup, formatRecovery(figures));
 }
 

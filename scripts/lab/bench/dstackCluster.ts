@@ -3,8 +3,10 @@
  * cluster.
  */
 import { z } from "zod";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { printError } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
+import { createBlockControls } from "../../local/chain/blocks.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { startCluster } from "../../local/launch.ts";
@@ -14,6 +16,7 @@ import { findBasePort, getInitialNodeNumbers, getNodePorts, host } from "../../t
 import { readRecord } from "../../target/record.ts";
 import { get } from "../../target/request.ts";
 import { createClientRequests } from "./gateway.ts";
+import { type BenchChain, mineAtInterval } from "./recovery/chain.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
 import type { GrowableBenchSystem } from "./subject.ts";
 
@@ -76,6 +79,7 @@ export async function startDstackCluster(
     name: "dstack-cluster",
     members,
     addMember,
+    chain: createChainControls(cluster),
     ...clients,
     ...createProcessControls(cluster, network),
   };
@@ -113,6 +117,24 @@ async function findLeader({ nodes }: Cluster): Promise<number> {
   const { text } = await get(`${runningNode?.url}/status`, requestTimeoutMs);
   const { leader } = statusSchema.parse(JSON.parse(text));
   return nodes.findIndex(({ url }) => url === leader?.endpoint);
+}
+
+function createChainControls(cluster: Cluster): BenchChain {
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, requestTimeoutMs);
+  const blocks = createBlockControls(rpc, async () => cluster.deployment.contract);
+  return {
+    async impair(condition) {
+      if (condition !== "stopped") return mineAtInterval(rpc, condition);
+      await cluster.stopChain();
+      return cluster.startChain;
+    },
+    async waitUntilLeaderIsRecorded() {
+      const isRecorded = async () =>
+        cluster.nodes[await findLeader(cluster)]?.url === (await blocks.leaderUrl());
+      if (await pollUntil(isRecorded, readyTimeoutMs)) return;
+      throw new Error(`the contract does not name the serving leader after ${readyTimeoutMs} ms`);
+    },
+  };
 }
 
 function createProcessControls(cluster: Cluster, network: PeerNetwork | null) {

@@ -1,4 +1,5 @@
 /** The system under test of a benchmark: a replicated service of three members on this machine. */
+import type { BenchChain } from "./recovery/chain.ts";
 import type { PeerNetwork } from "./recovery/network.ts";
 
 export type HttpRequest = {
@@ -44,6 +45,8 @@ export type BenchSystem = {
   ready(position: number): Promise<void>;
   /** Can cut members off from each other; `null` if there is no proxy between them. */
   readonly network: PeerNetwork | null;
+  /** Absent if the system has no chain. */
+  readonly chain?: BenchChain;
   stop(): Promise<void>;
 };
 

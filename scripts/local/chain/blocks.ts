@@ -23,6 +23,8 @@ export type Blocks = {
   revert(how: "reorg" | "rollback", blocks: number): Promise<number>;
   /** The mandate numbers of all `MandateStarted` events, in on-chain order. */
   mandates(): Promise<readonly number[]>;
+  /** The client URL of the leader that the contract names, or `null` if it names none. */
+  leaderUrl(): Promise<string | null>;
 };
 
 /** Blocks with these events are never reverted, because the cluster could not recover from losing them. */
@@ -32,9 +34,8 @@ const irreversibleEvents = [
   "MemberRemoved",
   "ColdStarted",
 ] as const;
-const logsSchema = z.array(
-  z.object({ topics: z.array(z.templateLiteral(["0x", z.string()])), blockNumber: hexNumber }),
-);
+const hexSchema = z.templateLiteral(["0x", z.string()]);
+const logsSchema = z.array(z.object({ topics: z.array(hexSchema), blockNumber: hexNumber }));
 
 /** @param getContract returns the contract's address, once there is one */
 export function createBlockControls(rpc: Endpoint, getContract: () => Promise<string>): Blocks {
@@ -72,6 +73,17 @@ export function createBlockControls(rpc: Endpoint, getContract: () => Promise<st
     async mandates() {
       const logs = await fetchLogs(["MandateStarted"]);
       return logs.map(({ topics }) => Number(topics[1] ?? 0));
+    },
+    async leaderUrl() {
+      const cluster = AbiFunction.fromAbi(membershipAbi, "cluster");
+      const call = { to: await getContract(), data: AbiFunction.encodeData(cluster) };
+      const result = parseResult(
+        hexSchema,
+        await rpc.call("eth_call", [call, "latest"]),
+        "eth_call",
+      );
+      const { leader, members } = AbiFunction.decodeResult(cluster, result);
+      return members.find(({ slot }) => slot === leader)?.endpoint ?? null;
     },
   };
 }

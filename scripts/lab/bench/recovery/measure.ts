@@ -3,7 +3,8 @@
  */
 import type { BenchSystem } from "../subject.ts";
 import { waitForAcknowledgement, waitUntilVisible, writeNewest } from "./acknowledgement.ts";
-import { type Fault, faults } from "./faults.ts";
+import { type BenchChain, type ChainCondition, describeChainCondition } from "./chain.ts";
+import { type Fault, faults, kill } from "./faults.ts";
 
 export type Recovery = {
   /** From the fault to the first acknowledgement of a write that was sent after it. */
@@ -55,9 +56,7 @@ export async function measureRecoveries(
       for (const [position, subject] of systems.entries()) {
         const recovery = await measureRecovery(subject, fault);
         recoveriesBySubject[position]?.push(recovery);
-        const { unavailableMs, wholeMs } = recovery;
-        const [unavailable, recovered] = [unavailableMs.toFixed(0), wholeMs.toFixed(0)];
-        log(`${subject.name}, ${fault.name}: ${unavailable} ms, recovered after ${recovered} ms`);
+        log(`${subject.name}, ${fault.name}: ${describeRecovery(recovery)}`);
       }
     }
     for (const [position, { name }] of systems.entries()) {
@@ -69,4 +68,52 @@ export async function measureRecoveries(
     }
   }
   return measured;
+}
+
+/** Kills the leader `times` times under each condition of the chain. Systems without a chain are left out. */
+export async function measureChainRecoveries(
+  systems: readonly BenchSystem[],
+  { conditions, times }: { readonly conditions: readonly ChainCondition[]; readonly times: number },
+  log: (line: string) => void,
+): Promise<readonly Recoveries[]> {
+  const measured: Recoveries[] = [];
+  for (const system of systems) {
+    if (system.chain === undefined) continue;
+    for (const condition of conditions) {
+      const fault = `${kill.name}, ${describeChainCondition(condition)}`;
+      const recoveries: Recovery[] = [];
+      for (let round = 0; round < times; round++) {
+        const recovery = await measureChainRecovery(system, system.chain, condition);
+        recoveries.push(recovery);
+        log(`${system.name}, ${fault}: ${describeRecovery(recovery)}`);
+      }
+      measured.push({ fault, subject: system.name, recoveries });
+    }
+  }
+  return measured;
+}
+
+/**
+ * The leader is killed at the beginning of a block interval, which is the worst case. The chain is restored before the
+ * killed member restarts, because a node cannot start without it.
+ */
+async function measureChainRecovery(
+  system: BenchSystem,
+  chain: BenchChain,
+  condition: ChainCondition,
+): Promise<Recovery> {
+  const restoreChain = await chain.impair(condition);
+  const recovery = await measureRecovery(system, {
+    ...kill,
+    async heal(_, position) {
+      await restoreChain();
+      await kill.heal(system, position);
+    },
+  });
+  await chain.waitUntilLeaderIsRecorded();
+  return recovery;
+}
+
+function describeRecovery({ unavailableMs, wholeMs }: Recovery): string {
+  return `${unavailableMs.toFixed(0)} ms, recovered after ${wholeMs.toFixed(0)} ms`;
 }

@@ -10,9 +10,11 @@ export type RecoveryFigures = {
    * with follow.
    */
   readonly measured: readonly Recoveries[];
+  /** A killed leader under each condition of the chain. */
+  readonly chains: readonly Recoveries[];
 };
 
-export function formatRecovery({ times, measured }: RecoveryFigures): string {
+export function formatRecovery({ times, measured, chains }: RecoveryFigures): string {
   return [
     `recovery: the leader of three members fails ${times} times per fault; members connect through a proxy`,
     ...columns([
@@ -26,7 +28,7 @@ export function formatRecovery({ times, measured }: RecoveryFigures): string {
         "median",
         "max",
       ],
-      ...measured.map(toRow),
+      ...[...measured, ...chains].map(toRow),
     ]),
     "downtime: from the fault to the first acknowledgement of a write sent after it, at any member",
     "catch-up: from healing the fault until the member's own read shows the newest acknowledged write",

@@ -1,13 +1,19 @@
 import type { RequestListener } from "node:http";
 import { connect, createServer as createTcpServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { parseBenchOptions } from "../../../../scripts/commands/bench/cli.ts";
 import {
   waitForAcknowledgement,
   waitUntilVisible,
   writeNewest,
 } from "../../../../scripts/lab/bench/recovery/acknowledgement.ts";
+import { type BenchChain, mineAtInterval } from "../../../../scripts/lab/bench/recovery/chain.ts";
 import { type Fault, faults } from "../../../../scripts/lab/bench/recovery/faults.ts";
-import { measureRecovery } from "../../../../scripts/lab/bench/recovery/measure.ts";
+import {
+  measureChainRecoveries,
+  measureRecovery,
+} from "../../../../scripts/lab/bench/recovery/measure.ts";
 import { openPeerNetwork } from "../../../../scripts/lab/bench/recovery/network.ts";
 import { formatRecovery } from "../../../../scripts/lab/bench/recovery/report.ts";
 import type { BenchSystem } from "../../../../scripts/lab/bench/subject.ts";
@@ -110,6 +116,65 @@ test("no write is sent before the fault is injected, and the leader is healed on
   expect(wholeMs).toBeGreaterThan(0);
 });
 
+test("the chain is impaired before the leader is killed, and restored before it restarts", async () => {
+  const events: string[] = [];
+  const leader: RequestListener = (request, response) =>
+    (events.at(-1) === "restart" ? acknowledges : hangs)(request, response);
+  const withoutChain = await createBenchSystem(leader, acknowledges);
+  const chain: BenchChain = {
+    async impair(condition) {
+      events.push(`impair ${condition}`);
+      return async () => void events.push("restore");
+    },
+    waitUntilLeaderIsRecorded: async () => void events.push("recorded"),
+  };
+  const withChain: BenchSystem = {
+    ...withoutChain,
+    chain,
+    signal: async () => void events.push("kill"),
+    restart: async () => void events.push("restart"),
+  };
+  const options = { conditions: [0.2, "stopped"], times: 1 } as const;
+  const measured = await measureChainRecoveries(
+    [withChain, withoutChain],
+    options,
+    () => undefined,
+  );
+  expect(measured.map(({ fault }) => fault)).toEqual([
+    "kill -9, 0.2 s blocks",
+    "kill -9, chain stopped",
+  ]);
+  const steps = ["kill", "restore", "restart", "recorded"];
+  expect(events).toEqual(["impair 0.2", ...steps, "impair stopped", ...steps]);
+});
+
+test("blocks are mined only by the timer until the chain is restored", async () => {
+  const calls: string[] = [];
+  const call = async (method: string, params: readonly unknown[]) =>
+    void calls.push([method, ...params].join(" "));
+  const restore = await mineAtInterval({ call } as Partial<Endpoint> as Endpoint, 0.01);
+  await vi.waitFor(() => expect(calls.length).toBeGreaterThan(2), patience);
+  await restore();
+  expect(calls.slice(0, 3)).toEqual(["evm_setAutomine false", "evm_mine", "evm_mine"]);
+  expect(calls.slice(-2)).toEqual(["evm_setAutomine true", "evm_mine"]);
+});
+
+test.each([
+  ["--recovery", [0.2, 2, 12, "stopped"]],
+  ["--recovery --chains stopped,0.5", ["stopped", 0.5]],
+  ["--recovery --chains none", []],
+])("bench %s measures the chains %j", (args, chains) => {
+  expect(parseBenchOptions(args.split(" ")).chains).toEqual(chains);
+});
+
+test.each([
+  ["--chains 2", "--chains applies only to --recovery"],
+  ["--recovery --chains 0", "Expected a number of seconds from 0.05 to 3600"],
+  ["--recovery --chains 2,slow", "Expected a list such as 0.2,12,stopped"],
+])("bench %s is refused", (args, message) => {
+  expect(() => parseBenchOptions(args.split(" "))).toThrow(message);
+});
+
 test("the partition fault fails if there is no proxy between the members", async () => {
   const partition = faults.find(({ name }) => name === "partition");
   await expect(partition?.inject(await createBenchSystem(hangs), 0)).rejects.toThrow(
@@ -172,7 +237,9 @@ test("the report has each fault's minimum, median and maximum, and the ratio of 
     measurement("ours", 1_200, 900, 1_000),
     measurement("theirs", 2_000, 1_900, 2_600),
   ];
-  const report = formatRecovery({ times: 3, measured });
+  const chains = [{ ...measurement("ours", 1_600), fault: "kill -9, 12 s blocks" }];
+  const report = formatRecovery({ times: 3, measured, chains });
+  expect(report).toMatch(/^kill -9, 12 s blocks +ours +1600 +1600 +1600 +50 +50 +50$/m);
   expect(report).toContain("3 times per fault; members connect through a proxy");
   expect(report).toMatch(/^pause +ours +900 +1000 +1200 +50 +50 +50$/m);
   expect(report).toMatch(/^pause +theirs +1900 +2000 +2600 +50 +50 +50$/m);
