@@ -17,7 +17,11 @@ import { startStoreClients } from "./clients/storeClients.ts";
 import { createRecorder, type Recorder } from "./history.ts";
 import type { Evidence, FinalState, NodeFinalState } from "./judge/evidence.ts";
 import { type NemesisOutcome, runNemesis } from "./nemesis.ts";
-import { createHealthCheck, type HealthCheck } from "./observe/health.ts";
+import {
+  createHealthCheck,
+  createRecordedLeaderCheck,
+  type HealthCheck,
+} from "./observe/health.ts";
 import { createLogs, type LogEntry, type Logs, type UnreadLog } from "./observe/logs.ts";
 import { watchProcessor } from "./observe/processor.ts";
 import { type Sample, type Watch, watchNodes } from "./observe/watch.ts";
@@ -168,7 +172,10 @@ async function runSchedule(options: RunOptions, observers: Observers): Promise<N
   const { testCluster, schedule, onProgress, signal } = options;
   const { recorder, watch } = observers;
   const health = combineHealthChecks(
-    createHealthCheck(testCluster.nodes, recorder),
+    combineHealthChecks(
+      createHealthCheck(testCluster.nodes, recorder),
+      createRecordedLeaderCheck(testCluster.nodes, watch, testCluster.cluster.chain),
+    ),
     observers.deployment,
   );
   const startedMs = performance.now();

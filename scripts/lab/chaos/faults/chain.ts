@@ -26,6 +26,29 @@ const chainStop: Fault = {
   },
 };
 
+const chainStopAndKill: Fault = {
+  name: "chain-stop-kill",
+  description: "the chain is unreachable, while the leader is killed",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader"],
+  // Longer than the pause in writes that the judge tolerates, so that an election after the healing comes too late.
+  holdMs: [5_500, 8_000],
+  writesContinue: always,
+  async inject({ testCluster, target }) {
+    const { chain, nodes } = testCluster.cluster;
+    await chain.stop();
+    await nodes.kill(target);
+    return {
+      affected: [target],
+      async heal() {
+        await chain.start();
+        await nodes.start(target);
+      },
+    };
+  },
+};
+
 function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
   return {
     name: `blocks-${seconds}s`,
@@ -34,7 +57,7 @@ function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
     nodesMin: 3,
     targets: ["leader"],
     holdMs,
-    writesContinue: never,
+    writesContinue: always,
     async inject({ testCluster, target }) {
       const { chain, nodes } = testCluster.cluster;
       await chain.setBlockTime(seconds);
@@ -174,8 +197,9 @@ const agentsKilled: Fault = {
 
 export const chainFaults: readonly Fault[] = [
   chainStop,
+  chainStopAndKill,
   slowBlocks(2, [3_000, 6_000]),
-  slowBlocks(12, [14_000, 18_000]),
+  slowBlocks(12, [12_500, 18_000]),
   revertBlocksFault(
     "reorg",
     "a reorg replaces the last blocks, which include a leader change, by empty ones",

@@ -1,9 +1,12 @@
-/** Checks whether the cluster is healthy: every node serves, and a write is acknowledged. */
+/** Checks whether the cluster is healthy: every node serves, a write is acknowledged, and the contract names the leader. */
 
+import { describeError } from "../../../lib/failure.ts";
 import { pollUntil } from "../../../lib/wait.ts";
+import type { Blocks } from "../../../local/chain/blocks.ts";
 import { isHealthy, whyNotServing } from "../../../local/node.ts";
 import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import type { Recorder } from "../history.ts";
+import type { Watch } from "./watch.ts";
 
 export type HealthCheck = {
   /** Whether the cluster becomes healthy within that time. */
@@ -36,5 +39,31 @@ export function createHealthCheck(
         ? reasons.join("; ")
         : "all nodes are serving, but no write was acknowledged";
     },
+  };
+}
+
+/** A leader may serve before the contract names it. Once the faults are healed, the contract must catch up. */
+export function createRecordedLeaderCheck(
+  nodes: readonly NodeUnderTest[],
+  watch: Pick<Watch, "leader">,
+  chain: Pick<Blocks, "leaderUrl">,
+): HealthCheck {
+  let problem: string | null = null;
+  async function findProblem(): Promise<string | null> {
+    const recordedUrl = await chain.leaderUrl();
+    const leader = nodes[watch.leader() ?? -1];
+    if (leader?.url === recordedUrl) return null;
+    const recorded = nodes.find(({ url }) => url === recordedUrl);
+    return `the contract names ${recorded?.name ?? "no node"} as the leader, but ${leader?.name ?? "no node"} leads`;
+  }
+  return {
+    becomesHealthy: (withinMs) =>
+      pollUntil(async () => {
+        problem = await findProblem().catch(
+          (error: unknown) => `the contract could not be read: ${describeError(error)}`,
+        );
+        return problem === null;
+      }, withinMs),
+    describeProblem: async () => problem ?? "the contract names the leader",
   };
 }
