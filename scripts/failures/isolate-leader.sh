@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Cuts the leader off from the other members while a client increments the counter. They elect a new leader through
-# the chain.
+# Cuts the leader off from the other members while a client increments the counter. They elect a new leader.
 source "$(dirname "$0")/common.sh"
 
 start_client

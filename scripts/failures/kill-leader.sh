@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Kills the leader while a client increments the counter. The other members elect a new leader through the chain.
+# Kills the leader while a client increments the counter. The other members elect a new leader.
 source "$(dirname "$0")/common.sh"
 
 start_client

@@ -5,11 +5,14 @@
 
 import { keccak256 } from "viem";
 import { afterAll, expect, test } from "vitest";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createBlockControls } from "../../scripts/local/chain/blocks.ts";
 import { localRpcUrl } from "../../scripts/target/addresses.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson, increment } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
+import { patienceMs } from "../support/patience.ts";
 import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
 
 const basePort = await findBasePort(3);
@@ -30,7 +33,7 @@ const dropTransactions: Tamper = async ({ method, params }, forward) => {
   return JSON.stringify({ jsonrpc: "2.0", id: 1, result: hash });
 };
 
-test("a leader is elected quickly and with little gas after the chain drops transactions for eight seconds", async () => {
+test("the contract records the new leader, with little gas, after the chain drops transactions for eight seconds", async () => {
   const leading = await leaderPosition(cluster);
   const survivors = cluster.nodes.filter((_, position) => position !== leading);
   const wallets = await Promise.all(survivors.map(({ url }) => walletAt(url)));
@@ -43,6 +46,11 @@ test("a leader is elected quickly and with little gas after the chain drops tran
 
   const served = async () => (await increment(survivors[0]?.url ?? "")).value;
   await expect.poll(() => served().catch(() => 0), { timeout: 60_000 }).toBeGreaterThan(0);
+  const rpcEndpoint = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const chain = createBlockControls(rpcEndpoint, async () => cluster.deployment.contract);
+  await expect
+    .poll(chain.leaderUrl, { timeout: 60_000 })
+    .toBeOneOf(survivors.map(({ url }) => url));
   const after = await Promise.all(wallets.map(fetchBalance));
   for (const [at, balance] of before.entries()) {
     expect(Number(balance - (after[at] ?? 0n))).toBeLessThan(Number(balance) / 100);

@@ -8,6 +8,7 @@
 
 import { afterAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
 import { pollUntil } from "../../scripts/lib/wait.ts";
 import { fetchBlockNumber } from "../../scripts/local/chain/blocks.ts";
 import {
@@ -72,11 +73,11 @@ async function waitForStableLeader(): Promise<void> {
   }
 }
 
-/** The newest mandate that any of them knows. */
+/** The newest mandate that any of them knows, including one that the contract has not recorded yet. */
 async function mandateAt(positions: readonly number[]): Promise<number> {
   const known = positions.map(async (position) => {
-    const { mandate } = await getJson<Status>(`${cluster.nodes[position]?.url}/status`);
-    return mandate;
+    const { mandate, leader } = await getJson<NodeStatus>(`${cluster.nodes[position]?.url}/status`);
+    return Math.max(mandate ?? 0, leader?.mandate ?? 0);
   });
   return Math.max(...(await Promise.all(known)));
 }

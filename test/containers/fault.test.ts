@@ -63,13 +63,16 @@ test("a partitioned leader is reachable for clients, but does not serve", async 
   expect(findLeader(healed)).not.toBe(before);
 });
 
-test("no leader is elected until the chain is back", async () => {
+test("a leader is elected while the chain is down, and recorded once the chain is back", async () => {
   const stopped = await fault("chain", "stop");
   expect(stopped.output).toMatch(/after +unreachable/);
   await count(stopped);
-  const headless = await fault("kill", "leader");
-  expect(headless.output).toContain("the chain is down, and an election needs it");
-  await count(await fault("chain", "start"));
+  const elected = await fault("kill", "leader");
+  expect(elected.after[findLeader(elected) - 1]).toContain("(not on the chain yet)");
+  await count(elected);
+  const recorded = await fault("chain", "start");
+  expect(recorded.after.join()).not.toContain("(not on the chain yet)");
+  await count(recorded);
   expect(isHealthy(await fault("heal"))).toBe(true);
 });
 

@@ -68,10 +68,11 @@ export async function collectElection(
   serving: ElectionStep | null,
 ): Promise<readonly ElectionStep[]> {
   if (serving === null) return fetchElectionSteps(after, faultMs);
+  const isChainDown = after.head === null;
   let steps: readonly ElectionStep[] = [];
   await pollUntil(async () => {
     steps = await fetchElectionSteps(after, faultMs);
-    return steps.length === 0 || steps.some(({ event }) => event === "new-leader");
+    return isChainDown || steps.length === 0 || steps.some(({ event }) => event === "new-leader");
   }, timeoutMs);
   return [...steps, serving].sort((a, b) => a.afterMs - b.afterMs);
 }

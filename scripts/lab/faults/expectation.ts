@@ -3,7 +3,6 @@ import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { isLive } from "../../local/members/status.ts";
 import { nodeName } from "../../target/addresses.ts";
 import {
-  findLeader,
   isImpaired,
   nodesInState,
   type Observation,
@@ -31,7 +30,7 @@ export function expectAllNodes(before: Observation): ExpectedState {
 export function expectWithout(affected: readonly number[], before: Observation): ExpectedState {
   const expected = expectOthers(affected, before);
   const stillRunning = without(affected, nodesInState("runs", before));
-  return { ...expected, note: expected.note ?? describeMissingQuorum([stillRunning], before) };
+  return { ...expected, note: describeMissingQuorum([stillRunning], before) };
 }
 
 /** The other nodes serve, whether or not the affected ones do. */
@@ -43,10 +42,7 @@ export function expectOthersRegardless(
 }
 
 function expectOthers(affected: readonly number[], before: Observation): ExpectedState {
-  const otherNodes = without(affected, expectedToServe(before));
-  return awaitsElection(otherNodes, before)
-    ? expectNoService(otherNodes, noElection)
-    : expectOneSide(otherNodes);
+  return expectOneSide(without(affected, expectedToServe(before)));
 }
 
 /**
@@ -73,14 +69,8 @@ export function expectAfterPartition(
   const cutOff = running.filter((number) => affected.includes(number));
   const otherNodes = without(affected, running);
   const sides = oneWay ? [otherNodes] : [cutOff, otherNodes];
-  const leaderless = sides.filter((side) => awaitsElection(side, before));
-  return {
-    ...expectNoService(
-      [],
-      leaderless.length > 0 ? noElection : describeMissingQuorum([cutOff, otherNodes], before),
-    ),
-    sides: sides.flatMap((side) => (leaderless.includes(side) ? toSingletons(side) : [side])),
-  };
+  const note = describeMissingQuorum([cutOff, otherNodes], before);
+  return { sides, unchecked: [], leader: null, note };
 }
 
 /**
@@ -95,8 +85,8 @@ export function expectAfterCuts(ends: readonly number[], before: Observation): E
   return expectOthersRegardless([...new Set([...ends, ...impaired])], before);
 }
 
-const noElection =
-  "no service is expected: the chain is down, and an election needs it; `fault chain start` starts it";
+const noStartWithoutChain =
+  "the chain is down, and a node needs it to start; `fault chain start` starts it";
 
 /**
  * @param sides groups of running nodes that reach each other
@@ -112,12 +102,6 @@ function describeMissingQuorum(
   return `no service is expected: ${needed}, and the largest connected group has ${largestSideSize}; \`fault heal\` restores the others`;
 }
 
-/** Whether a side has lost its leader while the chain is down, so that no election is possible. */
-function awaitsElection(side: readonly number[], { nodes, head }: Observation): boolean {
-  const leader = findLeader(nodes);
-  return head === null && leader !== null && !side.includes(leader.number);
-}
-
 type RecoveryAction = Extract<NodeFault, "resume" | "restart" | "wipe" | "rollback">;
 
 /**
@@ -129,7 +113,11 @@ export function expectAfterReturn(
   affected: readonly number[],
   before: Observation,
 ): ExpectedState {
-  const { nodes } = before;
+  const { nodes, head } = before;
+  if (head === null && act !== "resume") {
+    const expected = expectWithout(affected, before);
+    return { ...expected, note: expected.note ?? noStartWithoutChain };
+  }
   const impaired = findImpaired(before, affected);
   const isAvailable = ({ number, process }: ObservedNode) =>
     (process === "runs" || affected.includes(number)) && !impaired.includes(number);

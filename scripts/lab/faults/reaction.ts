@@ -38,8 +38,22 @@ export function findUnmetExpectation(
     );
   });
   if (unmet.length > 0) return unmet.join("; ");
-  if (leader === null || findLeader(observation.nodes)?.number === leader) return null;
-  return `${nodeName(leader)} is not the leader yet`;
+  if (leader !== null && findLeader(observation.nodes)?.number !== leader)
+    return `${nodeName(leader)} is not the leader yet`;
+  return findUnrecordedLeader(observation);
+}
+
+/**
+ * A leader may serve before the contract names it. While the chain runs, the contract must catch up, although a node
+ * with a fault on it may not see that.
+ */
+function findUnrecordedLeader({ nodes, head }: Observation): string | null {
+  if (head === null) return null;
+  const waiting = nodes.find(
+    (node) => node.trouble === null && !isImpaired(node) && node.status?.leader?.recorded === false,
+  );
+  if (waiting === undefined) return null;
+  return `${nodeName(waiting.number)} does not see its leader on the contract yet`;
 }
 
 /**

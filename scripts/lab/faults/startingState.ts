@@ -25,11 +25,10 @@ export async function observeStartingState(
   return observation;
 }
 
-function mayRecover({ nodes, head }: Observation): boolean {
+function mayRecover({ nodes }: Observation): boolean {
   const intact = nodes.filter((node) => node.process === "runs" && !isImpaired(node));
   if (intact.some(({ status }) => status === null)) return true;
   if (intact.length * 2 <= nodes.length) return false;
-  // A leader can be elected only if the chain is reachable.
-  if (findLeader(nodes) === null) return head !== null;
+  if (findLeader(nodes) === null) return true;
   return intact.some(({ trouble }) => trouble !== null);
 }

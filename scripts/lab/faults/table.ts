@@ -70,11 +70,12 @@ function toCells(node: ObservedNode, nodes: readonly ObservedNode[]): readonly s
   const faultLabels = marks.length === 0 ? "" : ` (${marks.map(({ text }) => text).join(", ")})`;
   const health = process === "runs" ? (trouble ?? "healthy") : "-";
   const leader = nodes.find(({ url }) => url === status?.leader?.endpoint);
+  const leaderNote = status?.leader?.recorded === false ? " (not on the chain yet)" : "";
   return [
     process === "runs" ? "running" : process,
     status?.role ?? "-",
     String(status?.term ?? "-"),
-    leader === undefined ? "-" : nodeName(leader.number),
+    leader === undefined ? "-" : nodeName(leader.number) + leaderNote,
     String(status?.commitIndex ?? "-"),
     truncate(health, troubleLengthMax) + faultLabels,
   ];

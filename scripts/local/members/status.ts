@@ -12,7 +12,14 @@ const statusSchema = z.object({
   term: z.number().nullable(),
   mandate: z.number().nullable(),
   /** The current leader, or `null` if there is none. */
-  leader: z.object({ endpoint: z.string(), mandate: z.number() }).nullable(),
+  leader: z
+    .object({
+      endpoint: z.string(),
+      mandate: z.number(),
+      /** `false` while the contract does not name this leader yet. Nodes of earlier releases do not report it. */
+      recorded: z.boolean().optional(),
+    })
+    .nullable(),
   commitIndex: z.number().nullable(),
   waitingFor: z.string().optional(),
 });

@@ -232,6 +232,8 @@ export const failover = once(async () => {
   await cluster.kill(lost, "SIGKILL");
   const raised = await call("POST /increment", undefined, { at: witness });
   await expectEventually("/peers", having({ wallet, connected: false }), witness);
+  // The new leader may serve before the contract names it.
+  await expectEventually("/status", { leader: { recorded: true } }, witness);
   const { mandate } = await read("/status", witness);
   await expectEventually("/ws/metrics", { mandates: having({ mandate }) }, witness);
   const { mandates } = await read("/ws/metrics", witness);

@@ -32,6 +32,12 @@ export function leaderStatus(number: number, term: number): NonNullable<Observed
   return { ...followerStatus(number, term), node: { slot: number - 1 }, role: "leader" };
 }
 
+/** A follower of node1, which the contract does not name yet. */
+export const unrecordedLeaderStatus: ObservedNode["status"] = {
+  ...followerStatus(1, 2),
+  leader: { endpoint: nodeUrl(1), mandate: 2, recorded: false },
+};
+
 /** node1 leads two others in term 1. */
 export const healthyObservation: Observation = {
   nodes: [observedNode(1, { status: leaderStatus(1, 1) }), observedNode(2), observedNode(3)],

@@ -15,6 +15,7 @@ import {
   followerStatus,
   healthyObservation,
   leaderStatus,
+  unrecordedLeaderStatus,
   withNode,
 } from "../../commands/fault/observations.ts";
 
@@ -121,16 +122,35 @@ test("a member that was considered unavailable and has recovered completes the q
   expect(findUnmetExpectation(after, expectWithout([1], before))).toBeNull();
 });
 
-test("nodes that lose the leader while the chain is down are expected to refuse requests", () => {
+test("a majority that loses the leader while the chain is down is expected to serve", () => {
   const chainless = { ...healthyObservation, head: null };
-  expect(expectWithout([1], chainless).sides).toEqual([[2], [3]]);
-  expect(expectWithout([1], chainless).note).toContain("the chain is down");
-  expect(expectWithout([2], chainless)).toMatchObject({ sides: [[1, 3]], note: null });
-  expect(expectAfterPartition([1], chainless, false).sides).toEqual([[1], [2], [3]]);
-  expect(expectAfterPartition([2], chainless, false)).toMatchObject({
-    sides: [[2], [1, 3]],
-    note: expect.stringContaining("the chain is down"),
+  expect(expectWithout([1], chainless)).toMatchObject({ sides: [[2, 3]], note: null });
+  expect(expectAfterPartition([1], chainless, false)).toMatchObject({
+    sides: [[1], [2, 3]],
+    note: null,
   });
+});
+
+test("a node that restarts while the chain is down is not expected to serve, unlike one that resumes", () => {
+  const chainless = { ...healthyObservation, head: null };
+  expect(expectAfterReturn("restart", [1], chainless)).toMatchObject({
+    sides: [[2, 3]],
+    note: expect.stringContaining("a node needs it to start"),
+  });
+  expect(expectAfterReturn("resume", [3], withNode(chainless, 3, paused)).sides).toEqual([
+    [1, 2, 3],
+  ]);
+});
+
+test("the contract is expected to name the leader, unless the chain is down or the node has a fault", () => {
+  const expected = expectRunningNodes(healthyObservation);
+  const unrecorded = withNode(healthyObservation, 2, { status: unrecordedLeaderStatus });
+  expect(findUnmetExpectation(unrecorded, expected)).toBe(
+    "node2 does not see its leader on the contract yet",
+  );
+  expect(findUnmetExpectation({ ...unrecorded, head: null }, expected)).toBeNull();
+  const marks = [{ text: "RPC is unreachable", hampers: true }];
+  expect(findUnmetExpectation(withNode(unrecorded, 2, { marks }), expected)).toBeNull();
 });
 
 test("an impaired node is not expected to serve if it is unhealthy or restarts", () => {

@@ -6,6 +6,7 @@ import {
   down,
   followerStatus,
   healthyObservation,
+  leaderStatus,
   withNode,
 } from "../../commands/fault/observations.ts";
 
@@ -52,6 +53,8 @@ test.each<readonly [string, Observation]>([
   expect((await observe(observation)).looks).toBe(1);
 });
 
-test("no election is awaited while the chain is down", async () => {
-  expect((await observe({ ...withNode(healthyObservation, 1, down), head: null })).looks).toBe(2);
+test("an election is awaited even while the chain is down", async () => {
+  const leaderless = { ...withNode(healthyObservation, 1, down), head: null };
+  const elected = withNode(leaderless, 2, { status: leaderStatus(2, 2) });
+  expect((await observe(leaderless, leaderless, elected)).found).toEqual(elected);
 });

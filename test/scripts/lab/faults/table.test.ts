@@ -11,6 +11,7 @@ import {
   healthyObservation,
   leaderStatus,
   nodeUrl,
+  unrecordedLeaderStatus,
   withNode,
 } from "../../commands/fault/observations.ts";
 
@@ -65,4 +66,9 @@ test("a node that has left the cluster meanwhile is shown as having left", () =>
   expect(formatComparisonTable(healthyObservation, after)).toMatch(
     /node3 +before +running .*\n +after +has left\n/,
   );
+});
+
+test("the table marks a leader that the contract does not name yet", () => {
+  const observation = withNode(healthyObservation, 2, { status: unrecordedLeaderStatus });
+  expect(formatMemberTable(observation).match(/node1 \(not on the chain yet\)/g)).toHaveLength(1);
 });
