@@ -36,7 +36,7 @@ export async function startFaultCluster(basePort: number, ...more: readonly stri
 
 /** The state of each node after the fault. The table of an election shows no other state. */
 export function parseNodeRows(output: string): readonly string[] {
-  const rows = output.matchAll(/^ +(?:after|node\d+) +((?:runs|paused|down) .*)$/gm);
+  const rows = output.matchAll(/^ +(?:after|node\d+) +((?:running|paused|down) .*)$/gm);
   return [...rows].map(([, row = ""]) => `after ${row.replace(/ +/g, " ").trim()}`);
 }
 
