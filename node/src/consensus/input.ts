@@ -97,6 +97,9 @@ export type TimeoutChanged = {
  */
 export type StepDown = { readonly kind: "step-down"; readonly successor: MemberId | null };
 
+/** The cluster version now shows that every member can follow a leader that the contract has not recorded. */
+export type ElectionsEnabled = { readonly kind: "elections-enabled" };
+
 export type Input =
   | Tick
   | ViewRead
@@ -118,4 +121,5 @@ export type Input =
   | VoteSigned
   | RemovalSigned
   | TimeoutChanged
+  | ElectionsEnabled
   | StepDown;

@@ -29,6 +29,7 @@ const calmSetup: Omit<Setup, "self"> = {
   heartbeatMs: suspectAfterMs / 10,
   suspectAfterMs,
   voteFallbackMs: suspectAfterMs * 2,
+  chainWaitMs: null,
   coldStart: "all",
   batchBytesMax: 100_000,
   chunkBytesMax: 100_000,

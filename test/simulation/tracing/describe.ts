@@ -49,6 +49,7 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
         `${nameOf(input.boot.bootKey)} answers${input.isResponsive ? " again" : " no more"}`;
     case "timeout-changed":
       return () => `a leader may be silent for ${input.suspectAfterMs} ms`;
+    case "elections-enabled":
     case "files-fetched":
     case "registered":
     case "step-down":
@@ -153,6 +154,8 @@ export function describeMessage(message: Message, nameOf: NameOf): string {
       return `vouch for index ${message.checkpoint.index}`;
     case "confidence":
       return `confidence in ${message.mandate}`;
+    case "elections":
+      return `unrecorded leaders ${message.unrecorded.map(({ successor }) => letterOf(successor)).join("") || "none"}`;
     default:
       return `${message.kind} in ${message.term}`;
   }

@@ -31,8 +31,7 @@ export function handleContractRequest(
   const later = (run: () => void) => queue.after(scenario.heartbeatMs * 0.3 * random.float(), run);
   if (request.kind === "sign-vote") {
     const { mandate, successor, deadline } = request;
-    const leader = process.replica().view?.leader ?? null;
-    const signature = signVote(member, { ...request, leader });
+    const signature = signVote(member, request);
     const vote = { kind: "no-confidence", mandate, successor, deadline, signature } as const;
     later(() => process.input({ kind: "vote-signed", vote }));
     return;

@@ -1,0 +1,313 @@
+/** protocol.md, section 13: elections that do not wait for the chain. */
+import { expect, test } from "vitest";
+import type { Effect } from "../../../../node/src/consensus/effect.ts";
+import type { Election, ElectionReport } from "../../../../node/src/consensus/message.ts";
+import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
+import { listUnrecorded } from "../../../../node/src/consensus/state/elections.ts";
+import { type Boot, mandate } from "../../../../node/src/consensus/state/ids.ts";
+import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
+import { a, b, b2, c, d, e } from "../boots.ts";
+import { findEffects, findMessages, makeRoster, makeView, receive, wallMsAt } from "../support.ts";
+import { createServingCluster } from "./cluster.ts";
+
+/** A cluster under A whose members sign votes at once. Only the `readers` read the contract, twice a second. */
+function createElectingCluster(boots: readonly Boot[], changes: Partial<Setup> = {}) {
+  const cluster = createServingCluster(boots, changes);
+  const roster = makeRoster(boots);
+  const chain = { view: makeView(roster, 1, a), readers: [] as readonly Boot[] };
+  const handled = new Set<Effect>();
+
+  function signVotes(member: Boot): void {
+    for (const effect of findEffects(cluster.effects(member), "sign-vote")) {
+      if (handled.has(effect)) continue;
+      handled.add(effect);
+      const { leader: _, ...statement } = effect;
+      const vote = { ...statement, kind: "no-confidence", signature: "0x" } as const;
+      cluster.take(member, { kind: "vote-signed", vote });
+    }
+  }
+
+  return {
+    ...cluster,
+    roster,
+    chain,
+    enable(): void {
+      for (const member of boots) cluster.take(member, { kind: "elections-enabled" });
+    },
+    run(ms: number): void {
+      for (let passedMs = 0; passedMs < ms; passedMs += 100) {
+        if (passedMs % 500 === 0 && chain.readers.length > 0)
+          cluster.show(chain.view, ...chain.readers);
+        cluster.pass(100);
+        for (const member of boots) signVotes(member);
+        cluster.deliver();
+      }
+    },
+    record(number: number, leader: Boot, change: Partial<ContractView> = {}): void {
+      chain.view = { ...makeView(roster, number, leader), ...change };
+    },
+    findActive: (among: readonly Boot[]) =>
+      among.filter((member) => cluster.replica(member).leadership?.stage === "active"),
+    listSubmitted: (member: Boot) => findEffects(cluster.effects(member), "submit-no-confidence"),
+    unrecordedAt: (member: Boot) => listUnrecorded(cluster.replica(member).elections),
+  };
+}
+
+/** B has replaced A while nobody read the contract. */
+function electWithoutChain(boots: readonly Boot[]) {
+  const cluster = createElectingCluster(boots);
+  cluster.enable();
+  cluster.crash(a);
+  cluster.run(2_000);
+  cluster.forget();
+  return cluster;
+}
+
+function makeElection(number: number, leader: Boot, successor: Boot, voters: Boot[]): Election {
+  return {
+    mandate: mandate(number),
+    leader: leader.member,
+    successor: successor.member,
+    deadline: wallMsAt(0) / 1_000 + 100,
+    signatures: voters.map(({ member }) => ({ member, signature: "0x" })),
+  };
+}
+
+function makeElectionReport(boots: Boot[], fields: Partial<ElectionReport>): ElectionReport {
+  const rosterHash = makeRoster(boots).hash;
+  return {
+    kind: "elections",
+    rosterHash,
+    recorded: null,
+    needsView: false,
+    unrecorded: [],
+    ...fields,
+  };
+}
+
+test("13.1 the successor takes over once the contract has had CHAIN_WAIT_MS to name it", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.crash(a);
+  cluster.run(1_400);
+  expect(cluster.listSubmitted(b)).toHaveLength(1);
+  expect(cluster.findActive([b, c])).toEqual([]);
+  cluster.run(300);
+  expect(cluster.findActive([b, c])).toEqual([b]);
+  expect(cluster.replica(c).view).toMatchObject({ mandate: 2, leader: b.member, confirmed: false });
+});
+
+test("13.1 a second leader is elected before the first is recorded", () => {
+  const cluster = electWithoutChain([a, b, c, d, e]);
+  cluster.crash(b);
+  cluster.run(2_000);
+  expect(cluster.findActive([c, d, e])).toEqual([c]);
+  expect(cluster.unrecordedAt(e).map(({ successor }) => successor)).toEqual([b.member, c.member]);
+});
+
+test("13.1 a chain that records the election in time leaves nothing unrecorded", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.crash(a);
+  cluster.run(1_200);
+  cluster.record(2, b);
+  cluster.chain.readers = [b, c];
+  cluster.run(2_000);
+  expect(cluster.findActive([b, c])).toEqual([b]);
+  expect(findMessages(cluster.effects(b), "elections")).toEqual([]);
+});
+
+test("13.2 elections wait for the chain until the cluster version allows otherwise", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.crash(a);
+  cluster.run(5_000);
+  expect(cluster.findActive([b, c])).toEqual([]);
+  expect(findMessages(cluster.effects(b), "elections")).toEqual([]);
+});
+
+test("13.2 with CHAIN_WAIT_MS=forever, a member accepts neither a certificate nor a peer's elections", () => {
+  const cluster = createElectingCluster([a, b, c], { chainWaitMs: null });
+  cluster.enable();
+  cluster.crash(a);
+  cluster.run(5_000);
+  const unrecorded = [makeElection(1, a, b, [b, c])];
+  cluster.take(c, receive(b, makeElectionReport([a, b, c], { unrecorded })));
+  expect(cluster.replica(c).view?.mandate).toBe(1);
+  expect(cluster.findActive([b, c])).toEqual([]);
+});
+
+test("13.2 a certificate waits for the chain if too few members are normal", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.crash(a);
+  cluster.start(b2, cluster.crash(b));
+  cluster.run(3_000);
+  const [signed] = findEffects(cluster.effects(c), "sign-vote");
+  if (signed === undefined) throw new Error("expected a vote");
+  const { leader: _, ...statement } = signed;
+  cluster.take(c, receive(b2, { ...statement, kind: "no-confidence", signature: "0x" }));
+  cluster.run(1_000);
+  expect(cluster.listSubmitted(c)).not.toEqual([]);
+  expect(cluster.unrecordedAt(c)).toEqual([]);
+});
+
+test("13.3 a member that missed the votes learns of the election from its peers", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.cut(a);
+  cluster.run(2_000);
+  cluster.mend(a);
+  cluster.run(500);
+  expect(cluster.findActive([a, b, c])).toEqual([b]);
+  expect(cluster.replica(a).following?.leader).toEqual(b);
+});
+
+test.each([
+  ["another roster", { rosterHash: makeRoster([a, b, c, d]).hash }, makeElection(1, a, b, [b, c])],
+  ["another leader of that mandate", {}, makeElection(1, c, b, [a, b])],
+  ["a later mandate", {}, makeElection(2, a, b, [b, c])],
+  ["too few voters", {}, makeElection(1, a, b, [b])],
+  ["a voter that is not a member", {}, makeElection(1, a, b, [b, d])],
+])("13.3 an election with %s is ignored", (_, fields, election) => {
+  const cluster = createElectingCluster([a, b, c]);
+  const report = makeElectionReport([a, b, c], { ...fields, unrecorded: [election] });
+  cluster.take(c, receive(b, report));
+  expect(cluster.replica(c).view).toMatchObject({ mandate: 1, leader: a.member });
+});
+
+test("13.3 the vote of a revoked member does not count in a peer's election", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.show({ ...cluster.chain.view, revoked: [a.member] });
+  const unrecorded = [makeElection(1, a, b, [a, b])];
+  cluster.take(c, receive(b, makeElectionReport([a, b, c], { unrecorded })));
+  expect(cluster.unrecordedAt(c)).toEqual([]);
+});
+
+test("13.4 elections are submitted oldest first, and recording them starts no new term", () => {
+  const cluster = electWithoutChain([a, b, c, d, e]);
+  cluster.crash(b);
+  cluster.run(2_000);
+  const term = cluster.replica(c).leadership?.term;
+  cluster.chain.readers = [d];
+  for (const [number, successor] of [
+    [1, b],
+    [2, c],
+  ] as const) {
+    cluster.forget();
+    cluster.run(3_500);
+    expect(cluster.listSubmitted(e)).toEqual([]);
+    const submitted = cluster.listSubmitted(d).map(({ mandate: ended }) => ended);
+    expect([...new Set(submitted)]).toEqual([number]);
+    cluster.record(number + 1, successor);
+  }
+  cluster.run(500);
+  expect(cluster.replica(d).view).toEqual(cluster.chain.view);
+  expect(cluster.replica(c).leadership).toMatchObject({ stage: "active", term });
+});
+
+test("13.5 an expired certificate is signed again, also by members that cannot read the chain", () => {
+  const cluster = electWithoutChain([a, b, c]);
+  cluster.run(200_000);
+  expect(findEffects(cluster.effects(b), "sign-vote")).toEqual([]);
+  cluster.chain.readers = [c];
+  cluster.run(1_000);
+  const [submitted] = cluster.listSubmitted(c);
+  expect(submitted).toMatchObject({ mandate: 1, successor: b.member, signatures: { length: 2 } });
+  expect(submitted?.deadline).toBeGreaterThan(cluster.replica(c).wallMs / 1_000 + 60);
+  expect(findEffects(cluster.effects(b), "sign-vote")).toMatchObject([{ leader: a.member }]);
+});
+
+test("13.6 if the contract names another leader, that leader takes over", () => {
+  const cluster = electWithoutChain([a, b, c]);
+  cluster.record(2, c);
+  cluster.chain.readers = [b, c];
+  cluster.run(500);
+  expect(cluster.findActive([b, c])).toEqual([c]);
+  expect(cluster.unrecordedAt(b)).toEqual([]);
+});
+
+test("13.6 if the contract names a dead leader in the same mandate, the members vote again", () => {
+  const cluster = electWithoutChain([a, b, c, d, e]);
+  cluster.crash(e);
+  cluster.record(2, e);
+  cluster.chain.readers = [b, c, d];
+  cluster.run(2_000);
+  expect(cluster.listSubmitted(b)).toMatchObject([{ mandate: 2, successor: b.member }]);
+  expect(cluster.findActive([b, c, d])).toEqual([b]);
+});
+
+test("13.6 the election of a successor that was revoked is dropped", () => {
+  const cluster = electWithoutChain([a, b, c, d, e]);
+  cluster.record(1, a, { revoked: [b.member] });
+  cluster.chain.readers = [b, c, d, e];
+  cluster.run(3_000);
+  expect(cluster.findActive([b, c, d, e])).toEqual([c]);
+});
+
+test("13.6 an election is submitted again if a reorganisation takes it back", () => {
+  const cluster = electWithoutChain([a, b, c]);
+  cluster.show({ ...makeView(cluster.roster, 2, b), confirmed: false });
+  cluster.chain.readers = [b, c];
+  cluster.run(3_500);
+  expect(cluster.listSubmitted(b)[0]).toMatchObject({ mandate: 1, successor: b.member });
+  expect(findEffects(cluster.effects(c), "sign-vote")).toEqual([]);
+});
+
+test("13.7 replicas prefer the longer sequence of elections, and then the lower slot", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  const viewAfter = (...unrecorded: Election[]) => {
+    cluster.take(a, receive(b, makeElectionReport([a, b, c], { unrecorded })));
+    return cluster.replica(a).view;
+  };
+  const [forB, forC] = [makeElection(1, a, b, [b, c]), makeElection(1, a, c, [b, c])];
+  expect(viewAfter(forC)).toMatchObject({ mandate: 2, leader: c.member });
+  expect(viewAfter(forB)).toMatchObject({ mandate: 2, leader: b.member });
+  expect(viewAfter(forC)).toMatchObject({ mandate: 2, leader: b.member });
+  expect(viewAfter(forC, makeElection(2, c, a, [a, b]))).toMatchObject({ mandate: 3 });
+});
+
+test("13.8 a member that cannot read the chain follows a handover", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.crash(a);
+  cluster.record(2, b);
+  cluster.chain.readers = [b];
+  cluster.run(1_600);
+  expect(cluster.findActive([b, c])).toEqual([b]);
+  expect(cluster.replica(c).elections.borrowed).toEqual({ mandate: 2, leader: b.member });
+  cluster.show(cluster.chain.view, c);
+  expect(cluster.replica(c).view).toEqual(cluster.chain.view);
+});
+
+test("13.8 a peer whose endpoint lies cannot depose the leader of members that cannot read the chain", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.record(9, b);
+  cluster.chain.readers = [b];
+  cluster.run(5_000);
+  expect(cluster.findActive([a, b, c])).toEqual([a]);
+  expect(cluster.replica(c).view?.mandate).toBe(1);
+});
+
+test("13.8 one peer of five is too few to borrow from", () => {
+  const cluster = createElectingCluster([a, b, c, d, e]);
+  cluster.enable();
+  cluster.crash(a);
+  cluster.cut(d, e);
+  cluster.record(9, b);
+  cluster.chain.readers = [b];
+  cluster.run(5_000);
+  expect(cluster.replica(c).view?.mandate).toBe(1);
+});
+
+test("13.9 checkpoints are signed under an unrecorded leader", () => {
+  const cluster = electWithoutChain([a, b, c]);
+  const commands = [{ ticket: 1, payload: Uint8Array.of(1) }];
+  cluster.take(b, { kind: "propose", wallMs: wallMsAt(0), commands });
+  cluster.run(6_000);
+  const { log } = cluster.replica(b);
+  const stateHash = log.last.hash;
+  cluster.take(b, { kind: "state-hashed", index: log.last.index, stateHash });
+  cluster.run(500);
+  expect(findEffects(cluster.effects(c), "sign-checkpoint")).toHaveLength(1);
+});
