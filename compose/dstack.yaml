@@ -45,6 +45,7 @@ services:
       HEARTBEAT_MS: "100"
       SUSPECT_AFTER_MS: "1000"
       VOTE_FALLBACK_MS: "2000"
+      CHAIN_WAIT_MS: "500"
       CALL_MS_MAX: "5000"
       SNAPSHOT_EVERY: "20000"
       STORE_MEMORY_QUOTA: ""

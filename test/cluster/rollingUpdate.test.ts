@@ -123,7 +123,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   const findVersions = () => builds.map((_, position) => readManifestVersion(getDataDir(position)));
   expect(findVersions()).toEqual([null, null, null]);
   await replace(third, "current");
-  await expect.poll(findVersions).toEqual([3, 3, 3]);
+  await expect.poll(findVersions).toEqual([4, 4, 4]);
 
   const putCount = await largePuts.stop();
   const [{ acknowledged }, flagCount] = await Promise.all([increments.stop(), flagWrites.stop()]);
@@ -154,7 +154,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   const resumed = await startCluster(options);
   onTestFinished(() => resumed.stop());
   await expectAllWrites();
-  await expect.poll(findVersions).toEqual([3, 3, 3]);
+  await expect.poll(findVersions).toEqual([4, 4, 4]);
 }, 600_000);
 
 /** Unpacks a release into a folder of its own, where it runs with today's packages. @returns that folder */

@@ -80,6 +80,8 @@ export type Config = {
   readonly heartbeatMs: number;
   readonly suspectAfterMs: number;
   readonly voteFallbackMs: number;
+  /** null: a new leader always waits until the contract names it. */
+  readonly chainWaitMs: number | null;
   /** Maximum time for a client's call. After that the client is told that the outcome is unknown. */
   readonly callMsMax: number;
   readonly confirmations: number;
@@ -250,6 +252,7 @@ function toConfig(variables: Variables): Config {
     heartbeatMs: variables.HEARTBEAT_MS,
     suspectAfterMs: variables.SUSPECT_AFTER_MS,
     voteFallbackMs: variables.VOTE_FALLBACK_MS,
+    chainWaitMs: variables.CHAIN_WAIT_MS === "forever" ? null : variables.CHAIN_WAIT_MS,
     callMsMax: variables.CALL_MS_MAX,
     confirmations: variables.CONFIRMATIONS,
     rootPassword: variables.ROOT_PASSWORD ?? null,

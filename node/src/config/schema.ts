@@ -30,6 +30,7 @@ import {
   text,
   url,
   wholeNumber,
+  wholeNumberOrForever,
 } from "./values.ts";
 
 export const logLevels = ["debug", "info", "warn", "error", "silent"] as const;
@@ -96,6 +97,7 @@ export const schema = z.object({
   HEARTBEAT_MS: wholeNumber(10, 60_000).default(100),
   SUSPECT_AFTER_MS: wholeNumber(30, 600_000).default(1_000),
   VOTE_FALLBACK_MS: wholeNumber(100, 600_000).default(2_000),
+  CHAIN_WAIT_MS: wholeNumberOrForever(0, 600_000).default(500),
   CALL_MS_MAX: wholeNumber(100, 600_000).default(5_000),
   CONFIRMATIONS: wholeNumber(1, 1_000).default(1),
   TRANSACTION_GWEI_MAX: wholeNumber(1_000, 1_000_000_000_000).default(transactionGweiMax),

@@ -19,10 +19,18 @@ export function url<Value>(expected: string, read: (value: string) => Value | un
 export const secret = url;
 
 export function wholeNumber(min: number, max: number) {
-  return text(`a whole number from ${min} to ${max}`, (value) => {
-    const number = /^[0-9]{1,15}$/.test(value) ? Number(value) : Number.NaN;
-    return number >= min && number <= max ? number : undefined;
-  });
+  return text(`a whole number from ${min} to ${max}`, (value) => readWholeNumber(value, min, max));
+}
+
+export function wholeNumberOrForever(min: number, max: number) {
+  return text(`a whole number from ${min} to ${max}, or forever`, (value) =>
+    value === "forever" ? value : readWholeNumber(value, min, max),
+  );
+}
+
+function readWholeNumber(value: string, min: number, max: number): number | undefined {
+  const number = /^[0-9]{1,15}$/.test(value) ? Number(value) : Number.NaN;
+  return number >= min && number <= max ? number : undefined;
 }
 
 /** The minimum catches a number whose unit was forgotten. */

@@ -1,7 +1,9 @@
 /** Channels to other members: which ones this node needs, and the handling of their messages. */
 
+import { findElection } from "../consensus/leadership/recording.ts";
 import type { Message, NoConfidence, Removal } from "../consensus/message.ts";
 import { confirmedReadIndex } from "../consensus/replication/reads.ts";
+import type { ContractView } from "../consensus/state/contractView.ts";
 import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import { type Replica, relevantMembers } from "../consensus/state/replica.ts";
 import { findMember } from "../consensus/state/roster.ts";
@@ -60,11 +62,11 @@ export function createPeerEvents(
 
   /**
    * Delivers a vote about a leader or a member only if it has the sender's own signature, and belongs to the mandate
-   * that this node sees. Votes for later mandates will be sent again, and for earlier mandates the leader is no longer
-   * known.
+   * that this node sees, or to an election that it has accepted. Votes for later mandates will be sent again, and for
+   * other earlier mandates the leader is no longer known.
    */
   async function checkVote(from: Boot, vote: NoConfidence | Removal): Promise<void> {
-    const view = runner.replica().view;
+    const view = findViewForVote(runner.replica(), vote);
     const subject = vote.kind === "removal" ? vote.member : vote.successor;
     if (view !== null && view.mandate > vote.mandate) return;
     const isKnown =
@@ -121,6 +123,14 @@ export function createPeerEvents(
       return toServiceResponse(options.handleMemberRequest(request.service, request.payload));
     },
   };
+}
+
+/** A vote that renews the certificate of an accepted election is about that election's mandate and leader. */
+function findViewForVote(replica: Replica, vote: NoConfidence | Removal): ContractView | null {
+  const { view } = replica;
+  const election = vote.kind === "no-confidence" ? findElection(replica, vote) : undefined;
+  if (view === null || election === undefined) return view;
+  return { ...view, mandate: election.mandate, leader: election.leader };
 }
 
 async function toServiceResponse(result: Promise<Uint8Array>): Promise<PeerResponse> {

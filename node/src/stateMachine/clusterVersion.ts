@@ -4,7 +4,8 @@
  * reported that they support the version.
  *
  * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller. 3:
- * snapshots are manifests of files, and values in files no longer count as memory.
+ * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
+ * chain.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -13,7 +14,7 @@ import { createLookup } from "./etcd/rights.ts";
 import { encodeRequest } from "./request.ts";
 
 /** The newest version that this program supports. */
-export const newestVersion = 3;
+export const newestVersion = 4;
 /** From this version on, entries name their author. */
 export const authorsVersion = 2;
 /** From this version on, two callers may use the same idempotency key. */
@@ -25,6 +26,8 @@ export const perCallerKeysVersion = 2;
 export const stateHashVersion = 2;
 /** From this version on, every member can read a snapshot that is a manifest. */
 export const manifestsVersion = 3;
+/** From this version on, every member follows a leader that the contract has not recorded yet. */
+export const unrecordedLeadersVersion = 4;
 
 export const versionKey = toBytes("clusterVersion");
 

@@ -6,7 +6,8 @@
  * knows.
  *
  * Revision 1 of version 6 adds `damageId` and `superseded`. Revision 2 adds compact headers (compactHeader.ts), and
- * `confirmedTerm` in a request for a read index. Revision 3 adds `cannotPay` in a report.
+ * `confirmedTerm` in a request for a read index. Revision 3 adds `cannotPay` in a report, and the message
+ * `elections`.
  */
 import type { Message } from "../consensus/message.ts";
 
@@ -21,6 +22,11 @@ export function readRevision(hello: Uint8Array): number {
   const bytes = Buffer.from(hello.buffer, hello.byteOffset, hello.byteLength);
   const header = bytes.subarray(2, 2 + bytes.readUInt16BE(0));
   return header.length - 1 - header.findLastIndex((byte) => byte !== space);
+}
+
+/** False if a peer of this revision would close the channel on a message of this kind. */
+export function isKnownInRevision({ kind }: Message, revision: number): boolean {
+  return kind !== "elections" || revision >= 3;
 }
 
 /** The message without the fields that a peer of this revision would refuse. */

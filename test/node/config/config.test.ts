@@ -32,6 +32,7 @@ test("only the required variables are needed, and the others have defaults", () 
     heartbeatMs: 100,
     suspectAfterMs: 1_000,
     voteFallbackMs: 2_000,
+    chainWaitMs: 500,
     callMsMax: 5_000,
     confirmations: 1,
     rootPassword: null,

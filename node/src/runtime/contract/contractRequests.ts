@@ -142,9 +142,9 @@ async function send(
   const { mandate } = request;
   switch (request.kind) {
     case "sign-vote": {
-      const { successor, deadline } = request;
+      const { leader, successor, deadline } = request;
       const unsigned = { kind: "no-confidence", mandate, successor, deadline } as const;
-      const signature = await signVote(toVoteStatement(unsigned, view));
+      const signature = await signVote(toVoteStatement(unsigned, { ...view, leader }));
       input({ kind: "vote-signed", vote: { ...unsigned, signature } });
       return false;
     }
