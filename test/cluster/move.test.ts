@@ -100,7 +100,8 @@ async function turnPermissionsOn(etcd: Etcd, url: string, password: string): Pro
 /**
  * Runs a move through a proxy in front of the new cluster.
  *
- * @param afterWrite is called once the cluster has answered a write; if it returns false, the response is dropped
+ * @param afterWrite is called once the cluster has answered a write; if it returns false, the proxy stops
+ * before it has passed on the response
  */
 async function moveThroughProxy(afterWrite: () => Promise<boolean>, ...args: readonly string[]) {
   const proxy = createServer(async (incoming, outgoing) => {
@@ -110,16 +111,19 @@ async function moveThroughProxy(afterWrite: () => Promise<boolean>, ...args: rea
       method === "PUT" || /\/(add|grant|put)$/.test(url) || /request_(put|delete)/.test(`${body}`);
     request(nextUrl + url, { method, headers }, async (response) => {
       const bytes = await buffer(response);
-      if (isWrite && !(await afterWrite())) outgoing.destroy();
+      if (isWrite && !(await afterWrite())) stopProxy();
       else outgoing.writeHead(response.statusCode ?? 502, response.headers).end(bytes);
     }).end(body);
   });
+  function stopProxy(): void {
+    proxy.close();
+    proxy.closeAllConnections();
+  }
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
   try {
     return await move("--to", `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, ...args);
   } finally {
-    proxy.closeAllConnections();
-    proxy.close();
+    stopProxy();
   }
 }
 
