@@ -30,6 +30,7 @@ import type {
 import type { Proofs } from "./proofs/proofs.ts";
 import type { Receipts } from "./proofs/receipts.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
+import type { UnrecordedTimer } from "./report/unrecordedLeader.ts";
 import type { Runner } from "./runner.ts";
 import type { Execute } from "./state/leaseCalls.ts";
 import type { LeaseClock } from "./state/leaseClock.ts";
@@ -100,6 +101,7 @@ export type Member = {
   bootsInUse(): ReadonlySet<BootKey>;
   readonly chainView: ContractStatus["chainView"];
   readonly removal: ContractStatus["removal"];
+  readonly unrecordedSinceMs: UnrecordedTimer["sinceMs"];
   disk(): JournalHealth;
   /** Whether this boot has rejoined, and has applied everything that the member's earlier boots knew. */
   isCaughtUp(): boolean;

@@ -1,6 +1,7 @@
 /** A node's API for clients. The HTTP adapter serves it; tests call it directly. */
 
 import type { SignedCheckpoint } from "../consensus/checkpoints/checkpoint.ts";
+import type { Election } from "../consensus/message.ts";
 import type { BootKey, MemberId, Term } from "../consensus/state/ids.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import type { ReadPoint } from "../framework/service.ts";
@@ -50,14 +51,18 @@ export type NodeStatus = {
   readonly term: number | null;
   /** The contract's mandate, as this node reads it; 0 if there is none yet. */
   readonly mandate: number | null;
-  /** The serving leader. `mandate` is the one in which the contract named it. */
+  /** The serving leader. `mandate` is the one in which it leads. */
   readonly leader: {
     readonly name: string;
     readonly slot: number;
     readonly wallet: MemberId;
     readonly endpoint: string;
     readonly mandate: number;
+    /** false while the leader serves on the members' votes alone, and the contract does not name it yet. */
+    readonly recorded: boolean;
   } | null;
+  /** Present while the contract has not recorded the leader. */
+  readonly unrecorded?: Unrecorded;
   readonly members: number | null;
   readonly quorum: number | null;
   readonly lastIndex: number | null;
@@ -99,6 +104,14 @@ export type NodeStatus = {
   readonly transactions?: string;
   /** Why the other members would not accept this boot's proof, if so. */
   readonly attestation?: string;
+};
+
+export type Unrecorded = {
+  /** In ISO 8601, by this node's clock. */
+  readonly since: string;
+  readonly reason: string;
+  /** The certificates that lead from the contract's mandate to the leader's, oldest first. */
+  readonly elections: readonly Election[];
 };
 
 export type MemberStatus = {

@@ -41,7 +41,7 @@ export const status: NodeStatus = {
   role: "leader",
   term: 3,
   mandate: 2,
-  leader: { name: "node1", slot: 0, wallet, endpoint: leaderUrl, mandate: 2 },
+  leader: { name: "node1", slot: 0, wallet, endpoint: leaderUrl, mandate: 2, recorded: true },
   members: 3,
   quorum: 2,
   lastIndex: 1_234,

@@ -66,6 +66,7 @@ function createApi(
     chainView: () => null,
     peers: () => ({ request }) as Peers,
     stepDown,
+    unrecordedSinceMs: () => 0,
     isCaughtUp: () => replica.status === "normal",
     stateAge: trackStateAge({ replica: () => replica, nowMs, catchUp: () => expect.unreachable() }),
     ...overrides,

@@ -22,6 +22,7 @@ function createReporter(anchorIndex: number | null) {
   const anchor = anchorIndex === null ? null : { index: anchorIndex };
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
+    unrecordedSinceMs: () => 0,
     isCaughtUp: () => replica.status === "normal",
     replicated: { appliedIndex: () => replica.commitIndex } as Member["replicated"],
     chainView: () => ({ view: makeChainView(replica, anchor), readAtMs: 0 }),

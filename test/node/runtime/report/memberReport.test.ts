@@ -82,6 +82,7 @@ function createNodeState(known: NodeState["verdicts"]): NodeState {
   };
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
+    unrecordedSinceMs: () => 0,
     isCaughtUp: () => replica.status === "normal",
     chainView: () => ({ view, readAtMs: nowMs }),
     peers: () => ({ traffic: () => traffic }) as unknown as Peers,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Status } from "../../../../node/src/consensus/message.ts";
+import type { Election, Status } from "../../../../node/src/consensus/message.ts";
 import { type MemberId, mandate, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Leadership, Peer, Replica } from "../../../../node/src/consensus/state/replica.ts";
 import type { Member as Seat } from "../../../../node/src/consensus/state/roster.ts";
@@ -62,6 +62,7 @@ function createNodeState(
   for (const { tokenId } of all) names.add(tokenId, `node${tokenId}`);
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
+    unrecordedSinceMs: () => 0,
     isCaughtUp: () => replica.status === "normal",
     replicated: { appliedIndex: () => replica.commitIndex } as Member["replicated"],
     chainView: contractStatus.chainView,
@@ -407,6 +408,59 @@ test("a node that has no leader and cannot reach the chain reports that the elec
   expect(getHealthReason({ ...survivor, chainProblem })).toContain(`it waits for ${waitingFor}`);
   const follower = createNodeState(withLeader(alone, 10), [viewWith(all)]);
   expect(getNodeStatus({ ...follower, chainProblem }, nowMs)).not.toHaveProperty("waitingFor");
+});
+
+const election: Election = {
+  mandate: mandate(1),
+  leader: addressForSlot(2),
+  successor: otherMember.id,
+  deadline: 60,
+  signatures: [0, 1].map((slot) => ({ member: addressForSlot(slot), signature: "0x" })),
+};
+
+/** It follows node2 in mandate 2, and has read this mandate and leader from the contract. */
+function followerThatRead(
+  number: number,
+  leader: MemberId,
+  elections: Partial<Replica["elections"]> = {},
+): NodeState {
+  const read = viewWith(all, { number });
+  const chainView = { ...read.view, leader };
+  const replica = { ...alone, elections: { ...alone.elections, chainView, ...elections } };
+  return createNodeState(withLeader(replica, 10), [{ ...read, view: chainView }]);
+}
+
+test("a node under an unrecorded leader is healthy, and shows the certificate beside the contract's mandate", () => {
+  const nodeState = followerThatRead(1, election.leader, { accepted: [election] });
+  expect(getNodeStatus(nodeState, nowMs)).toMatchObject({
+    mandate: 1,
+    leader: { name: "node2", mandate: 2, recorded: false },
+    unrecorded: { since: "1970-01-01T00:00:00.000Z", elections: [election] },
+  });
+  expect(getHealthReason(nodeState)).toBe("healthy");
+});
+
+test("the status explains why the leader is not recorded", () => {
+  const nodeState = followerThatRead(1, election.leader, { accepted: [election] });
+  const explain = (state: NodeState) => getNodeStatus(state, nowMs).unrecorded?.reason;
+  expect(explain({ ...nodeState, chain: null })).toBe("the votes are not in a block yet");
+  expect(explain(nodeState)).toMatch(/trouble sending them: the wallet has no money$/);
+  expect(explain({ ...nodeState, chainProblem: "refused" })).toBe(
+    "this node cannot read the chain: refused",
+  );
+  expect(explain(followerThatRead(2, addressForSlot(2)))).toMatch(/names another leader$/);
+});
+
+test("a leader is recorded once this node or the other members read it from the contract", () => {
+  const borrowed = { mandate: mandate(2), leader: otherMember.id };
+  for (const nodeState of [
+    followerThatRead(2, otherMember.id, { accepted: [election] }),
+    followerThatRead(1, election.leader, { borrowed }),
+  ]) {
+    const status = getNodeStatus(nodeState, nowMs);
+    expect(status.leader?.recorded).toBe(true);
+    expect(status).not.toHaveProperty("unrecorded");
+  }
 });
 
 test("a member that has rejoined is recovering and unhealthy until it has applied its log", () => {
