@@ -58,15 +58,28 @@ export type ContractRequester = {
 
 export function createContractRequester(options: ContractRequesterOptions): ContractRequester {
   const inFlight = new Set<Promise<void>>();
+  /** The core repeats a certificate sooner than a slow chain mines it, and each further transaction would cost gas. */
+  const unminedCertificates = new Set<string>();
   return {
     submit(request, view) {
-      const work = sendAndLog(options, request, view).finally(() => inFlight.delete(work));
+      const certificate = identifyCertificate(request);
+      if (certificate !== null && unminedCertificates.has(certificate)) return;
+      if (certificate !== null) unminedCertificates.add(certificate);
+      const work = sendAndLog(options, request, view).finally(() => {
+        inFlight.delete(work);
+        if (certificate !== null) unminedCertificates.delete(certificate);
+      });
       inFlight.add(work);
     },
     async idle() {
       await Promise.all(inFlight);
     },
   };
+}
+
+function identifyCertificate(request: ContractRequest): string | null {
+  if (request.kind !== "submit-no-confidence") return null;
+  return `${request.mandate} ${request.successor} ${request.deadline}`;
 }
 
 async function sendAndLog(

@@ -245,3 +245,35 @@ test("equivocation evidence that the accused member did not sign is not sent", a
     warnings: [failure("report-equivocation", `${what} nobody`)],
   });
 });
+
+test("a certificate is not sent again while its transaction waits for a block", async () => {
+  const mined = Promise.withResolvers<void>();
+  let sentCount = 0;
+  const submitNoConfidence = () => {
+    sentCount += 1;
+    return mined.promise;
+  };
+  const requester = createContractRequester({
+    chain: { submitNoConfidence } as unknown as Chain,
+    signVote: async () => "",
+    recoverCheckpointSigner: async () => null,
+    input: () => undefined,
+    refreshView: () => undefined,
+    log: recordingLog().log,
+    count: recordingCount().count,
+  });
+  const request: ContractRequest = {
+    kind: "submit-no-confidence",
+    mandate: view.mandate,
+    successor: b,
+    deadline: 100,
+    signatures: [signed(b), signed(c)],
+  };
+  requester.submit(request, view);
+  requester.submit(request, view);
+  expect(sentCount).toBe(1);
+  mined.resolve();
+  await requester.idle();
+  requester.submit(request, view);
+  expect(sentCount).toBe(2);
+});
