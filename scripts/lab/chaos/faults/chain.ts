@@ -49,7 +49,10 @@ const chainStopAndKill: Fault = {
   },
 };
 
-function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
+function slowBlocks(
+  seconds: number,
+  { holdMs, writesContinue }: Pick<Fault, "holdMs" | "writesContinue">,
+): Fault {
   return {
     name: `blocks-${seconds}s`,
     description: `a block every ${seconds} s, while the leader is killed`,
@@ -57,7 +60,7 @@ function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
     nodesMin: 3,
     targets: ["leader"],
     holdMs,
-    writesContinue: always,
+    writesContinue,
     async inject({ testCluster, target }) {
       const { chain, nodes } = testCluster.cluster;
       await chain.setBlockTime(seconds);
@@ -198,8 +201,9 @@ const agentsKilled: Fault = {
 export const chainFaults: readonly Fault[] = [
   chainStop,
   chainStopAndKill,
-  slowBlocks(2, [3_000, 6_000]),
-  slowBlocks(12, [12_500, 18_000]),
+  // The judge tolerates a pause of more than one such block, so it could not tell whether the election waited for it.
+  slowBlocks(2, { holdMs: [3_000, 6_000], writesContinue: never }),
+  slowBlocks(12, { holdMs: [12_500, 18_000], writesContinue: always }),
   revertBlocksFault(
     "reorg",
     "a reorg replaces the last blocks, which include a leader change, by empty ones",
