@@ -1,6 +1,8 @@
 /** The scenario of one seed: the cluster, its environment, and the faults to come. */
 
+import { unrecordedLeadersVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../scripts/lib/random.ts";
+import { chainOutages, drawChainOutages } from "./faults/chainOutages.ts";
 import { drawMadeUps } from "./faults/madeUp.ts";
 import { drawFaults } from "./faults/plan.ts";
 import { drawRefusals } from "./process/attestation.ts";
@@ -49,8 +51,30 @@ export function drawScenario(seed: number): Scenario {
       ...drawFaults({ random: random.fork(2), ...membership, heartbeatMs, faultsMs }),
       ...drawRefusals({ random: random.fork(6), ...membership, heartbeatMs, faultsMs }),
       ...drawMadeUps({ random: random.fork(7), ...membership, heartbeatMs, faultsMs }),
+      ...drawChainOutages({
+        random: createRandom(seed).fork(32),
+        siteCount,
+        heartbeatMs,
+        faultsMs,
+      }),
     ].sort((a, b) => a.atMs - b.atMs),
     minorityStaysAway: createRandom(seed).fork(29).chance(0.35),
+    ...drawElectionRules(createRandom(seed).fork(31), heartbeatMs),
+  };
+}
+
+/** Most clusters elect without the chain from the start, some once all members have restarted, and a few never. */
+function drawElectionRules(
+  random: Random,
+  heartbeatMs: number,
+): Pick<Scenario, "versions" | "chainWaitMs" | "chainOutage"> {
+  const first = random.chance(0.75) ? unrecordedLeadersVersion : 1;
+  const restarted = first === 1 && random.chance(0.2) ? 2 : unrecordedLeadersVersion;
+  const usualMs = 5 * heartbeatMs;
+  return {
+    versions: { first, restarted },
+    chainWaitMs: random.chance(0.75) ? usualMs : random.pick([0, 0, null]),
+    chainOutage: random.chance(0.7) ? random.pick(chainOutages) : null,
   };
 }
 

@@ -1,4 +1,5 @@
 /** Everything that defines one simulated run, apart from its seed. */
+import type { ChainOutage } from "./faults/chainOutages.ts";
 import type { Fault } from "./faults/plan.ts";
 import type { NetworkSettings } from "./world/network.ts";
 
@@ -31,7 +32,13 @@ export type Scenario = {
   readonly removeAfterMs: number | null;
   /** Number of blocks that a term must have before members may change in it. */
   readonly confirmations: number;
+  /** The cluster versions that the members' first boots support, and all later boots. */
+  readonly versions: { readonly first: number; readonly restarted: number };
+  /** `CHAIN_WAIT_MS`; null for `forever`. */
+  readonly chainWaitMs: number | null;
   readonly faults: readonly Fault[];
   /** After recovery, fewer members than a quorum are unreachable for a while: see minority.ts. */
   readonly minorityStaysAway: boolean;
+  /** What is wrong with the chain while that minority is away: see withoutChain.ts. */
+  readonly chainOutage: ChainOutage | null;
 };

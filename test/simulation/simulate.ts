@@ -27,6 +27,7 @@ import {
 import { Violation } from "./oracle/violation.ts";
 import { clientsOutrunLinks, slowBlockMs } from "./scenario.ts";
 import type { Scenario } from "./scenarioType.ts";
+import { tryWithoutChain } from "./withoutChain.ts";
 import { blankDisk } from "./world/disk.ts";
 import { endProcess, startProcess } from "./world/machines.ts";
 import { makeRoomFor, reviewHosts } from "./world/operators.ts";
@@ -83,6 +84,8 @@ const livenessInvariants: readonly string[] = [
   "a healthy leader is not deposed",
   "the cluster serves again",
   "a majority serves without the others",
+  "a majority serves without the chain",
+  "the contract names the leader that serves",
 ];
 
 /** True for invariants about what must happen in the end. The others are about what must never happen. */
@@ -125,7 +128,7 @@ function runToEnd(
   const recovered = recover(world);
   progress.recovery = (queue.nowMs() - healedMs) / suspectAfterMs;
   if (!recovered) return false;
-  if (scenario.minorityStaysAway && tryWithoutMinority(world) && !recover(world)) return false;
+  if (scenario.minorityStaysAway && keepMinorityAway(world) && !recover(world)) return false;
 
   const { mandate } = world.chain.head();
   const completed = clients.map((client) => client.completed());
@@ -142,6 +145,12 @@ function runToEnd(
   );
   if (!answered || !served) throw new Violation("the cluster serves again", describeState(world));
   return true;
+}
+
+/** @returns false if no member can be spared */
+function keepMinorityAway(world: World): boolean {
+  const { chainOutage } = world.scenario;
+  return (chainOutage !== null && tryWithoutChain(world, chainOutage)) || tryWithoutMinority(world);
 }
 
 /** @returns false if the cluster stopped for good, which `isStoppedToAvoidLoss` allows */
@@ -169,6 +178,7 @@ function healAll(world: World): void {
   routes.clear();
   refused.clear();
   chain.halt(false);
+  chain.loseTransactions(false);
   for (const endpoint of chain.endpoints) {
     endpoint.away = false;
     endpoint.lagBlocks = 0;

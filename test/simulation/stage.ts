@@ -67,8 +67,11 @@ const calmScenario: Omit<Scenario, "memberCount" | "siteCount"> = {
   anchorEveryMs: null,
   removeAfterMs: null,
   confirmations: 1,
+  versions: { first: 1, restarted: 2 },
+  chainWaitMs: 500,
   faults: [],
   minorityStaysAway: false,
+  chainOutage: null,
 };
 
 export type SetStage = (memberCount: number, changes?: Partial<Scenario>) => Stage;

@@ -1,10 +1,11 @@
 /** Injects a plan's faults into a world. Faults that exceed the fault model are skipped. */
 
+import { listUnrecorded } from "../../../node/src/consensus/state/elections.ts";
 import { siteOf } from "../names.ts";
 import { refuse } from "../process/attestation.ts";
 import type { Process } from "../process/process.ts";
 import { copyDisk } from "../world/disk.ts";
-import { clonedDisk, diskAfter, type Host } from "../world/host.ts";
+import { clonedDisk, diskAfter, findServingHost, type Host } from "../world/host.ts";
 import { endProcess, startProcess } from "../world/machines.ts";
 import { depart, join, lose } from "../world/operators.ts";
 import type { World } from "../world/world.ts";
@@ -47,6 +48,7 @@ const networkFaults = [
 ] as const;
 const chainFaults = [
   "chain-halt",
+  "transactions-lost",
   "reorganise",
   "endpoint-away",
   "endpoint-lags",
@@ -181,6 +183,11 @@ function injectChainFault(
     later(fault.forMs, () => chain.halt(false));
     return;
   }
+  if (fault.kind === "transactions-lost") {
+    chain.loseTransactions(true);
+    later(fault.forMs, () => chain.loseTransactions(false));
+    return;
+  }
   if (fault.kind === "reorganise") {
     chain.reorganise(fault.depth, 0.4);
     return;
@@ -285,6 +292,9 @@ function crash(
 
 function resolveTarget({ chain, hosts }: World, target: Target): Host | null {
   if (target !== "leader") return hosts[target] ?? null;
+  const serving = findServingHost(hosts);
+  const isUnrecorded = ({ replica }: Process) => listUnrecorded(replica().elections).length > 0;
+  if (serving?.processes.some(isUnrecorded)) return serving;
   const { leader } = chain.head();
   return leader === null ? null : (hosts[siteOf(leader)] ?? null);
 }

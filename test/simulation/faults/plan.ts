@@ -57,6 +57,8 @@ export type Fault = { readonly atMs: number } & (
   | { readonly kind: "copy-disk"; readonly target: number }
   | { readonly kind: "clock-jump"; readonly target: Target; readonly byMs: number }
   | { readonly kind: "chain-halt"; readonly forMs: number }
+  /** The chain can be read, but no member's transaction reaches it, as if all wallets were empty. */
+  | { readonly kind: "transactions-lost"; readonly forMs: number }
   | { readonly kind: "endpoint-away"; readonly target: Target; readonly forMs: number }
   | {
       readonly kind: "endpoint-lags";
@@ -260,7 +262,12 @@ export function drawMadeUp(
 
 type ChainFaultKind = Extract<
   FaultKind,
-  "chain-halt" | "endpoint-away" | "endpoint-lags" | "endpoint-lies" | "reorganise"
+  | "chain-halt"
+  | "transactions-lost"
+  | "endpoint-away"
+  | "endpoint-lags"
+  | "endpoint-lies"
+  | "reorganise"
 >;
 
 function drawChainFault(
@@ -276,6 +283,7 @@ function drawChainFault(
   const { atMs, target, forMs, site, random } = drawn;
   switch (kind) {
     case "chain-halt":
+    case "transactions-lost":
       return { kind, atMs, forMs };
     case "endpoint-away":
       return { kind, atMs, target, forMs };

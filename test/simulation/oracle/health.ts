@@ -1,4 +1,5 @@
 /** The state that a cluster must reach when there are no more faults (protocol.md, "Invariants", liveness). */
+import { listUnrecorded } from "../../../node/src/consensus/state/elections.ts";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { isGreater } from "../../../node/src/consensus/state/log.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
@@ -123,7 +124,8 @@ export function describeState(world: World): string {
 }
 
 function describeProcess({ name, replica }: Process): string {
-  const { status, leadership, log, commitIndex, promised, following, membership } = replica();
+  const { status, leadership, log, commitIndex, promised, following, membership, view, elections } =
+    replica();
   const inPlay = membership.rosters.map(({ roster }) =>
     formatMembers(roster.members.map(({ id }) => id)),
   );
@@ -131,7 +133,9 @@ function describeProcess({ name, replica }: Process): string {
     `${name} ${status}, ${leadership === null ? "leads nothing" : `${leadership.stage} in ${leadership.term}`}, ` +
     `log ${log.last.index}/${log.last.term} with rosters ${inPlay.join("|") || "none"}, ` +
     `committed ${commitIndex}, promised ${promised?.term ?? "none"}, ` +
-    `follows ${following?.term ?? "nobody"}`
+    `follows ${following?.term ?? "nobody"}, ` +
+    `sees mandate ${view?.mandate} under ${letterOf(view?.leader ?? null)}` +
+    ` with ${listUnrecorded(elections).length} unrecorded`
   );
 }
 

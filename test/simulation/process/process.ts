@@ -16,6 +16,7 @@ import {
   hasAppliedTermStart,
 } from "../../../node/src/runtime/calls/currentLeader.ts";
 import { createVersionRaiser } from "../../../node/src/runtime/state/clusterVersion.ts";
+import { createElectionRules } from "../../../node/src/runtime/state/electionRules.ts";
 import { createLeaseClock } from "../../../node/src/runtime/state/leaseClock.ts";
 import { VersionError } from "../../../node/src/stateMachine/clusterVersion.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
@@ -114,6 +115,11 @@ export function createProcess(options: ProcessOptions): Process {
     isTermApplied: () => hasAppliedTermStart(running.replica, applied.index()),
   });
   const versions = createVersionRaiser({ ...sweeping, replica: () => running.replica });
+  const electionRules = createElectionRules({
+    replica: () => running.replica,
+    replicated: () => applied,
+    input: (enabled) => process.input(enabled),
+  });
   const applied = createApplied(replica, leaseClock);
   const running: Running = {
     options,
@@ -148,6 +154,7 @@ export function createProcess(options: ProcessOptions): Process {
       running.inbox.push(input);
       if (input.kind === "tick") {
         for (const swept of [leaseClock, versions]) swept.sweep(findServingLeader(running.replica));
+        electionRules.sweep();
       }
       drain(running, process, writer);
     },

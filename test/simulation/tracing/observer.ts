@@ -52,7 +52,7 @@ function traceStep(
   },
 ): void {
   const { process, before, input, taken } = stepInfo;
-  const isUnchanged = input.kind === "view" && input.view === before.view;
+  const isUnchanged = input.kind === "view" && input.view === before.elections.chainView;
   const inputLine = isUnchanged ? null : describeInput(input, nameOf);
   if (inputLine !== null) trace.note(() => `${process.name} <- ${inputLine()}`);
   for (const effect of taken.effects) {

@@ -45,6 +45,8 @@ export type Chain = {
   readonly endpoints: readonly Endpoint[];
   /** While halted, nothing is mined. */
   halt(halted: boolean): void;
+  /** While this is on, whatever is sent through an endpoint is lost. */
+  loseTransactions(isLosing: boolean): void;
   /**
    * Sends through the endpoint at `site`, or directly if that is null. The transaction is lost if the endpoint is unreachable.
    */
@@ -93,6 +95,7 @@ export function createChain(options: {
   let blocks: Block[] = [{ ...first, view: toContractView(genesis, confirmations === 1) }];
   let waiting: Transaction[] = [];
   let halted = false;
+  let isLosing = false;
   /** Reorganisations do not drop the block with this number: see `firmAfter`. */
   let firmNumber = 0;
   const newest = () => blocks.at(-1) as Block;
@@ -143,8 +146,11 @@ export function createChain(options: {
     halt(value) {
       halted = value;
     },
+    loseTransactions(value) {
+      isLosing = value;
+    },
     send(site, transaction) {
-      if (site !== null && endpoints[site]?.away) return;
+      if (site !== null && (isLosing || endpoints[site]?.away)) return;
       waiting.push(transaction);
     },
     read: (site, caller) => readThroughEndpoint(endpoints[site], blocks, caller),

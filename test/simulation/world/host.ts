@@ -143,3 +143,16 @@ export function clonedDisk(host: Host, old: boolean, random: Random): Disk {
   const present = random.pick(host.processes).disk;
   return copyDisk(earlier ?? present);
 }
+
+/** The host of the active leader with the highest term, whether or not the contract names it. */
+export function findServingHost(hosts: readonly Host[]): Host | undefined {
+  let serving: { readonly host: Host; readonly term: number } | undefined;
+  for (const host of hosts) {
+    for (const { replica } of host.processes) {
+      const { leadership } = replica();
+      if (leadership?.stage !== "active" || leadership.term <= (serving?.term ?? 0)) continue;
+      serving = { host, term: leadership.term };
+    }
+  }
+  return serving?.host;
+}
