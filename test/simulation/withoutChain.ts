@@ -62,7 +62,7 @@ function canSpareAnother(world: World, minority: readonly Host[]): boolean {
 }
 
 /** @returns a function that ends the outage */
-export function startOutage(
+function startOutage(
   { chain, trace }: World,
   outage: ChainOutage,
   survivor: Host,

@@ -111,6 +111,8 @@ const salts = new Map<string, number>([
   ...ignoredFields.map((name) => [name, 0] as const),
   // Logs share these. The last hash covers the part that a log holds.
   ["sharedEntries", 0],
+  // When a replica next submits an election.
+  ["attempt", 0],
 ]);
 
 /** Zero for fields that are left out. */

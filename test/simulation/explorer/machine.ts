@@ -29,7 +29,7 @@ const calmSetup: Omit<Setup, "self"> = {
   heartbeatMs: suspectAfterMs / 10,
   suspectAfterMs,
   voteFallbackMs: suspectAfterMs * 2,
-  chainWaitMs: null,
+  chainWaitMs: suspectAfterMs / 2,
   coldStart: "all",
   batchBytesMax: 100_000,
   chunkBytesMax: 100_000,
@@ -132,7 +132,7 @@ export function catchUp(draft: Draft, at: number): void {
 export function readContract(draft: Draft, at: number): Effect[] {
   const { shown, replica } = draft.machines[at] as Machine;
   const view = shown ?? getView(currentLedger(draft));
-  return replica.view === view ? [] : applyInput(draft, at, { kind: "view", view });
+  return replica.elections.chainView === view ? [] : applyInput(draft, at, { kind: "view", view });
 }
 
 const views = new WeakMap<Ledger, ContractView>();

@@ -3,6 +3,7 @@ import { Violation } from "../oracle/violation.ts";
 import { type Cluster, createDraft, formatBootName, type Machine } from "./cluster.ts";
 import { contractOptions } from "./contract.ts";
 import { connect, deliverAll, isGossip } from "./conversations.ts";
+import { electionOptions } from "./elections.ts";
 import { endpointOptions, hostOptions } from "./hosts.ts";
 import { advanceTime, suspectAfterMs } from "./machine.ts";
 import { memberOptions } from "./members.ts";
@@ -51,6 +52,7 @@ function* listOptions(cluster: Cluster): Generator<Option> {
     if (ended) continue;
     yield* memberOptions(cluster, at);
     yield* endpointOptions(cluster, at);
+    yield* electionOptions(cluster, at);
   }
   for (const site of cluster.bootCounts.keys()) yield* hostOptions(cluster, site);
   const { late } = cluster;

@@ -5,6 +5,8 @@ import type { Draft } from "./cluster.ts";
 export type Bounds = {
   /** New mandates of the contract: elections, cold starts, changes of members. */
   readonly mandates: number;
+  /** Elections that take effect before the contract has recorded them. */
+  readonly elections: number;
   /** Higher terms that leaders take because others block them. */
   readonly terms: number;
   readonly writes: number;
@@ -37,6 +39,7 @@ export type Option = {
 
 const nothing: Bounds = {
   mandates: 0,
+  elections: 0,
   terms: 0,
   writes: 0,
   restarts: 0,

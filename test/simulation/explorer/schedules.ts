@@ -133,6 +133,10 @@ const dangerous: Readonly<Record<string, Schedule>> = {
 /** Everything that may happen within small bounds. */
 const free: Readonly<Record<string, Schedule>> = {
   "leaders follow one another": { moves: serving, bounds: { mandates: 3, terms: 1, writes: 1 } },
+  "a leader is elected without the chain": {
+    moves: serving,
+    bounds: { mandates: 1, elections: 1, writes: 1 },
+  },
   "members restart": { moves: serving, bounds: { mandates: 2, writes: 1, restarts: 1 } },
   "all members have restarted": {
     moves: [...serving, "restart A", "restart B", "restart C"],

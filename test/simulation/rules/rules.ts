@@ -1,6 +1,7 @@
 /** Every rule that can be switched off. The sections are those of protocol.md. */
 import { beginningRules } from "./beginnings.ts";
 import { coldStartRules } from "./coldStarts.ts";
+import { electionRules } from "./elections.ts";
 import { memberRules } from "./members.ts";
 import { recoveryRules } from "./recovery.ts";
 import { replicationRules } from "./replication.ts";
@@ -14,6 +15,7 @@ export const rules: readonly Rule[] = [
   ...recoveryRules,
   ...coldStartRules,
   ...memberRules,
+  ...electionRules,
 ];
 
 /** @throws Error if there is no rule of that name */

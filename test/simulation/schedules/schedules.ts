@@ -13,6 +13,7 @@ import {
   majorityColdStart,
   rollbackBehindAnchor,
 } from "./coldStarts.ts";
+import { electionSchedules } from "./elections.ts";
 import { forgetfulPromise, replacedBootPromises, twoBootsOfOneLeader } from "./forgetful.ts";
 import { formerBootsAware, formerBootsUnaware, removalsTakenBack } from "./formerBoots.ts";
 import {
@@ -72,6 +73,7 @@ export const schedules: Readonly<Record<string, Schedule>> = {
   "a rollback of all disks behind the anchor is detected": rollbackBehindAnchor,
   "both disks that hold a write are damaged": damagedQuorum,
   "a host keeps the process from when its member was the only one": keptFirstProcess,
+  ...electionSchedules,
 };
 
 /**
