@@ -62,11 +62,7 @@ function canSpareAnother(world: World, minority: readonly Host[]): boolean {
 }
 
 /** @returns a function that ends the outage */
-function startOutage(
-  { chain, trace }: World,
-  outage: ChainOutage,
-  survivor: Host,
-): () => void {
+function startOutage({ chain, trace }: World, outage: ChainOutage, survivor: Host): () => void {
   const set = (isOut: boolean) => {
     trace.note(() => (isOut ? outage : "the chain works again"));
     if (outage === "the chain is halted") chain.halt(isOut);

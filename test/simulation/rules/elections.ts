@@ -5,67 +5,117 @@ export const electionRules: readonly Rule[] = [
   {
     name: "a certificate takes effect without the chain",
     section: "13.1",
-    edits: [{ file: "leadership/unrecordedElections.ts", find: "nowMs - suspicion.quorumMs < setup.chainWaitMs", replace: "true" }],
+    edits: [
+      {
+        file: "leadership/unrecordedElections.ts",
+        find: "nowMs - suspicion.quorumMs < setup.chainWaitMs",
+        replace: "true",
+      },
+    ],
     threatens: "liveness",
   },
   {
     name: "an unrecorded leader can be replaced",
     section: "13.1",
-    edits: [{ file: "state/elections.ts", find: "unrecordedMax = 100", replace: "unrecordedMax = 1" }],
+    edits: [
+      { file: "state/elections.ts", find: "unrecordedMax = 100", replace: "unrecordedMax = 1" },
+    ],
     threatens: "liveness",
   },
   {
     name: "elections wait for the chain below cluster version 4",
     section: "13.2",
-    edits: [{ file: "leadership/unrecordedElections.ts", find: " || !elections.isEnabled", replace: "" }],
+    edits: [
+      { file: "leadership/unrecordedElections.ts", find: " || !elections.isEnabled", replace: "" },
+    ],
     threatens: "safety",
   },
   {
     name: "elections wait for the chain without a normal quorum",
     section: "13.2",
-    edits: [{ file: "leadership/unrecordedElections.ts", find: " || !hasNormalQuorum(replica, view)", replace: "" }],
+    edits: [
+      {
+        file: "leadership/unrecordedElections.ts",
+        find: " || !hasNormalQuorum(replica, view)",
+        replace: "",
+      },
+    ],
     threatens: "safety",
   },
   {
     name: "replicas accept the elections of their peers",
     section: "13.3",
-    edits: [{ file: "leadership/unrecordedElections.ts", find: "isPreferred(view, merged, own) ?", replace: "false ?" }],
+    edits: [
+      {
+        file: "leadership/unrecordedElections.ts",
+        find: "isPreferred(view, merged, own) ?",
+        replace: "false ?",
+      },
+    ],
     threatens: "liveness",
   },
   {
     name: "members submit an election until it is recorded",
     section: "13.4",
-    edits: [{ file: "leadership/recording.ts", find: "nowMs < elections.attempt.dueMs", replace: "true" }],
+    edits: [
+      { file: "leadership/recording.ts", find: "nowMs < elections.attempt.dueMs", replace: "true" },
+    ],
     threatens: "liveness",
   },
   {
     name: "an expiring certificate is signed again",
     section: "13.5",
-    edits: [{ file: "leadership/recording.ts", find: "if (needsRenewal(replica, view, election))", replace: "if (false)" }],
+    edits: [
+      {
+        file: "leadership/recording.ts",
+        find: "if (needsRenewal(replica, view, election))",
+        replace: "if (false)",
+      },
+    ],
     threatens: "liveness",
   },
   {
     name: "the contract overrules unrecorded elections",
     section: "13.6",
-    edits: [{ file: "state/elections.ts", find: " || !leadsThrough(accepted, recorded)", replace: "" }],
+    edits: [
+      { file: "state/elections.ts", find: " || !leadsThrough(accepted, recorded)", replace: "" },
+    ],
     threatens: "liveness",
   },
   {
     name: "the election of a revoked successor is dropped",
     section: "13.6",
-    edits: [{ file: "state/elections.ts", find: "chainView.revoked.includes(successor)", replace: "false" }],
+    edits: [
+      {
+        file: "state/elections.ts",
+        find: "chainView.revoked.includes(successor)",
+        replace: "false",
+      },
+    ],
     threatens: "liveness",
   },
   {
     name: "replicas prefer the same of two elections",
     section: "13.7",
-    edits: [{ file: "leadership/unrecordedElections.ts", find: "return at >= 0 &&", replace: "return false &&" }],
+    edits: [
+      {
+        file: "leadership/unrecordedElections.ts",
+        find: "return at >= 0 &&",
+        replace: "return false &&",
+      },
+    ],
     threatens: "liveness",
   },
   {
     name: "a replica that cannot read the chain borrows a view",
     section: "13.8",
-    edits: [{ file: "leadership/borrowedView.ts", find: "!shouldBorrow(informed, read)", replace: "true" }],
+    edits: [
+      {
+        file: "leadership/borrowedView.ts",
+        find: "!shouldBorrow(informed, read)",
+        replace: "true",
+      },
+    ],
     threatens: "liveness",
   },
 ];
