@@ -4,7 +4,7 @@
  *
  * It borrows only the mandate and the leader, and only from members with the same roster. Safety depends on neither.
  */
-import type { RecordedLeader } from "../message.ts";
+import type { ElectionReport, RecordedLeader } from "../message.ts";
 import {
   dropObsolete,
   findRecordedLeader,
@@ -53,10 +53,13 @@ function lacksLeader({ view, setup, leadership, suspicion, awakeMs }: Replica): 
 }
 
 /** Records what a member of the same roster has read, and borrows it if enough members agree. */
-export function onPeerRead(replica: Replica, peer: MemberId, read: RecordedLeader | null): Replica {
+export function onPeerRead(replica: Replica, peer: MemberId, report: ElectionReport): Replica {
   const { elections, awakeMs } = replica;
   const { chainView } = elections;
+  const { recorded: read, needsView } = report;
   if (read === null || chainView === null || !cannotReadChain(replica)) return replica;
+  // A peer that cannot read the chain either reports an old read, which can only move this replica forward.
+  if (needsView && read.mandate <= (findRecordedLeader(elections)?.mandate ?? 0)) return replica;
   const peerReads = new Map(elections.peerReads).set(peer, { ...read, heardAwakeMs: awakeMs });
   const informed = { ...replica, elections: { ...elections, peerReads } };
   if (read.mandate < chainView.mandate || !shouldBorrow(informed, read)) return informed;

@@ -127,26 +127,26 @@ function sendElections(
   const message: ElectionReport = {
     kind: "elections",
     rosterHash: view.roster.hash,
-    recorded: findOwnRead(replica),
+    recorded: findReadToShare(replica),
     ...fields,
   };
   return [{ kind: "send", to, message, after: "durable" }];
 }
 
 /** What other members may borrow. Each member must read a cold start for itself (protocol.md, 10.9). */
-function findOwnRead(replica: Replica): RecordedLeader | null {
-  const { elections } = replica;
+function findReadToShare({ elections }: Replica): RecordedLeader | null {
   const isCold = elections.chainView?.coldMandate === elections.chainView?.mandate;
-  return cannotReadChain(replica) || isCold ? null : findRecordedLeader(elections);
+  return isCold ? null : findRecordedLeader(elections);
 }
 
 export function onElectionReport(replica: Replica, from: Boot, report: ElectionReport): Step {
   const { view, setup } = replica;
   if (setup.chainWaitMs === null || report.rosterHash !== view?.roster.hash) return stay(replica);
-  const canHelp = report.needsView && findOwnRead(replica) !== null;
+  const canHelp =
+    report.needsView && !cannotReadChain(replica) && findReadToShare(replica) !== null;
   const reply = canHelp ? sendElections(replica, from, { unrecorded: [], needsView: false }) : [];
   if (findMember(view.roster, from.member) === undefined) return emit(replica, ...reply);
-  const informed = onPeerRead(replica, from.member, report.recorded);
+  const informed = onPeerRead(replica, from.member, report);
   return andThen(emit(informed, ...reply), (current) =>
     mergeElections(current, view, report.unrecorded),
   );

@@ -279,6 +279,31 @@ test("13.8 a member that cannot read the chain follows a handover", () => {
   expect(cluster.replica(c).view).toEqual(cluster.chain.view);
 });
 
+test("13.8 members agree on a handover that only one of them read before all endpoints failed", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.crash(a);
+  cluster.show(makeView(cluster.roster, 2, b), b);
+  cluster.run(3_000);
+  expect(cluster.findActive([b, c])).toEqual([b]);
+});
+
+test("13.8 the old read of a peer that cannot read the chain takes no borrowed mandate back", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.cut(a, b);
+  cluster.run(3_000);
+  const tell = (from: Boot, number: number, needsView: boolean) => {
+    const recorded = { mandate: mandate(number), leader: from.member };
+    cluster.take(c, receive(from, makeElectionReport([a, b, c], { recorded, needsView })));
+    return cluster.replica(c).view?.mandate;
+  };
+  expect(tell(b, 2, false)).toBe(2);
+  cluster.run(5_000);
+  expect(tell(a, 1, true)).toBe(2);
+  expect(tell(a, 1, false)).toBe(1);
+});
+
 test("13.8 a peer whose endpoint lies cannot depose the leader of members that cannot read the chain", () => {
   const cluster = createElectingCluster([a, b, c]);
   cluster.enable();
