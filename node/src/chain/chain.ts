@@ -124,6 +124,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     endpoints: failover(plainEndpoints),
     wallet: address,
     currentFees,
+    costMax: options.transactionCostMax,
     log,
   });
 
@@ -166,6 +167,8 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     read,
     readRegistrationStatus: readOwnStatus,
     ...createContractCalls(send, keyProof),
+    canPayForColdStart: funds.canPayForColdStart,
+    refreshBalance: () => void funds.refreshBalance(),
     disagreeingEndpoints: disagreeing,
     funds,
     call: failover(plainEndpoints).call,

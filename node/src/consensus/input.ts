@@ -30,6 +30,8 @@ export type EndpointsProbed = {
   readonly unreachableMs: number;
   readonly reachable: readonly MemberId[];
 };
+/** Whether this member's wallet holds too little for a cold start. Until this input, it is assumed to hold enough. */
+export type BalanceChecked = { readonly kind: "balance-checked"; readonly cannotPay: boolean };
 /** Messages can now reach this boot, until it is `disconnected`. */
 export type Connected = { readonly kind: "connected"; readonly boot: Boot };
 export type Disconnected = { readonly kind: "disconnected"; readonly boot: Boot };
@@ -107,6 +109,7 @@ export type Input =
   | Attested
   | Attesting
   | EndpointsProbed
+  | BalanceChecked
   | Connected
   | Disconnected
   | ResponsivenessChanged

@@ -182,6 +182,10 @@ export type Chain = {
   castVote(vote: { mandate: Mandate; successorSlot: number; noConfidence: boolean }): Promise<void>;
   handOver(change: { mandate: Mandate; successorSlot: number }): Promise<void>;
   coldStart(start: { mandate: Mandate; bootKeys: readonly BootKey[]; former: Hash }): Promise<void>;
+  /** By the last known balance and prices; true while they are unknown. */
+  canPayForColdStart(memberCount: number): boolean;
+  /** Fetches the wallet's balance in the background, unless that was done a moment ago. */
+  refreshBalance(): void;
   admit(change: { mandate: Mandate; slot: number; bootKey: BootKey }): Promise<void>;
   remove(change: { mandate: Mandate; slot: number }): Promise<void>;
   anchor(certificate: CheckpointCertificate): Promise<void>;

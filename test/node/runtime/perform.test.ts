@@ -171,6 +171,7 @@ test.each([
     "endpoint-unreachable",
     "node1 has not responded at its client endpoint for 1.0 s: suspecting the leader",
   ],
+  ["leader-suspected", "cannot-pay", "node1 cannot pay for the cold start: suspecting the leader"],
   ["no-confidence-signed", "", `voted ${vote}`],
   [
     "no-confidence-cast",

@@ -63,7 +63,7 @@ export const memberRules: readonly Rule[] = [
       },
       {
         file: "leadership/noConfidence.ts",
-        find: "view === null || !isWaitingForChain(replica, view)",
+        find: "!isWaitingForChain(replica, view)",
         replace: "true",
       },
     ],

@@ -33,6 +33,8 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
         `waits for the attestation of ${input.members.map(letterOf).join(" ") || "nobody"}`;
     case "endpoints-probed":
       return () => `the endpoint of ${letterOf(input.unreachableLeader)} is unreachable`;
+    case "balance-checked":
+      return () => `its wallet ${input.cannotPay ? "cannot" : "can"} pay`;
     case "connected":
     case "disconnected":
       return () => `${input.kind} to ${nameOf(input.boot.bootKey)}`;

@@ -16,6 +16,8 @@ export type Funds = {
   balance(): number | null;
   /** How many changes of leader the wallet can pay for at current prices; null if not known yet. */
   affordableLeaderChanges(): number | null;
+  /** At current prices; true if they or the balance are not known yet. */
+  canPayForColdStart(memberCount: number): boolean;
   /** Why the last transaction failed, or why transactions will soon fail; null if there is no problem. */
   problem(): string | null;
   /** The last transactions since this node's start, newest first. */
@@ -27,14 +29,23 @@ export type Funds = {
   recordFeeCap(reason: string | null): void;
   /** Call this whenever the chain is read. It fetches the balance only if the check interval has passed. */
   checkBalance(): Promise<void>;
+  /** Like `checkBalance`, but with a much shorter interval. Call this while the cluster waits for a transaction. */
+  refreshBalance(): Promise<void>;
 };
 
 /** The gas to submit a certificate in a small roster, including the reserve that is added to each transaction. */
 const leaderChangeGas = 250_000n;
+/**
+ * The gas limit of a cold start, rounded up, with the same reserve. The chain refuses a transaction unless the wallet
+ * could pay for its whole limit.
+ */
+const coldStartBaseGas = 200_000n;
+const coldStartGasPerMember = 9_000n;
 const leaderChangesMin = 10n;
 const recentMax = 100;
 const checkEveryMs = 300_000;
 const checkSoonMs = 5_000;
+const refreshEveryMs = 2_000;
 /**
  * The shorter check interval while there is a problem, so that an operator who funds the wallet soon sees the effect.
  */
@@ -44,10 +55,14 @@ export function watchFunds(options: {
   readonly endpoints: Endpoints;
   readonly wallet: MemberId;
   readonly currentFees: () => Promise<Fees>;
+  /** Maximum cost of a transaction, in wei. */
+  readonly costMax: bigint;
   readonly log: Log;
 }): Funds {
-  const { endpoints, wallet, currentFees, log } = options;
+  const { endpoints, wallet, currentFees, costMax, log } = options;
   let balance: bigint | null = null;
+  let feePerGas = 0n;
+  let lastCheckMs = Number.NEGATIVE_INFINITY;
   let nextCheckMs = 0;
   let affordableChanges: bigint | null = null;
   let lowBalanceWarning: string | null = null;
@@ -59,6 +74,7 @@ export function watchFunds(options: {
   async function checkBalance(): Promise<void> {
     const nowMs = performance.now();
     if (nowMs < nextCheckMs) return;
+    lastCheckMs = nowMs;
     // Clear old warnings. Transactions that are still needed are retried, and would report their failure again.
     if (nowMs - lastRecordedMs >= recheckMs) [lastFailure, feeCapWarning] = [null, null];
     const isHealthy = lowBalanceWarning === null && lastFailure === null && feeCapWarning === null;
@@ -70,11 +86,22 @@ export function watchFunds(options: {
         currentFees(),
       ]);
       balance = BigInt(parseResult(hexWei, response, method));
+      feePerGas = fees.maxFeePerGas;
       updateWarning(balance / (leaderChangeGas * fees.maxFeePerGas + 1n));
     } catch (error) {
       // The next check may succeed. An unreachable chain is reported elsewhere.
       if (!(error instanceof ChainError || error instanceof RpcRefusal)) throw error;
     }
+  }
+
+  function refreshBalance(): Promise<void> {
+    nextCheckMs = Math.min(nextCheckMs, lastCheckMs + refreshEveryMs);
+    return checkBalance();
+  }
+
+  function canPayForColdStart(memberCount: number): boolean {
+    const cost = (coldStartBaseGas + coldStartGasPerMember * BigInt(memberCount)) * feePerGas;
+    return balance === null || balance >= cost || balance >= costMax;
   }
 
   function updateWarning(leaderChanges: bigint): void {
@@ -92,6 +119,8 @@ export function watchFunds(options: {
 
   return {
     checkBalance,
+    refreshBalance,
+    canPayForColdStart,
     balance: () => inCoins(balance),
     affordableLeaderChanges: () => (affordableChanges === null ? null : Number(affordableChanges)),
     problem: () =>

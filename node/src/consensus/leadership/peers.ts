@@ -146,6 +146,7 @@ function buildReport(replica: Replica): Report {
     commitIndex,
     clusterVersionMax: setup.clusterVersionMax,
     ...buildLogHistory(replica),
+    ...(replica.cannotPay ? { cannotPay: true } : {}),
   };
 }
 
@@ -182,6 +183,8 @@ export type Candidate = LogHistory & {
   readonly commitIndex: number;
   /** False if its log belongs to a cluster that never existed. The log then counts as empty. */
   readonly hasKnownBeginning: boolean;
+  /** It reports that its wallet holds too little for a cold start. */
+  readonly cannotPay: boolean;
 };
 
 /**
@@ -249,6 +252,7 @@ function toCandidate(
     ...identity,
     mandate: reportedMandate,
     hasKnownBeginning,
+    cannotPay: report.cannotPay === true,
     ...(damageId === undefined ? {} : { damageId }),
   };
   return hasKnownBeginning

@@ -6,8 +6,11 @@ import type { Mandate, MemberId } from "./ids.ts";
 /** A vote, and when it was last received. */
 export type Vote = { readonly message: NoConfidence; readonly heardAwakeMs: number };
 
-/** `not-serving`: the leader has not begun to serve, or reports that it has no quorum. */
-export type Cause = "silent" | "not-serving" | "endpoint-unreachable";
+/**
+ * `not-serving`: the leader has not begun to serve, or reports that it has no quorum. `cannot-pay`: its wallet holds too
+ * little for a cold start that is needed.
+ */
+export type Cause = "silent" | "not-serving" | "endpoint-unreachable" | "cannot-pay";
 
 /** Whether this replica suspects the current leader, and the votes of other members. */
 export type Suspicion = {

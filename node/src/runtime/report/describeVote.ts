@@ -34,6 +34,7 @@ export function describeVote(
 
 function describeFailure({ cause, waitedMs }: Note["detail"]): string {
   const duration = `${(Number(waitedMs) / 1_000).toFixed(1)} s`;
+  if (cause === "cannot-pay") return "cannot pay for the cold start";
   if (cause === "silent") return `has been silent for ${duration}`;
   if (cause === "endpoint-unreachable") {
     return `has not responded at its client endpoint for ${duration}`;

@@ -10,6 +10,7 @@ test("a wallet failure is reported until no further failure has occurred for hal
     endpoints: { call: async () => `0x${(10n ** 18n).toString(16)}`, rotate: () => undefined },
     wallet: memberId(`0x${"3c".repeat(20)}`),
     currentFees: async () => ({ maxFeePerGas: 10n ** 9n, maxPriorityFeePerGas: 1n }),
+    costMax: 10n ** 17n,
     log: recordingLog().log,
   });
   await funds.checkBalance();
@@ -23,4 +24,46 @@ test("a wallet failure is reported until no further failure has occurred for hal
   vi.advanceTimersByTime(31_000);
   await funds.checkBalance();
   expect(funds.problem()).toBeNull();
+});
+
+/** Gas costs one gwei. */
+function watchWallet(wallet: { gwei: bigint }, costMax = 10n ** 17n) {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  return watchFunds({
+    endpoints: {
+      call: async () => `0x${(wallet.gwei * 10n ** 9n).toString(16)}`,
+      rotate: () => undefined,
+    },
+    wallet: memberId(`0x${"3c".repeat(20)}`),
+    currentFees: async () => ({ maxFeePerGas: 10n ** 9n, maxPriorityFeePerGas: 1n }),
+    costMax,
+    log: recordingLog().log,
+  });
+}
+
+test("a cold start of more members needs more funds, and an unknown balance counts as enough", async () => {
+  const funds = watchWallet({ gwei: 300_000n });
+  expect(funds.canPayForColdStart(21)).toBe(true);
+  await funds.checkBalance();
+  expect([3, 21].map(funds.canPayForColdStart)).toEqual([true, false]);
+});
+
+test("a wallet that holds the maximum cost of a transaction can pay for any cold start", async () => {
+  const funds = watchWallet({ gwei: 1_000n }, 1_000n * 10n ** 9n);
+  await funds.checkBalance();
+  expect(funds.canPayForColdStart(100)).toBe(true);
+});
+
+test("a refresh notices new funds, but fetches the balance at most every two seconds", async () => {
+  const wallet = { gwei: 0n };
+  const funds = watchWallet(wallet);
+  await funds.checkBalance();
+  wallet.gwei = 10n ** 9n;
+  vi.advanceTimersByTime(1_999);
+  await funds.refreshBalance();
+  expect(funds.canPayForColdStart(3)).toBe(false);
+  vi.advanceTimersByTime(1);
+  await funds.refreshBalance();
+  expect(funds.canPayForColdStart(3)).toBe(true);
 });

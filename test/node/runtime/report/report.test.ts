@@ -315,6 +315,41 @@ test("a node whose cold start is blocked by damaged disks reports those disks an
   expect(getNodeStatus(withOneDamaged, nowMs).waitingFor).toBeUndefined();
 });
 
+test("a node reports the wallets that cannot pay for a cold start", () => {
+  const restarted = outage("recovering", [
+    [1, "recovering"],
+    [2, "recovering"],
+  ]);
+  const { mandate } = restarted.view ?? expect.unreachable();
+  const withEmptyWallets = (...slots: readonly number[]) => {
+    const peers = [...restarted.peers].map(([key, peer]) => {
+      const isEmpty = slots.some((slot) => addressForSlot(slot) === peer.boot.member);
+      const report = { ...(peer.report ?? expect.unreachable()), mandate };
+      return [
+        key,
+        { ...peer, report: isEmpty ? { ...report, cannotPay: true as const } : report },
+      ] as const;
+    });
+    const replica = { ...restarted, peers: new Map(peers), cannotPay: slots.includes(0) };
+    const nodeState = createNodeState(replica, [viewWith(all)]);
+    nodeState.names.onView(viewWith(all));
+    return nodeState;
+  };
+  const [first, second, third] = [0, 1, 2].map(
+    (slot) => `node${slot + 1} (${addressForSlot(slot)})`,
+  );
+
+  const allEmpty =
+    `funds: the wallets of ${first}, ${second} and ${third} cannot pay for the cold start. ` +
+    "Send ether to them, first to that of the leader, node1";
+  expect(getNodeStatus(withEmptyWallets(0, 1, 2), nowMs).waitingFor).toBe(allEmpty);
+  expect(getHealthReason(withEmptyWallets(0, 1, 2))).toContain(allEmpty);
+  expect(getNodeStatus(withEmptyWallets(0), nowMs).waitingFor).toBe(
+    `funds: the wallet of the leader, ${first}, cannot pay for the cold start. Send ether to it`,
+  );
+  expect(getNodeStatus(withEmptyWallets(1, 2), nowMs).waitingFor).toBeUndefined();
+});
+
 test("a member that waits for the leader of a cold start reports which member that is", () => {
   const restarted = outage("recovering", [
     [1, "recovering"],

@@ -1,0 +1,65 @@
+/**
+ * A cold start under a leader whose wallet cannot pay for it (protocol.md, 8.19).
+ *
+ * Only the leader can request a cold start, but anyone can pay for an election. So the members elect a leader that can
+ * pay. In all other elections wallets play no part: members of older releases are not told about them, and would name
+ * another successor.
+ */
+import type { ContractView } from "../state/contractView.ts";
+import type { MemberId } from "../state/ids.ts";
+import { quorumSize } from "../state/quorum.ts";
+import type { Replica } from "../state/replica.ts";
+import { findMember } from "../state/roster.ts";
+import { type Candidate, recentlyHeard } from "./peers.ts";
+
+/**
+ * What to do about a leader that responds, but cannot pay for a cold start that is needed: `replace` it, or `wait`
+ * because no other member can pay either. Null if the leader's wallet is not what the cluster waits for.
+ */
+export function checkLeaderWallet(replica: Replica, view: ContractView): "replace" | "wait" | null {
+  const emptyWallets = findEmptyWallets(replica, view);
+  if (view.leader === null || !emptyWallets.includes(view.leader)) return null;
+  const voters = listPresent(replica, view)
+    .map(({ boot }) => boot.member)
+    .filter((id) => id !== view.leader && !view.revoked.includes(id));
+  if (voters.every((id) => emptyWallets.includes(id))) return "wait";
+  const canElect = view.confirmed && voters.length >= quorumSize(view.roster.members.length);
+  return canElect ? "replace" : null;
+}
+
+export function isWaitingForFunds(replica: Replica, view: ContractView): boolean {
+  // Each tick calls this, and this member's own wallet nearly always settles it.
+  return replica.cannotPay && checkLeaderWallet(replica, view) === "wait";
+}
+
+/** The members that report that they cannot pay for a cold start. Empty unless one is needed. */
+export function findEmptyWallets(replica: Replica, view: ContractView): readonly MemberId[] {
+  if (!needsColdStart(replica, view)) return [];
+  return listPresent(replica, view).flatMap(({ boot, cannotPay }) =>
+    cannotPay ? [boot.member] : [],
+  );
+}
+
+/** True if the reports show that too many members have restarted, and the contract has no cold start for them yet. */
+export function needsColdStart(replica: Replica, view: ContractView): boolean {
+  const present = listPresent(replica, view);
+  const { length } = view.roster.members;
+  const quorum = quorumSize(length);
+  if (present.length < quorum) return false;
+  const needsAll = replica.setup.coldStart === "all";
+  const named = present.filter(
+    ({ boot }) => findMember(view.roster, boot.member)?.bootKey === boot.bootKey,
+  );
+  const isPaidFor =
+    view.coldMandate === view.mandate && named.length >= (needsAll ? present.length : quorum);
+  // A member that has not seen the mandate yet may be normal in it.
+  const restarted = present.filter(
+    ({ status, mandate }) => status === "recovering" && mandate >= view.mandate,
+  );
+  return !isPaidFor && (needsAll ? length : present.length) - restarted.length < quorum;
+}
+
+/** Uses the same time span as the leader does when it requests a cold start. */
+function listPresent(replica: Replica, view: ContractView): readonly Candidate[] {
+  return recentlyHeard(replica, view.roster, replica.setup.suspectAfterMs * 2);
+}
