@@ -3,6 +3,7 @@
 import { unrecordedLeadersVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import { createRandom, type Random } from "../../scripts/lib/random.ts";
 import { chainOutages, drawChainOutages } from "./faults/chainOutages.ts";
+import { drawEmptyWallets } from "./faults/emptyWallets.ts";
 import { drawMadeUps } from "./faults/madeUp.ts";
 import { drawFaults } from "./faults/plan.ts";
 import { drawRefusals } from "./process/attestation.ts";
@@ -53,6 +54,12 @@ export function drawScenario(seed: number): Scenario {
       ...drawMadeUps({ random: random.fork(7), ...membership, heartbeatMs, faultsMs }),
       ...drawChainOutages({
         random: createRandom(seed).fork(32),
+        siteCount,
+        heartbeatMs,
+        faultsMs,
+      }),
+      ...drawEmptyWallets({
+        random: createRandom(seed).fork(819),
         siteCount,
         heartbeatMs,
         faultsMs,

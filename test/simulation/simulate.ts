@@ -189,6 +189,7 @@ function healAll(world: World): void {
   for (const host of hosts) {
     host.writeMs = scenario.writeMs;
     host.hearers = null;
+    host.isWalletEmpty = false;
     const kept = host.processes.length > 0 ? random.pick(host.processes) : null;
     const isAbandoned = !isNeeded(world, host) && kept === null;
     for (const process of [...host.processes]) if (process !== kept) endProcess(world, process);

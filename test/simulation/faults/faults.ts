@@ -250,6 +250,12 @@ function injectMemberFault({ world, host, later }: FaultContext, fault: MemberFa
     case "gone":
       lose(world, host);
       return;
+    case "empty-wallet":
+      host.isWalletEmpty = true;
+      later(fault.forMs, () => {
+        host.isWalletEmpty = false;
+      });
+      return;
     case "refuse":
       later(fault.forMs, refuse(world, host));
       return;

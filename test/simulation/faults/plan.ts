@@ -99,6 +99,8 @@ export type Fault = { readonly atMs: number } & (
   | { readonly kind: "join"; readonly target: number; readonly disk: "kept" | "lost" }
   /** Attestation refuses the boots that run at the site. */
   | { readonly kind: "refuse"; readonly target: Target; readonly forMs: number }
+  /** The member's transactions are lost: see emptyWallets.ts. */
+  | { readonly kind: "empty-wallet"; readonly target: Target; readonly forMs: number }
   /** Its machines never come back. */
   | { readonly kind: "gone"; readonly target: Target }
 );
@@ -227,6 +229,7 @@ function drawFault(kind: FaultKind, atMs: number, draw: Draw): Fault {
     case "gone":
       return { kind, atMs, target };
     case "refuse":
+    case "empty-wallet":
       return { kind, atMs, target, forMs };
     case "made-up":
       return drawMadeUp(random, { atMs, target, forMs });

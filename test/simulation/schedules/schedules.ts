@@ -14,6 +14,7 @@ import {
   rollbackBehindAnchor,
 } from "./coldStarts.ts";
 import { electionSchedules } from "./elections.ts";
+import { leaderCannotPay, nobodyCanPay } from "./emptyWallets.ts";
 import { forgetfulPromise, replacedBootPromises, twoBootsOfOneLeader } from "./forgetful.ts";
 import { formerBootsAware, formerBootsUnaware, removalsTakenBack } from "./formerBoots.ts";
 import {
@@ -71,6 +72,8 @@ export const schedules: Readonly<Record<string, Schedule>> = {
   "a leader is cut off from the majority with another member": leaderInMinority,
   "a cluster begins on a slow chain": genesisOnSlowChain,
   "a rollback of all disks behind the anchor is detected": rollbackBehindAnchor,
+  "the leader cannot pay for a cold start": leaderCannotPay,
+  "no member can pay for a cold start until one is funded": nobodyCanPay,
   "both disks that hold a write are damaged": damagedQuorum,
   "a host keeps the process from when its member was the only one": keptFirstProcess,
   ...electionSchedules,

@@ -61,6 +61,7 @@ export function handleContractRequest(
     );
   }
   if (request.kind === "anchor" && !misled.has(bootKey)) oracle.anchoring(member, request);
+  if (world.hosts[process.site]?.isWalletEmpty) return;
   const transaction = toTransaction(world, process, request);
   if (transaction !== null) later(() => world.chain.send(process.site, transaction));
 }

@@ -38,6 +38,7 @@ export type Host = {
   bootCount: number;
   writeMs: number;
   clockOffsetMs: number;
+  isWalletEmpty: boolean;
 };
 
 export type Hearers = {
@@ -63,6 +64,7 @@ export function createHost(site: number, writeMs: number, begun: ReadonlySet<Has
     bootCount: 0,
     writeMs,
     clockOffsetMs: 0,
+    isWalletEmpty: false,
   };
 }
 
