@@ -7,16 +7,13 @@ test("the replica is told once when its wallet can no longer pay, and once when 
   const cluster = createServingCluster([a, b, c]);
   const chain = { canPayForColdStart: vi.fn(() => true), refreshBalance: vi.fn() };
   const told: boolean[] = [];
-  const { sweep } = createWalletMonitor(
-    chain,
-    {
-      replica: () => cluster.replica(a),
-      input(input) {
-        if (input.kind === "balance-checked") told.push(input.cannotPay);
-        cluster.take(a, input);
-      },
+  const { sweep } = createWalletMonitor(chain, {
+    replica: () => cluster.replica(a),
+    input(input) {
+      if (input.kind === "balance-checked") told.push(input.cannotPay);
+      cluster.take(a, input);
     },
-  );
+  });
   for (const canPay of [true, false, false, true, true]) {
     chain.canPayForColdStart.mockReturnValue(canPay);
     sweep(null);
@@ -28,10 +25,10 @@ test("the replica is told once when its wallet can no longer pay, and once when 
 test("the balance is refreshed only while a cold start is needed", () => {
   const cluster = createServingCluster([a, b, c]);
   const chain = { canPayForColdStart: () => true, refreshBalance: vi.fn() };
-  const { sweep } = createWalletMonitor(
-    chain,
-    { replica: () => cluster.replica(c), input: vi.fn() },
-  );
+  const { sweep } = createWalletMonitor(chain, {
+    replica: () => cluster.replica(c),
+    input: vi.fn(),
+  });
   cluster.pass(500);
   sweep(null);
   expect(chain.refreshBalance).not.toHaveBeenCalled();
