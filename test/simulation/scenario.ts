@@ -59,7 +59,7 @@ export function drawScenario(seed: number): Scenario {
         faultsMs,
       }),
       ...drawEmptyWallets({
-        random: createRandom(seed).fork(819),
+        random: createRandom(seed).fork(41),
         siteCount,
         heartbeatMs,
         faultsMs,
