@@ -5,7 +5,9 @@ import type { AnyService } from "../framework/service.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Calls } from "./calls/calls.ts";
+import type { ServingLeader } from "./calls/currentLeader.ts";
 import type { ForwardedCalls } from "./calls/forwardedCalls.ts";
+import type { ForwardedWrites } from "./calls/forwardedWrites.ts";
 import type { LeaderLoss } from "./calls/leaderLoss.ts";
 import type { ClusterClock } from "./clock/clusterClock.ts";
 import type { ContractStatus } from "./contract/contractStatus.ts";
@@ -84,6 +86,7 @@ export type Member = {
   readonly clock: ClusterClock;
   readonly calls: Calls;
   readonly forwarded: ForwardedCalls;
+  readonly forwardedWrites: ForwardedWrites;
   readonly replicated: Replicated;
   readonly files: StoreFiles;
   readonly leaseEndMs: LeaseClock["endMs"];
@@ -114,6 +117,9 @@ export type Member = {
   stepDown(msMax: number, successor?: MemberId | null): Promise<void>;
   stop(): Promise<void>;
 };
+
+/** Periodic work, which the member calls ten times a second. */
+export type Sweeper = { sweep(serving: ServingLeader | null): void };
 
 export type StateAge = {
   /** In milliseconds. Only valid for a boot that has caught up. */

@@ -5,6 +5,7 @@ import type { Input } from "../consensus/input.ts";
 import type { Hash } from "../consensus/state/ids.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import type { Calls } from "./calls/calls.ts";
+import type { ForwardedWrites } from "./calls/forwardedWrites.ts";
 import type { ContractRequester } from "./contract/contractRequests.ts";
 import type { MemberNames } from "./contract/memberNames.ts";
 import type { Log, SignCheckpoint } from "./ports.ts";
@@ -21,6 +22,7 @@ export const exitInvariant = 70;
 export type PerformerOptions = {
   readonly replicated: Replicated;
   readonly calls: Calls;
+  readonly forwardedWrites: ForwardedWrites;
   readonly contractRequester: ContractRequester;
   readonly signCheckpoint: SignCheckpoint;
   readonly input: (input: Input) => void;
@@ -40,7 +42,7 @@ export type PerformerOptions = {
 export function createPerformer(
   options: PerformerOptions,
 ): (effect: ExternalEffect, replica: Replica) => void {
-  const { replicated, calls, contractRequester } = options;
+  const { replicated, calls, forwardedWrites, contractRequester } = options;
   const halter = createHalter(options);
   const sign = createSigner(options, halter);
   const events: CommitEvents = {
@@ -52,10 +54,16 @@ export function createPerformer(
     onDivergence: halter.onDivergence,
     onApplied,
   };
+  let appliedTerm = replicated.appliedTerm();
 
   function onApplied(): void {
     if (halter.isHalted()) return;
     calls.onApplied(replicated.appliedIndex());
+    if (replicated.appliedTerm() !== appliedTerm) {
+      appliedTerm = replicated.appliedTerm();
+      calls.onTermApplied(appliedTerm);
+      forwardedWrites.onTermApplied(appliedTerm);
+    }
     replicated.capture(options.snapshotEvery, (captured) => {
       if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
     });
@@ -68,6 +76,8 @@ export function createPerformer(
         replicated.commit(effect.entries, events);
         break;
       case "restore":
+        calls.onSnapshot(effect.snapshot.at);
+        forwardedWrites.onSnapshot(effect.snapshot.at);
         replicated.restore(effect.snapshot).then(onApplied, options.onInternalError);
         break;
       case "fetch-files":

@@ -5,7 +5,7 @@
  *
  * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller. 3:
  * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
- * chain.
+ * chain, and the entries of forwarded writes carry their responses.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -28,6 +28,8 @@ export const stateHashVersion = 2;
 export const manifestsVersion = 3;
 /** From this version on, every member follows a leader that the contract has not recorded yet. */
 export const unrecordedLeadersVersion = 4;
+/** From this version on, a follower can find the outcome of a forwarded write in the log (forwardedWrites.ts). */
+export const forwardedWritesVersion = 4;
 
 export const versionKey = toBytes("clusterVersion");
 

@@ -17,6 +17,9 @@ export type Outcome =
 
 export type Applied = Extract<Outcome, { readonly kind: "applied" }>;
 
+/** Why a request gets no log entry. `leader.unknown`: it was forwarded for another term. */
+export type UnloggedFault = CommandFault | { readonly code: "leader.unknown" };
+
 export type CommandFault =
   /** The service refused the command. */
   | { readonly code: "command.refused"; readonly reason: string }

@@ -3,8 +3,11 @@
  *
  * Layout: version 2 (1 byte); the caller's name in UTF-8, the service's name and the idempotency key, each after its
  * length (2 bytes, 0 for none); the rest is the command in the service's own encoding. Version 1, in logs of version
- * 0.1, has no caller, and its lengths have one byte.
+ * 0.1, has no caller, and its lengths have one byte. Version 3 has a `Forwarding` after its first byte: the id (16
+ * bytes) and the term (6).
  */
+import { type Term, term } from "../consensus/state/ids.ts";
+import { type Bytes, toBytes } from "../store/bytes.ts";
 import {
   copyWritten,
   decodeLatin1,
@@ -15,6 +18,7 @@ import {
   writeNumber,
 } from "../store/codec.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
+import { saltBytes } from "../store/writes.ts";
 
 export type Request = {
   /** The user whose permissions count. The member that received the request has authenticated the name. */
@@ -23,6 +27,16 @@ export type Request = {
   readonly idempotencyKey: string | null;
   /** One character per byte. */
   readonly command: string;
+  /** Set by `decodeRequest`, on the leader. */
+  readonly forwarding?: Forwarding | undefined;
+};
+
+/** Lets the follower that forwards a request find its outcome in the log (forwardedWrites.ts). */
+export type Forwarding = {
+  /** Random, and new for each attempt. It is as long and as secret as a salt. */
+  readonly id: Bytes;
+  /** The only term in which the request may be executed. */
+  readonly term: Term;
 };
 
 /** Requests from other members arrive encoded. Requests from the leader's own clients need no encoding. */
@@ -34,11 +48,17 @@ export function requestSize(request: RequestOrBytes): number {
 }
 
 const layoutVersion = 2;
+const forwardedLayoutVersion = 3;
 
 /** Expects printable ASCII within the lengths above, which was checked when the request came in. */
-export function encodeRequest({ caller, service, idempotencyKey, command }: Request): Uint8Array {
+export function encodeRequest(request: Request, forwarding?: Forwarding): Uint8Array {
+  const { caller, service, idempotencyKey, command } = request;
   const output = scratchWriter();
-  writeNumber(output, layoutVersion, 1);
+  writeNumber(output, forwarding === undefined ? layoutVersion : forwardedLayoutVersion, 1);
+  if (forwarding !== undefined) {
+    writeCharacters(output, forwarding.id);
+    writeNumber(output, forwarding.term, 6);
+  }
   for (const text of [toUtf8(caller ?? ""), service, idempotencyKey ?? ""]) {
     writeNumber(output, text.length, 2);
     writeCharacters(output, text);
@@ -60,8 +80,11 @@ export function encodeIncrement(
 export function decodeRequest(bytes: Uint8Array): Request | null {
   const input = reader(bytes);
   const version = readNumber(input, 1);
-  if (version !== layoutVersion && version !== 1) return null;
-  const isLegacy = version === 1;
+  const [isLegacy, isForwarded] = [version === 1, version === forwardedLayoutVersion];
+  if (version !== layoutVersion && !isLegacy && !isForwarded) return null;
+  const forwarding = isForwarded
+    ? { id: toBytes(readCharacters(saltBytes)), term: term(readNumber(input, 6)) }
+    : undefined;
   const caller = isLegacy ? "" : fromUtf8(readPrefixedText(2));
   const [service, key] = [readPrefixedText(isLegacy ? 1 : 2), readPrefixedText(isLegacy ? 1 : 2)];
   if (input.failed || caller === null || !isPrintable(service) || !isPrintable(key)) return null;
@@ -70,10 +93,15 @@ export function decodeRequest(bytes: Uint8Array): Request | null {
     service,
     idempotencyKey: key === "" ? null : key,
     command: decodeLatin1(bytes, input.offset, bytes.length),
+    forwarding,
   };
 
   function readPrefixedText(lengthBytes: number): string {
-    const end = readNumber(input, lengthBytes) + input.offset;
+    return readCharacters(readNumber(input, lengthBytes));
+  }
+
+  function readCharacters(count: number): string {
+    const end = input.offset + count;
     if (end > bytes.length) input.failed = true;
     const text = decodeLatin1(bytes, input.offset, Math.min(end, bytes.length));
     input.offset = end;

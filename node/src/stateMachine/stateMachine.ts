@@ -38,9 +38,10 @@ import {
 } from "./clusterVersion.ts";
 import type { ExternalAuth } from "./etcd/rights.ts";
 import { type ExecuteOptions, executeRequest } from "./executeRequest.ts";
+import { createResponseWrite, withFirstSalt } from "./forwardedWrites.ts";
 import { isService } from "./handlers.ts";
 import { applyLegacyEntry, decodeLegacySnapshot } from "./legacyState.ts";
-import type { CommandFault, Outcome } from "./outcome.ts";
+import type { CommandFault, Outcome, UnloggedFault } from "./outcome.ts";
 import { findCompaction, type Quota } from "./quota.ts";
 import { decodeRequest, type RequestOrBytes } from "./request.ts";
 import {
@@ -59,7 +60,14 @@ export type Proposed =
    * The request gets no log entry. Otherwise unauthorized clients could fill the log with denied requests, and faulty
    * services could fill it with failed attempts.
    */
-  | { readonly payload: null; readonly fault: CommandFault };
+  | { readonly payload: null; readonly fault: UnloggedFault };
+
+/** @param revision the revision of the clients' keys after these writes */
+export type OnWritesApplied = (
+  writes: readonly Write[],
+  position: EntryPosition,
+  revision: number,
+) => void;
 
 export type StateMachine = {
   /**
@@ -144,6 +152,8 @@ export type StateMachineOptions = ExecuteOptions &
     readonly values?: ValueWriter | undefined;
     /** The newest cluster version that this program supports; `newestVersion` if not given. */
     readonly clusterVersionMax?: number;
+    /** Called for each committed command that another member has executed. */
+    readonly onWritesApplied?: OnWritesApplied;
   };
 
 const unloggedFaults: ReadonlySet<CommandFault["code"]> = new Set([
@@ -223,6 +233,12 @@ function* propose(
   position: EntryPosition,
 ): Steps<Proposed> {
   const { store, pendingOutcomes, sha256, makeSalt, leaseTimes = noLeaseTimers } = machine;
+  const decoded = request instanceof Uint8Array ? decodeRequest(request) : request;
+  const forwarding = decoded?.forwarding;
+  if (forwarding !== undefined && forwarding.term !== position.term) {
+    // The follower may have found that its term ended without this request, and sent it again.
+    return { payload: null, fault: { code: "leader.unknown" } };
+  }
   if (machine.uncommittedTerm !== position.term) discardUncommitted(machine);
   if (machine.consistentMoment !== null) yield* rollBackTo(store, machine.consistentMoment);
   machine.uncommittedTerm = position.term;
@@ -230,11 +246,10 @@ function* propose(
   leaseTimes.enterTerm(position.term);
   const { last, before } = machine.terms;
   const writes: Write[] = [];
-  const decoded = request instanceof Uint8Array ? decodeRequest(request) : request;
   const caller = decoded?.caller ?? null;
   const transaction = beginTransaction(store, position, {
     writes,
-    makeSalt,
+    makeSalt: forwarding === undefined ? makeSalt : withFirstSalt(forwarding.id, makeSalt),
     leaseTimes,
     formerTerm: last === position.term ? before : last,
     caller,
@@ -256,6 +271,12 @@ function* propose(
   if (compactionRevision > compacted) transaction.compact(compactionRevision);
   if (caller !== null && writes.length > 0 && readClusterVersion(store) >= authorsVersion) {
     writes.push({ kind: "author", value: toBytes(toUtf8(caller)), salt: makeSalt() });
+  }
+  if (forwarding !== undefined && outcome.kind === "applied") {
+    const { revision } = store.data;
+    const executed = { id: forwarding.id, writes, result: outcome.result, revision };
+    const response = createResponseWrite(executed, makeSalt);
+    if (response !== null) writes.push(response);
   }
   pendingOutcomes.set(position.index, {
     term: position.term,
@@ -282,9 +303,11 @@ function* apply(machine: MachineState, position: CommandEntry): Steps<Outcome | 
   machine.consistentMoment = null;
   if (isWriteSet(payload)) {
     machine.consistentMoment = machine.committed;
-    yield* applyWrites(store, decodeWrites(payload, sha256));
+    const writes = decodeWrites(payload, sha256);
+    yield* applyWrites(store, writes);
     yield* commit(machine, currentMoment(store));
     machine.consistentMoment = null;
+    machine.onWritesApplied?.(writes, position, machine.committed.data);
     return wasExecutedHere ? pending.outcome : null;
   }
   if (hasRevisions(store)) return null;

@@ -2,9 +2,10 @@ import { expect, test } from "vitest";
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
 import type { Input } from "../../../node/src/consensus/input.ts";
 import type { Body, Entry } from "../../../node/src/consensus/state/entry.ts";
-import { type Hash, noHash } from "../../../node/src/consensus/state/ids.ts";
+import { type Hash, noHash, term } from "../../../node/src/consensus/state/ids.ts";
 import { boot } from "../../../node/src/consensus/state/replica.ts";
 import { createCalls } from "../../../node/src/runtime/calls/calls.ts";
+import { createForwardedWrites } from "../../../node/src/runtime/calls/forwardedWrites.ts";
 import { createPerformer, exitInvariant, exitReplaced } from "../../../node/src/runtime/perform.ts";
 import { createElectionLog } from "../../../node/src/runtime/report/electionLog.ts";
 import type { ExternalEffect } from "../../../node/src/runtime/runner.ts";
@@ -23,10 +24,16 @@ function setUp(sign: () => Promise<string> = () => Promise.resolve(signature)) {
   const { log, lines } = recordingLog();
   const limits = { commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 10 };
   const calls = createCalls(limits, () => 0);
+  const forwardedWrites = createForwardedWrites({
+    ...storeOptions,
+    callMsMax: 1_000,
+    nowMs: () => 0,
+  });
   const replica = boot(makeSetup(makeBoot(0)), { promised: null, snapshot: null, entries: [] }, 0);
   const performer = createPerformer({
     replicated: createReplicated(storeOptions),
     calls,
+    forwardedWrites,
     fetchFiles: () => expect.fail(),
     contractRequester: { submit: () => expect.fail(), idle: () => Promise.resolve() },
     signCheckpoint: (checkpoint) => {
@@ -52,7 +59,7 @@ function setUp(sign: () => Promise<string> = () => Promise.resolve(signature)) {
   const [hashed] = inputs.splice(0);
   if (hashed?.kind !== "state-hashed") expect.fail();
   const following = (body: Body): Entry[] => makeEntries([[1, body]], initialEntries[1]);
-  return { perform, following, hashed, calls, inputs, signed, halts, lines };
+  return { perform, following, hashed, calls, forwardedWrites, inputs, signed, halts, lines };
 }
 
 const checkpointAt = (index: number, stateHash: Hash): Checkpoint => ({
@@ -66,6 +73,15 @@ const turn = () => new Promise((resolve) => setImmediate(resolve));
 test("applying a mark entry produces the hash of the state at its index", () => {
   const { hashed } = setUp();
   expect(hashed).toEqual({ kind: "state-hashed", index: 2, stateHash: expect.any(String) });
+});
+
+test("an entry of a later term ends the forwarded writes that are not in the log", async () => {
+  const { perform, following, forwardedWrites } = setUp();
+  const result = forwardedWrites.forward(term(1), () => new Promise(() => undefined));
+  const ofTerm1 = following({ kind: "mark" });
+  const ofTerm2 = makeEntries([[2, { kind: "mark" }]], ofTerm1[0]);
+  perform({ kind: "commit", entries: [...ofTerm1, ...ofTerm2] });
+  await expect(result).rejects.toMatchObject({ fault: { code: "leader.unknown" } });
 });
 
 test("a checkpoint that matches this replica's state is signed", async () => {

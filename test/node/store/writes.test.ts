@@ -16,18 +16,20 @@ import {
 const bytes = fc.uint8Array({ maxLength: 20 }).map((each) => toBytes(String.fromCharCode(...each)));
 const space = fc.constantFrom("data" as const, "system" as const);
 const write: fc.Arbitrary<Write> = fc.oneof(
-  fc.record({
-    kind: fc.constant("put" as const),
-    space,
-    key: bytes,
-    value: bytes,
-    lease: fc.constantFrom(toBytes(""), toBytes("12345678")),
-    salt: fc.constant(0).map(makeSalt),
-  }),
+  fc
+    .record({
+      kind: fc.constant("put" as const),
+      space,
+      key: bytes,
+      value: bytes,
+      lease: fc.constantFrom(toBytes(""), toBytes("12345678")),
+      salt: fc.constant(0).map(makeSalt),
+    })
+    .filter((put) => put.space === "data" || put.key !== ""),
   fc.record({ kind: fc.constant("delete" as const), space, from: bytes, to: fc.option(bytes) }),
   fc.record({ kind: fc.constant("compact" as const), revision: fc.nat() }),
   fc.record({
-    kind: fc.constant("author" as const),
+    kind: fc.constantFrom("author" as const, "response" as const),
     value: bytes,
     salt: fc.constant(0).map(makeSalt),
   }),
@@ -38,6 +40,16 @@ test("encoded writes decode to the same writes", () => {
     fc.property(fc.array(write), (writes) => {
       expect(decodeWrites(encodeWrites(writes, sha256Bytes), sha256Bytes)).toMatchObject(writes);
     }),
+  );
+});
+
+test("a response is encoded as a put, which earlier releases can verify in a receipt", () => {
+  const [empty, sealed] = [toBytes(""), { value: toBytes("result"), salt: makeSalt() }];
+  expect(encodeWrites([{ kind: "response", ...sealed }], sha256Bytes)).toEqual(
+    encodeWrites(
+      [{ kind: "put", space: "system", key: empty, lease: empty, ...sealed }],
+      sha256Bytes,
+    ),
   );
 });
 

@@ -4,6 +4,7 @@ import { termToConfirm } from "../../consensus/replication/reads.ts";
 import type { Boot } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { ReadPoint } from "../../framework/service.ts";
+import { forwardedWritesVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { encodeRequest, type Request } from "../../stateMachine/request.ts";
 import { clientWork } from "../lib/clientWork.ts";
 import { coalesce } from "../lib/coalesce.ts";
@@ -165,8 +166,21 @@ async function executeOrForward(
   const member = requireMember(options.nodeState);
   refuseOnChainLag(options, member);
   if (leads(member.runner.replica())) return await member.execute(request, signal);
-  return await (forwardAs?.(request) ??
-    forwardToLeader(options, member, encodeRequest(request), forward));
+  if (forwardAs !== undefined) return await forwardAs(request);
+  const replica = member.runner.replica();
+  if (!forward && servingLeaderId(replica) !== null) throw notLeaderError(member);
+  if (replica.following === null || !shouldSearchLog(member, request)) {
+    return await forwardToLeader(options, member, encodeRequest(request));
+  }
+  return await member.forwardedWrites.forward(replica.following.term, (forwarding) =>
+    forwardToLeader(options, member, encodeRequest(request, forwarding)),
+  );
+}
+
+/** Whether this member looks for the request's outcome in the log. Requests that can be repeated do not need that. */
+function shouldSearchLog({ replicated }: Member, { idempotencyKey, service }: Request): boolean {
+  if (idempotencyKey !== null || service === "etcd/lease-time-to-live") return false;
+  return replicated.read(readClusterVersion) >= forwardedWritesVersion;
 }
 
 function buildKeepAliveForwarder(
@@ -179,7 +193,7 @@ function buildKeepAliveForwarder(
       return sendToLeader(options, member, requireLeader(member), request);
     },
     forwardAlone: (request) =>
-      forwardToLeader(options, requireMember(nodeState), encodeRequest(request), true),
+      forwardToLeader(options, requireMember(nodeState), encodeRequest(request)),
     toError: (response) => unexpectedResponseError(response, "service"),
   });
 }
@@ -201,9 +215,7 @@ async function forwardToLeader(
   options: NodeApiOptions,
   member: Member,
   payload: Uint8Array,
-  forward: boolean,
 ): Promise<CommandResult> {
-  if (!forward && servingLeaderId(member.runner.replica()) !== null) throw notLeaderError(member);
   const leader = requireLeader(member);
   const response = await sendToLeader(options, member, leader, { kind: "command", payload });
   if (response.kind !== "committed") throw unexpectedResponseError(response, "committed");

@@ -26,7 +26,7 @@ export function describePayload(payload: Uint8Array, mayRead: MayRead): unknown 
     if (write.kind === "author") {
       if (value !== undefined && mayKnowAuthor(writes, mayRead))
         author = { author: formatBytes(value) };
-    } else {
+    } else if (write.kind !== "response") {
       const valueFields =
         write.kind === "put" && mayRead(write.key) ? describeValue(write.space, value) : {};
       described.push({ ...describeWrite(write, mayRead), ...valueFields });
@@ -47,7 +47,10 @@ export function mayKnowAuthor(writes: readonly OpenWrite[], mayRead: MayRead): b
   return changed.some(({ key, space }) => !key.startsWith(leasePrefix) && mayRead(key, space));
 }
 
-function describeWrite(write: Exclude<OpenWrite, { kind: "author" }>, mayRead: MayRead): object {
+function describeWrite(
+  write: Exclude<OpenWrite, { kind: "author" | "response" }>,
+  mayRead: MayRead,
+): object {
   switch (write.kind) {
     case "put": {
       const { key, space } = write;

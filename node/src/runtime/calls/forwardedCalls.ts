@@ -1,6 +1,6 @@
 /** Calls that this node has forwarded to the leader, and that wait for its response. */
 import type { BootKey } from "../../consensus/state/ids.ts";
-import { type Call, rejectCallsToReplacedLeader } from "./calls.ts";
+import { type Call, CallError } from "./calls.ts";
 import type { ServingLeader } from "./currentLeader.ts";
 
 export type ForwardedCalls = {
@@ -10,9 +10,15 @@ export type ForwardedCalls = {
    * Rejects with CallError leader.lost when another boot becomes leader meanwhile.
    */
   track<T>(leader: BootKey, response: Promise<T>): Promise<T>;
-  /** Ends calls that wait for a replaced leader. */
+  /** Ends calls that wait for a replaced leader. Otherwise they would wait for the full timeout. */
   sweep(serving: ServingLeader | null): void;
 };
+
+/**
+ * Minimum wait before a call to a replaced leader is rejected. When a running leader hands over, calls get their
+ * responses much sooner.
+ */
+const replacedMsMin = 500;
 
 export function createForwardedCalls(nowMs: () => number): ForwardedCalls {
   let lastId = 0;
@@ -28,7 +34,14 @@ export function createForwardedCalls(nowMs: () => number): ForwardedCalls {
     },
     sweep(serving) {
       if (serving === null) return;
-      rejectCallsToReplacedLeader(waiting, nowMs(), ({ leader }) => leader !== serving.bootKey);
+      for (const [id, { leader, sinceMs, reject }] of waiting) {
+        if (nowMs() - sinceMs < replacedMsMin) return;
+        if (leader === serving.bootKey) continue;
+        waiting.delete(id);
+        reject(
+          new CallError({ code: "leader.lost" }, "another leader took over before the response"),
+        );
+      }
     },
   };
 }

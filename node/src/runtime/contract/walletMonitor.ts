@@ -1,13 +1,13 @@
 /** Tells the replica whether this member's wallet can pay for a cold start (protocol.md, 8.19). */
 import { needsColdStart } from "../../consensus/leadership/emptyWallets.ts";
-import type { Calls } from "../calls/calls.ts";
+import type { Sweeper } from "../memberTypes.ts";
 import type { Chain } from "../ports.ts";
 import type { Runner } from "../runner.ts";
 
 export function createWalletMonitor(
   chain: Pick<Chain, "canPayForColdStart" | "refreshBalance">,
   { replica, input }: Pick<Runner, "replica" | "input">,
-): Pick<Calls, "sweep"> {
+): Sweeper {
   return {
     sweep(leader) {
       const { view, cannotPay } = replica();

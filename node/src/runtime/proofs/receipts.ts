@@ -78,7 +78,7 @@ function requireLeaseAccess({ index, body }: Entry, mayRead: MayRead): void {
 }
 
 function revealsLease(write: OpenWrite): boolean {
-  if (write.kind === "compact" || write.kind === "author") return false;
+  if (write.kind !== "put" && write.kind !== "delete") return false;
   const key = write.kind === "put" ? write.key : write.from;
   const hasLease = write.kind === "put" && write.lease !== "";
   return hasLease || (write.space === "system" && key.startsWith(leasePrefix));
@@ -95,7 +95,7 @@ function redactEntry({ body, bytes }: Entry, mayRead: MayRead): Uint8Array {
   const mayShow = (write: OpenWrite): boolean =>
     write.kind === "put"
       ? write.space === "data" && mayRead(write.key)
-      : mayKnowAuthor(writes, mayRead);
+      : write.kind === "author" && mayKnowAuthor(writes, mayRead);
   return Buffer.concat([head, withoutValues(body.payload, mayShow)]);
 }
 

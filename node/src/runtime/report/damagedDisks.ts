@@ -1,8 +1,8 @@
 /** Reports a cold start that waits because disks have lost data, and what an operator can do about it. */
 import { findBlockingDisks } from "../../consensus/leadership/damagedDisks.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
-import type { Calls } from "../calls/calls.ts";
 import { listNames, type MemberNames } from "../contract/memberNames.ts";
+import type { Sweeper } from "../memberTypes.ts";
 import type { Log } from "../ports.ts";
 
 type Names = Pick<MemberNames, "forWallet">;
@@ -24,7 +24,7 @@ export function describeDamagedDisks(replica: Replica, names: Names): string | n
 export function createDamagedDisksLog(
   { log, names }: { readonly log: Log; readonly names: Names },
   replica: () => Replica,
-): Pick<Calls, "sweep"> {
+): Sweeper {
   let logged: string | null = null;
   return {
     sweep(leader) {

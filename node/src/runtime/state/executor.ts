@@ -8,7 +8,7 @@
 
 import type { Propose, Ticket } from "../../consensus/input.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
-import type { CommandFault } from "../../stateMachine/outcome.ts";
+import type { UnloggedFault } from "../../stateMachine/outcome.ts";
 import type { Proposed, StateMachine } from "../../stateMachine/stateMachine.ts";
 import type { EntryPosition } from "../../stateMachine/transaction.ts";
 import { finish, type Steps } from "../../store/steps.ts";
@@ -18,8 +18,8 @@ import { clientMsMax } from "../lib/clientWork.ts";
 /** @param until the first command cannot go on before this resolves */
 export type PutBack = (commands: ProposedRequests["commands"], until: Promise<void> | null) => void;
 
-/** Called for a command that its caller may not execute. */
-export type OnDenied = (ticket: Ticket, fault: CommandFault) => void;
+/** Called for a command that gets no entry, for example because its caller may not execute it. */
+export type OnDenied = (ticket: Ticket, fault: UnloggedFault) => void;
 
 /**
  * Returns the requests' writes in the form that the core appends. On other members the core declines them.

@@ -1,14 +1,7 @@
 import { expect, test } from "vitest";
 import type { Ticket } from "../../../../node/src/consensus/input.ts";
 import { type Entry, makeEntry } from "../../../../node/src/consensus/state/entry.ts";
-import {
-  type BootKey,
-  type MemberId,
-  mandate,
-  noHash,
-  type Term,
-  term,
-} from "../../../../node/src/consensus/state/ids.ts";
+import { noHash, type Term, term } from "../../../../node/src/consensus/state/ids.ts";
 import { type CallError, createCalls } from "../../../../node/src/runtime/calls/calls.ts";
 import type { Outcome } from "../../../../node/src/stateMachine/outcome.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
@@ -71,7 +64,7 @@ test("a command that timed out before it was appended is not executed later", as
   const { calls, clock, command, tickets } = setUp();
   const outcome = command();
   clock.nowMs = limits.commandMsMax;
-  calls.sweep(null);
+  calls.sweep();
   expect(await outcome).toBe("commit.timeout");
   expect(tickets.map(calls.isAwaited)).toEqual([false]);
 });
@@ -89,46 +82,29 @@ test("a command that is appended but never committed has an unknown outcome", as
   const outcome = command();
   place(7, term(2));
   clock.nowMs = 1_000;
-  calls.sweep(null);
+  calls.sweep();
   expect(await outcome).toBe("commit.timeout");
 });
 
-const bootKey = "00" as BootKey;
-const member = "0x00" as MemberId;
-const makeLeader = (by: Term, isSelf = false) => ({
-  bootKey,
-  member,
-  term: by,
-  mandate: mandate(1),
-  isSelf,
-});
-
-test("a command in a replaced leader's log fails before its timeout", async () => {
-  const { calls, clock, command, place } = setUp();
-  const outcome = command();
+test("a command that is not committed before an entry of a later term fails with a definite outcome", async () => {
+  const { calls, command, place } = setUp();
+  const [first, second] = [command(), command()];
   place(7, term(2));
-  clock.nowMs = 500;
-  calls.sweep(makeLeader(term(3)));
-  expect(await outcome).toBe("leader.lost");
-});
-
-test.each([
-  ["no leader is known", 500, null],
-  [
-    "this node still leads, in a new term after a membership change",
-    500,
-    makeLeader(term(3), true),
-  ],
-  ["the only other known leader is from an earlier term", 500, makeLeader(term(1))],
-  ["the leader may be transferring leadership", 499, makeLeader(term(3))],
-])("a command in the log waits while %s", async (_, waitedMs, serving) => {
-  const { calls, clock, command, place } = setUp();
-  const outcome = command();
-  place(7, term(2));
-  clock.nowMs = waitedMs;
-  calls.sweep(serving);
+  calls.onTermApplied(term(2));
   calls.onOutcome(committed(7, term(2)), applied(7, term(2)));
-  expect(await outcome).toEqual(applied(7, term(2)));
+  calls.onTermApplied(term(3));
+  expect(await first).toEqual(applied(7, term(2)));
+  expect(await second).toBe("leader.unknown");
+});
+
+test("a command whose index is covered by a snapshot has an unknown outcome", async () => {
+  const { calls, command, place } = setUp();
+  const [covered, later] = [command(), command()];
+  place(7, term(2));
+  calls.onSnapshot({ index: 7 });
+  calls.onTermApplied(term(3));
+  expect(await covered).toBe("leader.lost");
+  expect(await later).toBe("leader.unknown");
 });
 
 test("commands of an earlier term do not delay those of the next term", async () => {
@@ -171,6 +147,6 @@ test("a read waits until its index is applied, or times out", async () => {
   calls.onApplied(5);
   expect(await soon).toBeUndefined();
   clock.nowMs = 500;
-  calls.sweep(null);
+  calls.sweep();
   expect(await late).toBe("read.timeout");
 });

@@ -7,16 +7,27 @@ import {
   createForwardedCalls,
   type ForwardedCalls,
 } from "../../../../node/src/runtime/calls/forwardedCalls.ts";
+import { createForwardedWrites } from "../../../../node/src/runtime/calls/forwardedWrites.ts";
 import { trackStateAge } from "../../../../node/src/runtime/calls/stateAge.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import type { NodeApi, Query } from "../../../../node/src/runtime/nodeApi.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { PeerResponse, Peers } from "../../../../node/src/runtime/ports.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
+import {
+  encodeRaiseVersion,
+  forwardedWritesVersion,
+} from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
+import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
-import { createIncrementProposer, storeOptions } from "../../../support/storeCommands.ts";
+import {
+  createIncrementProposer,
+  requirePayload,
+  storeOptions,
+} from "../../../support/storeCommands.ts";
 import { a, b, c } from "../../consensus/boots.ts";
 import {
   makeEntries,
@@ -162,7 +173,7 @@ function createApiThatLosesOneCall(): NodeApi {
   );
 }
 
-test("a call that was in flight when the leader was lost is sent again, unless it could be applied twice", async () => {
+test("before cluster version 4, a call that lost its leader is sent again unless it could be applied twice", async () => {
   expect(await createApiThatLosesOneCall().query("linearizable", count)).toMatchObject({
     value: null,
   });
@@ -170,6 +181,44 @@ test("a call that was in flight when the leader was lost is sent again, unless i
   expect(await createApiThatLosesOneCall().command(withKey, true)).toMatchObject({ index: 7 });
   const fault = { code: "leader.lost" };
   await expect(createApiThatLosesOneCall().command(request, true)).rejects.toMatchObject({ fault });
+});
+
+/** A follower whose leader is lost with the first write. */
+function createFollowerAtVersion(version: number) {
+  const machine = createStateMachine(storeOptions);
+  const position = { index: 1, term: term(1), timeMs: 0 };
+  const payload = requirePayload(machine.propose(encodeRaiseVersion(version), position));
+  machine.apply({ ...position, payload });
+  const replicated: Member["replicated"] = {
+    ...createReplicated(storeOptions),
+    read: (read) => read(machine.store(), machine.committed(), () => null),
+  };
+  const forwardedWrites = createForwardedWrites({ ...storeOptions, callMsMax: 1_000, nowMs });
+  const sent: (Request | null)[] = [];
+  const sendRequest: Peers["request"] = async (_to, peerRequest) => {
+    sent.push(peerRequest.kind === "command" ? decodeRequest(peerRequest.payload) : null);
+    return sent.length === 1 ? { kind: "failed", fault: { code: "leader.lost" } } : committed;
+  };
+  const overrides = { replicated, forwardedWrites };
+  const service = createApi(sendRequest, undefined, undefined, undefined, overrides);
+  return { service, forwardedWrites, sent };
+}
+
+test("a write without a key is sent again once the log shows that its term ended without it", async () => {
+  const { service, forwardedWrites, sent } = createFollowerAtVersion(forwardedWritesVersion);
+  const result = service.command(request, true);
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(sent).toMatchObject([{ forwarding: { term: 1 } }]);
+  forwardedWrites.onTermApplied(term(2));
+  expect(await result).toMatchObject({ index: 7 });
+  expect(new Set(sent.map((each) => each?.forwarding?.id)).size).toBe(2);
+});
+
+test("a leader that may run an earlier release gets requests in the layout that it knows", async () => {
+  const { service, sent } = createFollowerAtVersion(forwardedWritesVersion - 1);
+  const fault = { code: "leader.lost" };
+  await expect(service.command(request, true)).rejects.toMatchObject({ fault });
+  expect(sent).toEqual([request]);
 });
 
 test("a write that must not be forwarded does not wait for a leader", async () => {

@@ -24,6 +24,12 @@ test("a write's author is shown only to callers who may read the key", () => {
   expect(describePayload(written, () => false)).not.toHaveProperty("author");
 });
 
+test("the response to a forwarded write is shown to nobody", () => {
+  const response = { kind: "response", value: toBytes("secret"), salt } as const;
+  const written = encodeWrites([...writes, response], sha256Bytes);
+  expect(describePayload(written, () => true)).toEqual(describePayload(payload, () => true));
+});
+
 test("permission to list leases does not reveal their owners", () => {
   const author = { kind: "author", value: toBytes("ada"), salt } as const;
   const mayList = (_key: string, space = "data") => space === "system";

@@ -293,3 +293,15 @@ test("an entry that reveals a lease is shown only to callers who may list leases
   expect(await of(2, (_key, space) => space === "system")).toMatchObject({ index: 2 });
   expect(await of(3, () => false)).toMatchObject({ index: 3 });
 });
+
+test("a receipt never contains the response to a forwarded write", async () => {
+  const [key, value, lease] = [toBytes("key"), toBytes("value"), toBytes("")];
+  const put = { kind: "put", space: "data", key, value, lease, salt: makeSalt() } as const;
+  const response = { kind: "response", value: toBytes("secret"), salt: makeSalt() } as const;
+  const payload = encodeWrites([put, response], sha256Bytes);
+  const log = createEntries(4, { 2: { kind: "command", payload } });
+  const certificate = await signCertificate([0, 2], createCheckpoint(log, 4));
+  const { of } = createNode(createTestReplica({ entries: log, certificate, roster }));
+  const entry = Buffer.from((await of(2)).entry.slice(2), "hex");
+  expect([entry.includes("value"), entry.includes("secret")]).toEqual([true, false]);
+});

@@ -34,8 +34,10 @@ export type Call = {
   readonly revisionMin: number;
   /** How far history was certainly compacted when it began. */
   readonly compactedMin: number;
-  /** The model's response, once the call is committed. */
+  /** The model's response for each time that the call is committed. */
   readonly expected: (Result | Refusal)[];
+  /** An execution that changed nothing does not count: it may be repeated if its response was lost. */
+  hasTakenEffect: boolean;
   /** For a keep-alive or time-to-live, which need no entry: each state that its lease had during the call. */
   readonly leaseStates: LeaseState[];
   isDeclined: boolean;
@@ -110,6 +112,7 @@ export class Oracle {
       revisionMin: isLocal ? this.answeredFrom(site) : model.revision,
       compactedMin: isLocal ? 0 : model.compacted,
       expected: [],
+      hasTakenEffect: false,
       leaseStates: [],
       isDeclined: false,
     };
@@ -120,11 +123,12 @@ export class Oracle {
     return call;
   }
 
-  commit({ index, call: number, changesKeys, expiredLease, compactsTo }: Committed): void {
+  commit(committed: Committed): void {
+    const { index, call: number, expiredLease, compactsTo } = committed;
     const { model } = this;
     const before = model.revision;
     const call = number === null ? undefined : this.#calls[number];
-    if (call !== undefined && !isRepeatable(call)) this.#execute(call, changesKeys);
+    if (call !== undefined && !isRepeatable(call)) this.#execute(call, committed);
     if (expiredLease !== null) this.#expire(expiredLease);
     if (compactsTo > model.compacted) {
       const { quotaBytes, diskQuotaBytes } = this.#limits;
@@ -146,17 +150,17 @@ export class Oracle {
     if ("unknown" in outcome) return;
     if ("declined" in outcome) {
       call.isDeclined = true;
-      if (call.expected.length > 0) throw tookEffect(call);
+      if (call.hasTakenEffect) throw tookEffect(call);
     } else if (isReadOnly(call.request)) this.#checkRead(call, call.request, outcome);
     else if (isRepeatable(call)) this.#checkLeaseCall(call, outcome);
     else this.#checkWrite(call, outcome);
   }
 
-  #execute(call: Call, changesKeys: boolean): void {
+  #execute(call: Call, { changesKeys, hasWrites }: Committed): void {
     const { model } = this;
     const { request, expected } = call;
     if (call.isDeclined) throw tookEffect(call);
-    if (expected.length > 0) throw new Violation("a call is executed once", describeCall(call));
+    if (call.hasTakenEffect) throw new Violation("a call is executed once", describeCall(call));
     if (!changesKeys && this.#wouldPut(request)) {
       this.#requireFull(call);
       expected.push({ refused: refusals.noSpace });
@@ -164,6 +168,7 @@ export class Oracle {
     }
     const result = model.execute(request);
     expected.push(result);
+    call.hasTakenEffect = hasWrites || (request.kind === "compact" && !("refused" in result));
     if (request.kind !== "grant" || "refused" in result) return;
     const promisedMs = call.begunMs + request.ttl * 1_000;
     this.#grants.set(request.lease, { promisedMs, expiredMs: null });
@@ -226,8 +231,8 @@ export class Oracle {
   }
 
   #checkWrite(call: Call, response: Result | Refusal): void {
-    if (isDeepStrictEqual(call.expected[0], response)) return;
-    const difference = describeDifference(call.expected[0], response);
+    if (isDeepStrictEqual(call.expected.at(-1), response)) return;
+    const difference = describeDifference(call.expected.at(-1), response);
     throw new Violation("a write gets etcd's response", `${describeCall(call)}: ${difference}`);
   }
 

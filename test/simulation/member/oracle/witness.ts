@@ -19,6 +19,8 @@ export type Committed = {
   /** The number of the client's call, which it gives as its user name; null for the cluster's own entries. */
   readonly call: number | null;
   readonly changesKeys: boolean;
+  /** Whether it puts or deletes anything, including the cluster's own keys. */
+  readonly hasWrites: boolean;
   readonly expiredLease: number | null;
   /** 0 if it compacts nothing. An entry compacts at most to the revision before its own changes. */
   readonly compactsTo: number;
@@ -74,6 +76,7 @@ function describeEntry({ index, body }: Entry, request: Request | null): Committ
     index,
     call: request?.caller ? Number(request.caller) : null,
     changesKeys: writes.some((write) => "space" in write && write.space === "data"),
+    hasWrites: writes.some((write) => "space" in write),
     expiredLease: isExpiry
       ? Number(decode(leaseRevokeRequest, Buffer.from(request.command, "latin1")).ID)
       : null,
