@@ -43,7 +43,7 @@ test.each(failureScripts)("the failure script %s passes, and heals the cluster",
 
 test("a failure script fails if an acknowledged increment is missing", async () => {
   const dropsThird = 'case "$*" in *"Idempotency-Key: "*"-3 "*) exit 0 ;; esac';
-  const { code, output } = await runFailureScript("stop-chain", withCurl(dropsThird));
+  const { code, output } = await runFailureScript("isolate-leader", withCurl(dropsThird));
   expect(output).toMatch(
     /FAILED: node1 reads \d+, expected \d+: an acknowledged increment was lost/,
   );

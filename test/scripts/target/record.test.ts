@@ -43,3 +43,8 @@ test("a cluster.json in another format version is rejected with advice", () => {
   const path = writeRecordFile(first.replace('"format": 2', '"format": 3'));
   expect(() => readRecord(path)).toThrow(`${path} has format 3`);
 });
+
+test("a cluster.json may have a block time of less than a second", () => {
+  const text = first.replace('"blockTimeSeconds": null', '"blockTimeSeconds": 0.2');
+  expect(readRecord(writeRecordFile(text))?.blockTimeSeconds).toBe(0.2);
+});
