@@ -57,9 +57,7 @@ export const electionRules: readonly Rule[] = [
   {
     name: "members submit an election until it is recorded",
     section: "13.4",
-    edits: [
-      { file: "leadership/recording.ts", find: "nowMs < elections.attempt.dueMs", replace: "true" },
-    ],
+    edits: [{ file: "leadership/recording.ts", find: "nowMs < attempt.dueMs", replace: "true" }],
     threatens: "liveness",
   },
   {
@@ -71,6 +69,14 @@ export const electionRules: readonly Rule[] = [
         find: "if (needsRenewal(replica, view, election))",
         replace: "if (false)",
       },
+    ],
+    threatens: "liveness",
+  },
+  {
+    name: "a member that cannot renew a certificate votes on the chain",
+    section: "13.5",
+    edits: [
+      { file: "leadership/recording.ts", find: "nowMs < attempt.voteDueMs", replace: "true" },
     ],
     threatens: "liveness",
   },

@@ -92,6 +92,22 @@ const successorIsRevoked: Schedule = (set) => {
   checkContractCatchesUp(stage.world);
 };
 
+/** B, C and D elected B. Once D is revoked, neither E nor B's next boot accepts that certificate, or signs it again. */
+const certificateCannotBeRenewed: Schedule = (set) => {
+  const stage = setElectingStage(set, 5);
+  stage.world.chain.loseTransactions(true);
+  const heal = stage.part([e], [a, b, c, d]);
+  stage.crash(a);
+  stage.untilActive(stage.process(b));
+  stage.mine({ name: "revocation of D", call: revoke(memberAt(d)) });
+  stage.start(b, stage.crash(b));
+  stage.run(5);
+  heal();
+  stage.run(20);
+  stage.world.chain.loseTransactions(false);
+  checkContractCatchesUp(stage.world);
+};
+
 /** C and D changed their votes. B and D learn of the certificate for B, and C and E of the one for C. */
 const twoCertificates: Schedule = (set) => {
   const stage = setElectingStage(set, 5);
@@ -167,6 +183,7 @@ export const electionSchedules: Readonly<Record<string, Schedule>> = {
   "a deposed leader returns while the chain is halted": deposedLeaderReturns,
   "a handover is mined after two unrecorded elections": contractGoesAnotherWay,
   "an unrecorded leader is revoked": successorIsRevoked,
+  "too few members can sign a certificate again": certificateCannotBeRenewed,
   "one mandate has certificates for two successors": twoCertificates,
   "a leader hands over while a member's endpoint is down": handoverWithoutEndpoint,
   "all endpoints fail when only one member has read a handover": providerFailsDuringHandover,

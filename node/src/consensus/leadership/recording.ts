@@ -15,6 +15,7 @@ import { cannotReadChain } from "./borrowedView.ts";
 import {
   deadlineMarginSeconds,
   deadlineSecondsMax,
+  recastMs,
   resubmitMs,
   sendToMembers,
   submitTurnMs,
@@ -30,14 +31,17 @@ export function recordingTick(replica: Replica): Step {
   const turn = view.roster.members.findIndex(({ id }) => id === setup.self.member);
   if (turn < 0) return stay(replica);
   const { mandate, successor, deadline, signatures } = election;
+  const attempt = elections.attempt?.mandate === mandate ? elections.attempt : null;
   const withAttemptIn = (delayMs: number): Replica => ({
     ...replica,
-    elections: { ...elections, attempt: { mandate, dueMs: nowMs + delayMs } },
+    elections: { ...elections, attempt: { ...attempt, mandate, dueMs: nowMs + delayMs } },
   });
-  if (elections.attempt?.mandate !== mandate) return stay(withAttemptIn(turn * submitTurnMs));
-  if (nowMs < elections.attempt.dueMs) return stay(replica);
+  if (attempt === null) return stay(withAttemptIn(turn * submitTurnMs));
+  if (nowMs < attempt.dueMs) return stay(replica);
   const attempted = withAttemptIn(resubmitMs);
-  if (needsRenewal(replica, view, election)) return startRenewal(attempted, election);
+  if (needsRenewal(replica, view, election)) {
+    return andThen(startRenewal(attempted, election), (next) => maybeVoteOnChain(next, election));
+  }
   return emit(attempted, {
     kind: "submit-no-confidence",
     mandate,
@@ -57,6 +61,23 @@ function startRenewal(replica: Replica, election: Election): Step {
   const seconds = Math.floor(replica.wallMs / 1_000);
   const previous = findRenewal(replica, election.mandate)?.deadline ?? 0;
   return signAgain(replica, election, Math.max(seconds + renewalSeconds, previous + 1));
+}
+
+/**
+ * Too few members may have accepted the election to sign it again. The others are still in its mandate, and may need
+ * this member's vote to end it. On the chain, single votes add up whichever successor they name.
+ */
+function maybeVoteOnChain(replica: Replica, { mandate, successor }: Election): Step {
+  const { elections, setup, nowMs } = replica;
+  const { attempt } = elections;
+  if (attempt === null) return stay(replica);
+  const withVoteIn = (delayMs: number): Replica => ({
+    ...replica,
+    elections: { ...elections, attempt: { ...attempt, voteDueMs: nowMs + delayMs } },
+  });
+  if (attempt.voteDueMs === undefined) return stay(withVoteIn(setup.voteFallbackMs));
+  if (nowMs < attempt.voteDueMs) return stay(replica);
+  return emit(withVoteIn(recastMs), { kind: "cast-vote", mandate, successor, noConfidence: true });
 }
 
 /** Ignores a renewal from before the clock was set back: the other members would refuse its deadline. */

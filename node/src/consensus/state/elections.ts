@@ -32,7 +32,12 @@ export type Elections = {
   readonly accepted: readonly Election[];
   readonly renewals: ReadonlyMap<Mandate, Renewal>;
   /** When this replica next submits or renews the oldest unrecorded election. */
-  readonly attempt: { readonly mandate: Mandate; readonly dueMs: number } | null;
+  readonly attempt: {
+    readonly mandate: Mandate;
+    readonly dueMs: number;
+    /** Set while a renewal lacks its quorum: when this replica next votes on the chain instead. */
+    readonly voteDueMs?: number;
+  } | null;
   /** Since when this replica has needed a new view without getting one, on the `awakeMs` clock. */
   readonly unreadSinceMs: number | null;
   /** What each peer last read from the contract, and when it reported that. */

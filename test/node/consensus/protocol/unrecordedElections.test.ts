@@ -217,6 +217,21 @@ test("13.5 an expired certificate is signed again, also by members that cannot r
   expect(findEffects(cluster.effects(b), "sign-vote")).toMatchObject([{ leader: a.member }]);
 });
 
+test("13.5 a member votes on the chain if too few members sign its certificate again", () => {
+  const unrecorded = [{ ...makeElection(1, a, b, [b, c]), deadline: 0 }];
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.crash(a);
+  cluster.crash(b);
+  cluster.take(c, receive(b, makeElectionReport([a, b, c], { unrecorded })));
+  cluster.chain.readers = [c];
+  cluster.run(1_000);
+  expect(findEffects(cluster.effects(c), "cast-vote")).toEqual([]);
+  cluster.run(15_000);
+  expect(findEffects(cluster.effects(c), "cast-vote")).toEqual([
+    { kind: "cast-vote", mandate: 1, successor: b.member, noConfidence: true },
+  ]);
+});
+
 test("13.6 if the contract names another leader, that leader takes over", () => {
   const cluster = electWithoutChain([a, b, c]);
   cluster.record(2, c);
