@@ -10,10 +10,7 @@
  */
 import { type Bytes, toBytes } from "../store/bytes.ts";
 import { saltBytes, type Write } from "../store/writes.ts";
-import { create } from "./etcd/message.ts";
-import { header, putResponse } from "./etcd/schema.ts";
-import { wrapPutResponse } from "./etcd/singlePut.ts";
-import { encodeText } from "./etcd/wire.ts";
+import { encodePutResult } from "./etcd/singlePut.ts";
 import type { MakeSalt } from "./transaction.ts";
 
 /** Longer results are left out, because every member would have to store them. */
@@ -68,9 +65,4 @@ export function readResult(writes: readonly Write[], revision: number): string |
   const last = writes.at(-1);
   if (last?.kind !== "response") return encodePutResult(revision);
   return last.value[saltBytes] === flags.included ? last.value.slice(saltBytes + 1) : null;
-}
-
-function encodePutResult(revision: number): string {
-  const response = create(putResponse, { header: create(header, { revision }) });
-  return wrapPutResponse(encodeText(putResponse, response));
 }

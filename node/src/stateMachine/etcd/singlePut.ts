@@ -29,6 +29,14 @@ export function wrapPutResponse(putResponse: string): Bytes {
   return toBytes(putResponse.slice(0, headerEnd(putResponse)) + succeeded + response);
 }
 
+/** `PutResponse.header` and `ResponseHeader.revision`. */
+const [headerTag, revisionTag] = ["\x0a", "\x18"];
+
+/** The leader's response to a transaction with one put that returns no previous value. */
+export function encodePutResult(revision: number): Bytes {
+  return wrapPutResponse(encodeField(headerTag, revisionTag + encodeVarint(revision)));
+}
+
 /** @throws Error when it is not the response to a transaction with one put */
 export function unwrapPutResponse(txnResponse: string): string {
   const start = headerEnd(txnResponse) + succeeded.length;
@@ -44,12 +52,16 @@ export function headerEnd(putResponse: string): number {
 }
 
 function encodeField(tag: string, content: string): string {
-  let length = "";
-  let rest = content.length;
+  return tag + encodeVarint(content.length) + content;
+}
+
+function encodeVarint(value: number): string {
+  let encoded = "";
+  let rest = value;
   for (; rest >= 128; rest = Math.floor(rest / 128)) {
-    length += String.fromCharCode((rest % 128) + 128);
+    encoded += String.fromCharCode((rest % 128) + 128);
   }
-  return tag + length + String.fromCharCode(rest) + content;
+  return encoded + String.fromCharCode(rest);
 }
 
 /** @returns the field at `start`, or null if it has a different tag or more data follows it */
