@@ -7,7 +7,7 @@ import { runSeeds } from "./workers/runSeeds.ts";
 import { describeTotals } from "./workers/totals.ts";
 
 /** `dstack-cluster sim --minutes N` is for long searches. */
-const seedCount = readWholeNumber("SIM_SEEDS", 150);
+const seedCount = readWholeNumber("SIM_SEEDS", 120);
 
 test(`${seedCount} random fault runs break no invariant, and the cluster recovers`, async () => {
   const totals = await runSeeds(

@@ -124,4 +124,10 @@ export const electionRules: readonly Rule[] = [
     ],
     threatens: "liveness",
   },
+  {
+    name: "members resolve a split vote without the chain",
+    section: "13.10",
+    edits: [{ file: "leadership/splitVotes.ts", find: "!isOverdue", replace: "true" }],
+    threatens: "liveness",
+  },
 ];

@@ -138,6 +138,16 @@ function tellElection(stage: Stage, successor: number, [one, other]: [number, nu
   stage.process(other).input({ kind: "received", from: stage.process(one).boot, message });
 }
 
+/** B has the lowest slot and reaches only C, which therefore prefers it. D and E prefer C. */
+const votesSplit: Schedule = (set) => {
+  const stage = setElectingStage(set, 5);
+  stage.world.chain.halt(true);
+  stage.run(20);
+  stage.part([b], [d, e]);
+  stage.crash(a);
+  expectServesWithout(stage, [a, b]);
+};
+
 const handoverWithoutEndpoint: Schedule = (set) => {
   const stage = setElectingStage(set, 3);
   setEndpointsDown(stage, [c]);
@@ -185,6 +195,7 @@ export const electionSchedules: Readonly<Record<string, Schedule>> = {
   "an unrecorded leader is revoked": successorIsRevoked,
   "too few members can sign a certificate again": certificateCannotBeRenewed,
   "one mandate has certificates for two successors": twoCertificates,
+  "members that reach different peers prefer different successors": votesSplit,
   "a leader hands over while a member's endpoint is down": handoverWithoutEndpoint,
   "all endpoints fail when only one member has read a handover": providerFailsDuringHandover,
   "the leader of an older release fails while the chain is halted": olderRelease,

@@ -31,6 +31,7 @@ function createElectingCluster(boots: readonly Boot[], changes: Partial<Setup> =
     ...cluster,
     roster,
     chain,
+    signVotes,
     enable(): void {
       for (const member of boots) cluster.take(member, { kind: "elections-enabled" });
     },
@@ -350,4 +351,35 @@ test("13.9 checkpoints are signed under an unrecorded leader", () => {
   cluster.take(b, { kind: "state-hashed", index: log.last.index, stateHash });
   cluster.run(500);
   expect(findEffects(cluster.effects(c), "sign-checkpoint")).toHaveLength(1);
+});
+
+test("13.10 a member gives up a successor that the others do not vote for", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.crash(a);
+  const { deadline } = makeElection(1, a, c, []);
+  const vote = { kind: "no-confidence", mandate: mandate(1), deadline, signature: "0x" } as const;
+  // B never signs a vote of its own, and seems to prefer C. So B does not stand, and C does.
+  for (let passedMs = 0; passedMs < 2_500; passedMs += 100) {
+    cluster.take(c, receive(b, { ...vote, successor: c.member }));
+    cluster.pass(100);
+    cluster.signVotes(c);
+    cluster.deliver();
+  }
+  const signed = findEffects(cluster.effects(c), "sign-vote").map(({ successor }) => successor);
+  expect([...new Set(signed)]).toEqual([b.member, c.member]);
+  expect(cluster.findActive([b, c])).toEqual([c]);
+});
+
+test("13.10 members that remember different failed leaders vote for the same successor at once", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  cluster.show(makeView(cluster.roster, 2, b), c);
+  cluster.record(3, a);
+  cluster.chain.readers = [a, b, c];
+  cluster.run(1_000);
+  expect([...cluster.replica(c).suspicion.idleLeaders]).toEqual([b.member]);
+  cluster.crash(a);
+  cluster.run(1_400);
+  expect(findEffects(cluster.effects(c), "sign-vote")).toMatchObject([{ successor: b.member }]);
 });

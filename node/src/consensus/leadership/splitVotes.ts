@@ -1,0 +1,55 @@
+/**
+ * Members that hear different peers may prefer different successors, and then their votes make no certificate. On the
+ * chain single votes add up all the same, but the chain may be down. So they agree by themselves (protocol.md, 13.10).
+ *
+ * A member that reaches a quorum stands for election by voting for itself, and everyone votes for the lowest slot that
+ * it hears standing. The lowest of all never yields, and the quorum that it reaches votes for it.
+ */
+import type { ContractView } from "../state/contractView.ts";
+import type { MemberId } from "../state/ids.ts";
+import { quorumSize } from "../state/quorum.ts";
+import type { Replica } from "../state/replica.ts";
+import { type Candidate, recentlyHeard } from "./peers.ts";
+
+/** @param preferred the successor by this replica's own preference (8.5) */
+export function resolveSplitVote(
+  replica: Replica,
+  view: ContractView,
+  preferred: MemberId,
+): MemberId {
+  const { elections, suspicion, setup, nowMs } = replica;
+  const isOverdue = nowMs - (suspicion.sinceMs ?? nowMs) >= setup.suspectAfterMs / 2;
+  if (!elections.isEnabled || setup.chainWaitMs === null || !isOverdue) return preferred;
+  const self = setup.self.member;
+  const quorum = quorumSize(view.roster.members.length);
+  const reachable = listReachable(replica, view);
+  const choices = [...suspicion.votes.values()].map(({ message }) => message.successor);
+  const elected = reachable.find(
+    ({ boot }) => choices.filter((choice) => choice === boot.member).length >= quorum,
+  );
+  if (elected !== undefined) return elected.boot.member;
+
+  const reachesQuorum = reachable.length >= quorum;
+  const isSplit = choices.some((choice) => choice !== preferred);
+  const isStanding = ({ boot: { member }, status }: Candidate) => {
+    if (status !== "normal" || view.departing.includes(member)) return false;
+    if (member === self) return reachesQuorum;
+    return suspicion.votes.get(member)?.message.successor === member;
+  };
+  const choice = (isSplit ? reachable.find(isStanding)?.boot.member : undefined) ?? preferred;
+  if (choice !== self || reachesQuorum) return choice;
+  // A vote for itself would draw the votes of the few members that it reaches.
+  return reachable.find(({ boot }) => boot.member !== self)?.boot.member ?? self;
+}
+
+/** The members that may vote, and that this one reaches in both directions, including itself. In slot order. */
+function listReachable(replica: Replica, view: ContractView): readonly Candidate[] {
+  const { setup, peers } = replica;
+  return recentlyHeard(replica, view.roster, setup.suspectAfterMs).filter(
+    ({ boot: { member, bootKey }, isReachable }) =>
+      member !== view.leader &&
+      !view.revoked.includes(member) &&
+      isReachable &&
+      (member === setup.self.member || peers.get(bootKey)?.connected === true),
+  );
+}
