@@ -165,7 +165,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} last read the contract {{ $value | humanizeDuration }} ago"
-          description: Writes go on, but no other leader can be named. Check its RPC endpoints.
+          description: Writes go on, but it sees no changes of members, and cannot restart. Check its RPC endpoints.
+      - alert: LeaderNotRecorded
+        expr: dstack_cluster_leader_unrecorded_seconds > 300
+        labels: { severity: warning }
+        annotations:
+          summary: "The leader of {{ $labels.instance }} has not been recorded on the chain for {{ $value | humanizeDuration }}"
+          description: Writes go on, but members cannot join or leave. `unrecorded.reason` in its /status gives the cause.
       - alert: PartAway
         expr: dstack_cluster_part_away{part!="chain"} == 1
         for: 5m
@@ -186,7 +192,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The wallet of {{ $labels.instance }} cannot pay for a change of leader
-          description: Send funds to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
+          description: Send funds to `node.wallet` in its /status. If all wallets are empty, no new leader is recorded, and a cold start fails.
       - alert: AnchorOld
         # Only for clusters that use anchors. An idle log grows by a few entries without a new anchor.
         expr: >-

@@ -1,7 +1,23 @@
-# For `promtool test rules`: a cluster of three that loses a node, and then another one.
+# For `promtool test rules`: each test is the history of one cluster.
 rule_files: [../../compose/monitoring/rules.yaml]
 evaluation_interval: 15s
 tests:
+  - interval: 1m
+    input_series:
+      - {
+          series: 'dstack_cluster_leader_unrecorded_seconds{instance="node1"}',
+          values: "0+60x6 0x3",
+        }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: LeaderNotRecorded, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: LeaderNotRecorded
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: node1 }
+            exp_annotations:
+              summary: The leader of node1 has not been recorded on the chain for 6m 0s
+              description: Writes go on, but members cannot join or leave. `unrecorded.reason` in its /status gives the cause.
+      - { eval_time: 8m, alertname: LeaderNotRecorded, exp_alerts: [] }
   - interval: 15s
     input_series:
       - { series: 'up{job="dstack-cluster",instance="node1"}', values: "1x40" }
@@ -126,7 +142,7 @@ tests:
           - exp_labels: { severity: critical, job: c, instance: node1 }
             exp_annotations:
               summary: The wallet of node1 cannot pay for a change of leader
-              description: Send funds to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
+              description: Send funds to `node.wallet` in its /status. If all wallets are empty, no new leader is recorded, and a cold start fails.
       - { eval_time: 4m, alertname: StoreFull, exp_alerts: [] }
       - eval_time: 11m
         alertname: StoreFull

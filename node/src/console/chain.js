@@ -39,6 +39,8 @@ function describeAgreement({ status, contract, health }) {
   if (contract === null) return "The contract has not been read yet.";
   if (status.chain.problem !== undefined)
     return "The chain is unreachable. This is its last known state.";
+  if (status.unrecorded !== undefined && status.unrecorded.elections.length > 0)
+    return "The members have elected a leader that the contract has not recorded yet.";
   if (status.leader === null || !health.ok)
     return "This node cannot reach the leader that the contract names.";
   return status.leader.slot === contract.leader
@@ -56,7 +58,8 @@ function describeContractLeader(report) {
 /** @param {Report} report */
 function describeServingLeader({ status, health }) {
   if (status.leader === null || !health.ok) return "none";
-  return `${memberName(status.leader.wallet)}, term ${status.term}`;
+  const note = status.leader.recorded === false ? ", not recorded yet" : "";
+  return `${memberName(status.leader.wallet)}, term ${status.term}${note}`;
 }
 
 /** @param {Report} report */

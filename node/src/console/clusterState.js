@@ -128,6 +128,13 @@ function describeOutages(localStatus, reports) {
   });
 }
 
+/** @param {Status} status */
+function describeUnrecorded({ unrecorded }) {
+  if (unrecorded === undefined) return null;
+  const since = formatTime(Date.parse(unrecorded.since));
+  return `the leader has not been recorded on the chain since ${since}: ${unrecorded.reason}`;
+}
+
 /** @param {Pick<Member, "attested"> | { attested: undefined }} member */
 export function refusalReason({ attested }) {
   return attested !== undefined && "reason" in attested ? attested.reason : "";
@@ -143,6 +150,7 @@ export function warnings({ status, health, members }, reports = new Map()) {
   const refused = (members ?? []).filter(({ attestation }) => attestation === "refused");
   return [
     health.ok ? null : health.reason,
+    describeUnrecorded(status),
     ...describeOutages(status, reports),
     status.chain.disagreeing.length === 0
       ? null

@@ -45,6 +45,9 @@ function withLeader(report, leader) {
   const all = admittedMembers(report);
   const missing = all.filter((member) => !isHealthy(member));
   if (missing.length === 0) {
+    if (report.status.leader?.recorded === false) {
+      return { tone: "warn", text: leads, more: "not recorded on the chain yet" };
+    }
     const since = leaderSinceMs(report);
     const more = since === null ? "" : `for ${duration(report.timeMs - since)}`;
     return { tone: "good", text: leads, more };
@@ -63,17 +66,16 @@ function withLeader(report, leader) {
  * @returns {Headline}
  */
 function withoutLeader(report) {
-  const { quorum, chain } = report.status;
+  const { quorum, waitingFor = "" } = report.status;
   const all = admittedMembers(report);
   const reachableCount = all.filter(isReachable).length;
   if (quorum !== null && reachableCount < quorum) {
     const text = `${all.length - reachableCount} of ${all.length} down: writes have stopped`;
     return { tone: "bad", text, more: `a quorum is ${pluralize(quorum, "member")}` };
   }
-  const more =
-    chain.problem === undefined
-      ? "writes wait until one is elected"
-      : "an election needs the chain, which is unreachable";
+  const more = waitingFor.includes("the chain: ")
+    ? "the next one needs the chain, which is unreachable"
+    : "writes wait until one is elected";
   return { tone: "bad", text: "No leader", more };
 }
 

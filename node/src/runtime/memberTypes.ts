@@ -32,7 +32,7 @@ import type {
 import type { Proofs } from "./proofs/proofs.ts";
 import type { Receipts } from "./proofs/receipts.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
-import type { UnrecordedTimer } from "./report/unrecordedLeader.ts";
+import type { UnrecordedLog, UnrecordedLogOptions } from "./report/unrecordedLog.ts";
 import type { Runner } from "./runner.ts";
 import type { Execute } from "./state/leaseCalls.ts";
 import type { LeaseClock } from "./state/leaseClock.ts";
@@ -76,6 +76,7 @@ export type MemberOptions = {
   readonly log: Log;
   readonly names: MemberNames;
   readonly elections: ElectionLog;
+  readonly explainRecordingDelay: UnrecordedLogOptions["explainRecordingDelay"];
   readonly count: Count;
   /** Called when this process must end, with the exit code and the reason. */
   readonly onHalt: (exitCode: number, why: string) => void;
@@ -104,7 +105,7 @@ export type Member = {
   bootsInUse(): ReadonlySet<BootKey>;
   readonly chainView: ContractStatus["chainView"];
   readonly removal: ContractStatus["removal"];
-  readonly unrecordedSinceMs: UnrecordedTimer["sinceMs"];
+  readonly unrecordedSinceMs: UnrecordedLog["sinceMs"];
   disk(): JournalHealth;
   /** Whether this boot has rejoined, and has applied everything that the member's earlier boots knew. */
   isCaughtUp(): boolean;

@@ -9,6 +9,7 @@ import { trackMandates } from "../runtime/contract/mandates.ts";
 import { createNameLookup } from "../runtime/contract/nameLookup.ts";
 import { registerWithNft } from "../runtime/contract/nftRegistration.ts";
 import { startReattestation } from "../runtime/contract/reattest.ts";
+import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { ChainView } from "../runtime/ports.ts";
 import { reportClusterChanges } from "../runtime/report/clusterChanges.ts";
@@ -18,16 +19,18 @@ import type { Enclave } from "../tee/own/enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
 const weiPerGwei = 1_000_000_000n;
-const chainOutageImpact =
-  "writes continue, but changes of leader and members wait, and so do events and payments";
-const chainOutageImpactWithLagLimit =
-  "writes stop after MAX_CHAIN_LAG_MS; changes of leader and members, events and payments wait";
 
 function trackChainDependency({
   config,
   nodeState,
 }: Pick<NodeContext, "config" | "nodeState">): NoteProblem {
-  const affects = config.maxChainLagMs === null ? chainOutageImpact : chainOutageImpactWithLagLimit;
+  const changes =
+    config.chainWaitMs === null
+      ? "changes of leader and members"
+      : "changes of members, handovers and cold starts";
+  const writes =
+    config.maxChainLagMs === null ? "writes continue, but" : "writes stop after MAX_CHAIN_LAG_MS;";
+  const affects = `${writes} ${changes} wait, and so do events and payments`;
   return nodeState.dependencies.add("chain", affects);
 }
 
@@ -81,6 +84,7 @@ export function watchContract(
   });
   const reportView = createViewReporter(context, chain);
   const reportProblem = trackChainDependency({ config, nodeState });
+  const failures = trackRepeatedFailures();
   return watchChain({
     chain,
     // Writes are refused when the view is too old, so read often enough.
@@ -89,6 +93,7 @@ export function watchContract(
     onView: (view) => {
       nodeState.chainProblem = null;
       reportProblem(null);
+      failures.reset();
       reportView(view);
       const { mandate, leader, confirmed } = view.view;
       log.debug(
@@ -101,7 +106,7 @@ export function watchContract(
     onError: ({ fault, message }) => {
       nodeState.chainProblem = message;
       reportProblem(message);
-      log.warn({ fault }, "the contract could not be read");
+      log[failures.chooseLevel(fault.code)]({ fault }, "the contract could not be read");
     },
     signal,
   });

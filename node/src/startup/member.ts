@@ -15,6 +15,7 @@ import { startMember } from "../runtime/member.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import { requireMemberServices } from "../runtime/nodeState.ts";
 import { toProofJson } from "../runtime/proofs/proof.ts";
+import { explainRecordingDelay } from "../runtime/report/unrecordedLeader.ts";
 import { aliases, formerIncrementAt } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
@@ -72,6 +73,7 @@ export async function createMember(
     log: log.child({ part: "consensus" }),
     names: context.nodeState.names,
     elections: context.elections,
+    explainRecordingDelay: () => explainRecordingDelay(context.nodeState),
     count: metrics.count,
     onHalt,
     onRestoring: (fraction) =>

@@ -30,6 +30,10 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
   gauge("etcd_server_proposals_pending", () => nodeState.member?.calls.pending() ?? 0);
   gauge("term", () => status().term);
   gauge("mandate", () => status().mandate);
+  gauge("leader_unrecorded_seconds", () => {
+    const sinceMs = nodeState.member?.unrecordedSinceMs() ?? null;
+    return sinceMs === null ? 0 : Math.max(0, Date.now() - sinceMs) / 1_000;
+  });
   gauge("healthy", () => (getHealth(nodeState, now()).ok ? 1 : 0));
   gauge("disk_healthy", () => (findDiskProblem(nodeState) === null ? 1 : 0));
   gauge("blocking_damaged_disks", () => {

@@ -8,6 +8,7 @@ type Reports = ReadonlyMap<string, object>;
 const folder = "../../../node/src/console";
 const {
   headline,
+  warnings,
   summarizeAttestation,
   leaderChanges,
   slowestMember,
@@ -22,6 +23,7 @@ const {
 } as {
   headline(report: object, reports: Reports): Line;
   summarizeAttestation(wallet: string, report: object, reports: Reports): Line;
+  warnings(report: object): readonly string[];
   leaderChanges(report: object): readonly object[];
   withNames(report: object): { readonly members: readonly { readonly name: string }[] };
   slowestMember(report: object): unknown;
@@ -73,11 +75,6 @@ test.each([
   expect(headline(reportOf(letters), new Map())).toEqual({ tone, text, more });
 });
 
-test("the headline names an unreachable chain as the reason for having no leader", () => {
-  const report = reportOf("FFx", { chain: { problem: "refused" } });
-  expect(headline(report, new Map()).more).toMatch(/needs the chain/);
-});
-
 test.each([
   ["intel", 2, "good", "verified, UpToDate"],
   ["other", 2, "warn", "simulated"],
@@ -123,4 +120,22 @@ test("a change of leader names its voters, also if the member reports only slots
     { leaderName: "node2", how: "was voted in by node1 and node2" },
     { leaderName: "node7", how: "was voted in by node7 and node10" },
   ]);
+});
+
+test("the overview warns about a leader that is not recorded, and gives the reason", () => {
+  const report = reportOf("FLF", {
+    leader: { wallet: walletOf(2), recorded: false },
+    unrecorded: { since: "2026-01-01T00:00:00.000Z", reason: "no block" },
+    chain: { disagreeing: [] },
+  });
+  const more = "not recorded on the chain yet";
+  expect(headline(report, new Map())).toEqual({ tone: "warn", text: "node2 leads", more });
+  expect(warnings(report)).toEqual([expect.stringMatching(/^The leader has not .*: no block$/)]);
+});
+
+test("the headline blames the chain for a missing leader only if the node waits for it", () => {
+  const chain = { problem: "refused" };
+  const explain = (status: object) => headline(reportOf("FFx", status), new Map()).more;
+  expect(explain({ chain })).toBe("writes wait until one is elected");
+  expect(explain({ chain, waitingFor: "the chain: a cold start needs it" })).toMatch(/needs the chain/);
 });

@@ -12,6 +12,7 @@ import type { MemberId } from "../../consensus/state/ids.ts";
 import { isQuorumOfEach } from "../../consensus/state/quorum.ts";
 import { findMember } from "../../consensus/state/roster.ts";
 import { ClusterError } from "../../errors.ts";
+import { type RepeatedFailures, trackRepeatedFailures } from "../lib/repeatedFailures.ts";
 import type {
   Chain,
   CheckpointCertificate,
@@ -60,12 +61,13 @@ export function createContractRequester(options: ContractRequesterOptions): Cont
   const inFlight = new Set<Promise<void>>();
   /** The core repeats a certificate sooner than a slow chain mines it, and each further transaction would cost gas. */
   const unminedCertificates = new Set<string>();
+  const failures = trackRepeatedFailures();
   return {
     submit(request, view) {
       const certificate = identifyCertificate(request);
       if (certificate !== null && unminedCertificates.has(certificate)) return;
       if (certificate !== null) unminedCertificates.add(certificate);
-      const work = sendAndLog(options, request, view).finally(() => {
+      const work = sendAndLog(options, request, view, failures).finally(() => {
         inFlight.delete(work);
         if (certificate !== null) unminedCertificates.delete(certificate);
       });
@@ -86,6 +88,7 @@ async function sendAndLog(
   options: ContractRequesterOptions,
   request: ContractRequest,
   view: ContractView,
+  failures: RepeatedFailures,
 ): Promise<void> {
   const { log, count, refreshView } = options;
   const logFields = { request: request.kind, mandate: request.mandate };
@@ -93,6 +96,7 @@ async function sendAndLog(
     const wasMined = await send(options, request, view);
     if (!wasMined) return;
     count("contract_requests_total", { kind: request.kind, outcome: "mined" });
+    failures.reset();
     log.info(logFields, `the chain accepted ${describeRequest(request)}`);
     refreshView();
   } catch (error) {
@@ -100,11 +104,12 @@ async function sendAndLog(
     const outcome = isRequestObsolete(fault) ? "overtaken" : "failed";
     count("contract_requests_total", { kind: request.kind, outcome });
     const description = describeRequest(request);
+    const failureKind = `${request.kind} ${request.mandate} ${"code" in fault ? fault.code : ""}`;
     // This is normal in an election: several members hold the votes, and the first transaction decides it.
     if (outcome === "overtaken")
       log.debug({ ...logFields, fault }, `the chain no longer needs ${description}`);
     else
-      log.warn(
+      log[failures.chooseLevel(failureKind)](
         { ...logFields, fault },
         `sending ${description} failed, and will be retried while it is needed`,
       );

@@ -4,7 +4,16 @@ import type { Log } from "../ports.ts";
 export type ElectionEvent = {
   /** Milliseconds since the Unix epoch, by this node's clock. */
   readonly timeMs: number;
-  readonly event: "suspected" | "voted" | "withdrawn" | "new-leader" | "joined" | "left";
+  readonly event:
+    | "suspected"
+    | "voted"
+    | "withdrawn"
+    | "unrecorded"
+    | "recorded"
+    | "overruled"
+    | "new-leader"
+    | "joined"
+    | "left";
   /** The same text as in the log. */
   readonly message: string;
 };

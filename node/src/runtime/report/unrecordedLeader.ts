@@ -1,5 +1,4 @@
 /** Whether the contract has recorded the leader, and if it has not, why and since when (protocol.md, section 13). */
-import type { Election } from "../../consensus/message.ts";
 import { findRecordedLeader, listUnrecorded } from "../../consensus/state/elections.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { findServingLeader, type ServingLeader } from "../calls/currentLeader.ts";
@@ -20,25 +19,6 @@ export function hasUnrecordedLeader(replica: Replica): boolean {
   return leader !== null && !isRecorded(replica, leader);
 }
 
-export type UnrecordedTimer = {
-  /** Call this several times a second. */
-  sweep(): void;
-  /** Since when the contract has been behind, in milliseconds since the Unix epoch; null if it is not behind. */
-  sinceMs(): number | null;
-};
-
-export function createUnrecordedTimer(
-  replica: () => Replica,
-  wallMs: () => number,
-): UnrecordedTimer {
-  let startedMs: number | null = null;
-  function sinceMs(): number | null {
-    startedMs = hasUnrecordedLeader(replica()) ? (startedMs ?? wallMs()) : null;
-    return startedMs;
-  }
-  return { sweep: sinceMs, sinceMs };
-}
-
 /** @returns null while the contract names the leader */
 export function describeUnrecorded(nodeState: NodeState): Unrecorded | null {
   const { member } = nodeState;
@@ -46,16 +26,18 @@ export function describeUnrecorded(nodeState: NodeState): Unrecorded | null {
   const sinceMs = member.unrecordedSinceMs();
   if (sinceMs === null) return null;
   const elections = listUnrecorded(member.runner.replica().elections);
+  const isDisputed = elections.length === 0 && nodeState.chainProblem === null;
   return {
     since: new Date(sinceMs).toISOString(),
-    reason: explainDelay(nodeState, elections),
+    reason: isDisputed
+      ? "the contract, as this node reads it, names another leader"
+      : explainRecordingDelay(nodeState),
     elections,
   };
 }
 
-function explainDelay({ chainProblem, chain }: NodeState, elections: readonly Election[]): string {
+export function explainRecordingDelay({ chainProblem, chain }: NodeState): string {
   if (chainProblem !== null) return `this node cannot read the chain: ${chainProblem}`;
-  if (elections.length === 0) return "the contract, as this node reads it, names another leader";
   const problem = chain?.funds.problem() ?? null;
   if (problem === null) return "the votes are not in a block yet";
   return `the votes are not in a block yet, and this node has trouble sending them: ${problem}`;

@@ -58,6 +58,7 @@ async function submit(
   request: ContractRequest,
   changes: Partial<ContractView> = {},
   failure?: Error,
+  attempts = 1,
 ) {
   const sent: (readonly [string, unknown])[] = [];
   const chain = new Proxy({} as Chain, {
@@ -80,8 +81,10 @@ async function submit(
     log,
     count: counts.count,
   });
-  contractRequester.submit(request, { ...view, ...changes });
-  await contractRequester.idle();
+  for (let attempt = 0; attempt < attempts; attempt += 1) {
+    contractRequester.submit(request, { ...view, ...changes });
+    await contractRequester.idle();
+  }
   const warnings = lines.filter(({ level }) => level === "warn");
   return { sent, warnings: warnings.map(({ fields }) => fields), counted: counts.counted };
 }
@@ -276,4 +279,10 @@ test("a certificate is not sent again while its transaction waits for a block", 
   await requester.idle();
   requester.submit(request, view);
   expect(sentCount).toBe(2);
+});
+
+test("a request that keeps failing in the same way is logged as a warning only once", async () => {
+  const handOver: ContractRequest = { kind: "hand-over", mandate: mandate(5), successor: b };
+  const { warnings } = await submit(handOver, {}, reverted("handOver", "NotLeader()"), 3);
+  expect(warnings).toHaveLength(1);
 });

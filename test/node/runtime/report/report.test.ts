@@ -445,6 +445,21 @@ test("a node that has no leader and cannot reach the chain reports that the elec
   expect(getNodeStatus({ ...follower, chainProblem }, nowMs)).not.toHaveProperty("waitingFor");
 });
 
+test("from cluster version 4 on, a node waits for the chain only for a cold start or with CHAIN_WAIT_MS=forever", () => {
+  function findWaitingFor(replica: Replica, chainWaitMs: number | null): string | undefined {
+    const elections = { ...replica.elections, isEnabled: true };
+    const enabled = { ...replica, elections, setup: { ...replica.setup, chainWaitMs } };
+    const nodeState = { ...createNodeState(enabled, [viewWith(all)]), chainProblem: "it is down" };
+    return getNodeStatus(nodeState, nowMs).waitingFor;
+  }
+  const survivor = outage("normal", [[1, "normal"]]);
+  expect(findWaitingFor(survivor, 500)).toBeUndefined();
+  expect(findWaitingFor(survivor, null)).toContain("the election of a leader needs it");
+  expect(findWaitingFor(outage("recovering", [[1, "recovering"]]), 500)).toContain(
+    "the chain: a cold start needs it, but it is down",
+  );
+});
+
 const election: Election = {
   mandate: mandate(1),
   leader: addressForSlot(2),

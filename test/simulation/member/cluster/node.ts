@@ -22,6 +22,7 @@ import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { Log } from "../../../../node/src/runtime/ports.ts";
 import { createElectionLog } from "../../../../node/src/runtime/report/electionLog.ts";
+import { explainRecordingDelay } from "../../../../node/src/runtime/report/unrecordedLeader.ts";
 import { sha256Bytes, sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { StorageError } from "../../../../node/src/storage/faults.ts";
 import { openJournal } from "../../../../node/src/storage/journal.ts";
@@ -134,6 +135,7 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     log,
     names: nodeState.names,
     elections: createElectionLog(log, Date.now),
+    explainRecordingDelay: () => explainRecordingDelay(nodeState),
     count: ignore,
     onHalt,
     onRestoring: ignore,
