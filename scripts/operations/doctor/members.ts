@@ -79,6 +79,7 @@ function checkGas(
 const statusSchema = z.object({
   waitingFor: z.string().optional(),
   attestation: z.string().optional(),
+  unrecorded: z.object({ since: z.string(), reason: z.string() }).optional(),
   away: z
     .array(
       z.object({ part: z.string(), since: z.string(), reason: z.string(), affects: z.string() }),
@@ -101,6 +102,14 @@ export async function checkClientEndpoint(
     const unavailableParts = (status.kind === "none" ? [] : status.value.away).map(
       ({ part, since, reason, affects }) => `the ${part} since ${since} (${reason}): ${affects}`,
     );
+    const unrecorded = status.kind === "none" ? undefined : status.value.unrecorded;
+    if (unavailableParts.length === 0 && unrecorded !== undefined) {
+      return doubtful(
+        check,
+        `${endpoint} is serving, but its leader has not been recorded on the chain since ${unrecorded.since} (${unrecorded.reason})`,
+        "if this lasts, check the members' RPC endpoints and wallets",
+      );
+    }
     if (unavailableParts.length === 0) return healthy(check, `${endpoint} is healthy`);
     return failure(
       check,

@@ -2,12 +2,14 @@
 
 import { z } from "zod";
 import { createCheckpointSignerRecoverer } from "../../../node/src/chain/signed/checkpointTypedData.ts";
+import type { RecordedLeader } from "../../../node/src/consensus/message.ts";
 import type { BootKey, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { describeError } from "../../lib/failure.ts";
 import { checkBootKey, type LogClient } from "./bootKey.ts";
 import { checkChannel } from "./channel.ts";
 import type { ClusterOnChain } from "./contract.ts";
+import { type CertifiedLeader, verifyElections } from "./elections.ts";
 import { type Appraisal, appraise, missingEvidenceFindings } from "./evidence.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
 import { type Finding, failed, hasFailed, skipped } from "./finding.ts";
@@ -42,6 +44,8 @@ export type Verdict = {
   /** The verdict on the given node, if the contract does not list its URL. */
   readonly given: MemberVerdict | { readonly endpoint: string; readonly reason: string } | null;
   readonly logs: Pick<LogComparison, "forks" | "common" | "laggards">;
+  /** The newest leader that a passing member has valid certificates for; null if the contract is not behind. */
+  readonly unrecordedLeader: RecordedLeader | null;
   readonly passing: number;
   readonly quorum: number;
 };
@@ -70,6 +74,14 @@ export async function examine(
     signedCheckpoints,
     cluster.view,
   );
+  const certifiedLeaders = await Promise.all(
+    allResponses.map(({ status }) =>
+      verifyElections(
+        status.kind === "answer" ? (status.value.unrecorded?.elections ?? []) : [],
+        cluster,
+      ),
+    ),
+  );
   const verdicts = await Promise.all(
     allResponses.map(async (responses, index): Promise<MemberVerdict> => {
       const { member, endpoint } = responses;
@@ -77,6 +89,7 @@ export async function examine(
         listedMembers,
         examination,
         logs,
+        certified: certifiedLeaders[index] ?? null,
       });
       const memberSignatureFindings = signatureFindings[index] ?? [];
       const allFindings = [...findings, ...memberSignatureFindings];
@@ -110,9 +123,18 @@ export async function examine(
     members,
     given,
     logs: { forks, common, laggards },
+    unrecordedLeader: findNewestLeader(
+      certifiedLeaders.filter((_, index) => verdicts[index]?.passes),
+    ),
     passing: members.filter(({ passes }) => passes).length,
     quorum: quorumSize(cluster.members.length),
   };
+}
+
+function findNewestLeader(certified: readonly (CertifiedLeader | null)[]): RecordedLeader | null {
+  const elected = certified.flatMap((result) => (result?.kind === "elected" ? [result] : []));
+  const [newest] = elected.toSorted((a, b) => b.mandate - a.mandate);
+  return newest === undefined ? null : { mandate: newest.mandate, leader: newest.leader };
 }
 
 /**
@@ -142,11 +164,12 @@ type ExaminationContext = {
   readonly listedMembers: readonly MemberResponses[];
   readonly examination: Examination;
   readonly logs: LogComparison;
+  readonly certified: CertifiedLeader | null;
 };
 
 async function examineMember(
   responses: MemberResponses,
-  { listedMembers, examination, logs }: ExaminationContext,
+  context: ExaminationContext,
 ): Promise<Pick<Appraisal, "findings" | "ownRoot">> {
   const { attestation } = responses;
   if (attestation.kind === "none") {
@@ -158,11 +181,7 @@ async function examineMember(
     return { findings, ownRoot: null };
   }
   try {
-    return await examineResponse(responses, attestation.value, {
-      listedMembers,
-      examination,
-      logs,
-    });
+    return await examineResponse(responses, attestation.value, context);
   } catch (error) {
     // A bad response fails only its own member.
     const mismatch = { expected: "responses that can be verified", actual: describeError(error) };
@@ -173,7 +192,7 @@ async function examineMember(
 async function examineResponse(
   responses: MemberResponses,
   response: AttestationResponse,
-  { listedMembers, examination, logs }: ExaminationContext,
+  { listedMembers, examination, logs, certified }: ExaminationContext,
 ): Promise<Pick<Appraisal, "findings" | "ownRoot">> {
   const { member, nonce } = responses;
   const { attestationPolicy, cluster } = examination;
@@ -190,7 +209,7 @@ async function examineResponse(
   const findings = [
     ...appraised.findings,
     ...keyFindings,
-    ...checkRoster(member, responses, cluster),
+    ...checkRoster(member, responses, cluster, certified),
     ...(logs.findings.get(member.id) ?? []),
   ];
   return { findings, ownRoot: appraised.ownRoot };

@@ -1,5 +1,6 @@
 /** Reads a node's responses, with limits on their size and time. None of them is trusted. */
 import { z } from "zod";
+import { unrecordedMax } from "../../../node/src/consensus/state/elections.ts";
 import { collateralSchema } from "../../../node/src/tee/collateral/collateral.ts";
 import { describeError } from "../../lib/failure.ts";
 import { get, type TextResponse, type TlsPeer } from "../../target/request.ts";
@@ -33,12 +34,21 @@ export const attestationSchema = z.looseObject({
     .optional(),
 });
 
+const election = z.object({
+  mandate: count,
+  leader: address,
+  successor: address,
+  deadline: count,
+  signatures: z.array(z.object({ member: address, signature: z.string() })).max(256),
+});
+
 export const statusSchema = z.object({
   node: z.object({ slot: count.nullable(), wallet: address.nullable(), bootKey: digest }),
   role: z.string(),
   /** Like the numbers below, null while the node does not know it yet. */
   mandate: count.nullable(),
   leader: z.object({ slot: count, wallet: address, endpoint: z.string() }).nullable(),
+  unrecorded: z.object({ elections: z.array(election).max(unrecordedMax) }).optional(),
   lastIndex: count.nullable(),
   commitIndex: count.nullable(),
   chain: z.object({
@@ -66,6 +76,7 @@ export const logPageSchema = z.object({
 });
 
 export type AttestationResponse = z.infer<typeof attestationSchema>;
+export type ElectionResponse = z.infer<typeof election>;
 export type StatusResponse = z.infer<typeof statusSchema>;
 export type MembersResponse = z.infer<typeof membersSchema>;
 

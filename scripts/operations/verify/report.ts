@@ -82,7 +82,8 @@ function formatRoot({ root, rootIsIntels }: Trust): string {
 function formatMember(member: MemberVerdict, report: Report): readonly string[] {
   const { verdict, isVerbose } = report;
   const { wallet, endpoint, answers: hasResponded, passes, findings } = member;
-  const leaderSuffix = verdict.cluster.view.leader === wallet ? ", leader" : "";
+  const leader = verdict.unrecordedLeader?.leader ?? verdict.cluster.view.leader;
+  const leaderSuffix = leader === wallet ? ", leader" : "";
   const title = `${memberName(wallet, report)}${leaderSuffix}: ${wallet} at ${endpoint}: ${passes ? "ok" : "FAIL"}`;
   const failures = findings.filter(({ result }) => result === "failed");
   if (!hasResponded && !isVerbose) {
@@ -148,9 +149,19 @@ function formatHints(report: Report): readonly string[] {
   const names = laggingMembers.map((member) => memberName(member.wallet, report)).join(", ");
   return [
     ...formatRootHints(report),
+    ...formatUnrecordedHint(report),
     ...(laggingMembers.length === 0 ? [] : [`Behind the others' checkpoints: ${names}.`]),
     // Nobody should rely on the key of a member that is not verified.
     ...(isAccepted(report) ? formatPinningHint(members) : []),
+  ];
+}
+
+function formatUnrecordedHint(report: Report): readonly string[] {
+  const { unrecordedLeader, cluster } = report.verdict;
+  if (unrecordedLeader === null) return [];
+  return [
+    `The leader ${memberName(unrecordedLeader.leader, report)} is not recorded on the chain yet. Valid votes elect it ` +
+      `for mandate ${unrecordedLeader.mandate}, and the contract is still in mandate ${cluster.view.mandate}.`,
   ];
 }
 
@@ -247,6 +258,7 @@ export function reportToJson(report: Report): object {
     coldTerm: view.coldMandate,
     beginnings: view.beginnings,
     leader: view.leader,
+    unrecordedLeader: verdict.unrecordedLeader,
     roster: cluster.members.map((member) => ({ ...member, tokenId: member.tokenId.toString() })),
     anchor,
     quorum,

@@ -2,7 +2,8 @@
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { check } from "../../../node/src/tee/check.ts";
 import type { ClusterOnChain } from "./contract.ts";
-import { type Finding, failed, skipped, toFinding } from "./finding.ts";
+import type { CertifiedLeader } from "./elections.ts";
+import { type Finding, failed, ok, skipped, toFinding } from "./finding.ts";
 import type { Fetched, MembersResponse, StatusResponse } from "./node.ts";
 
 export type NodeResponses = {
@@ -10,14 +11,16 @@ export type NodeResponses = {
   readonly members: Fetched<MembersResponse>;
 };
 
+/** @param certified the result of verifying the certificates in the member's status, if it has any */
 export function checkRoster(
   member: MemberRecord,
   reported: NodeResponses,
   cluster: ClusterOnChain,
+  certified: CertifiedLeader | null = null,
 ): readonly Finding[] {
   return [
     checkStanding(member),
-    ...checkStatus(reported.status, cluster),
+    ...checkStatus(reported.status, cluster, certified),
     checkMemberList(reported.members, cluster),
   ];
 }
@@ -29,8 +32,10 @@ function checkStanding({ revoked, departing }: MemberRecord): Finding {
 
 function checkStatus(
   status: Fetched<StatusResponse>,
-  { chainId, contract, view, members }: ClusterOnChain,
+  cluster: ClusterOnChain,
+  certified: CertifiedLeader | null,
 ): readonly Finding[] {
+  const { chainId, contract, view } = cluster;
   if (status.kind === "none") {
     const { reason } = status;
     return [
@@ -39,20 +44,37 @@ function checkStatus(
     ];
   }
   const { chain, mandate, leader } = status.value;
-  const expected = members.find(({ id }) => id === view.leader);
-  return [
+  const checks = [
     check(
       "cluster",
       `contract ${contract} on chain ${chainId}`,
       `contract ${chain.contract?.toLowerCase()} on chain ${chain.id}`,
     ),
     check("mandate", `${view.mandate}`, `${mandate}`),
-    check(
-      "leader",
-      expected === undefined ? "none" : formatLeader(expected.slot, expected.id),
-      leader === null ? "none known" : formatLeader(leader.slot, leader.wallet),
-    ),
-  ].map((statusCheck) => toFinding("roster", statusCheck));
+  ];
+  return [
+    ...checks.map((statusCheck) => toFinding("roster", statusCheck)),
+    checkLeader(leader, cluster, certified),
+  ];
+}
+
+/** The leader must be the one that the contract names, or the one that valid certificates elect after it. */
+function checkLeader(
+  leader: StatusResponse["leader"],
+  { view, members }: ClusterOnChain,
+  certified: CertifiedLeader | null,
+): Finding {
+  function formatMember(wallet: string | null): string {
+    const member = members.find(({ id }) => id === wallet);
+    return member === undefined ? "none" : formatLeader(member.slot, member.id);
+  }
+  const actual = leader === null ? "none known" : formatLeader(leader.slot, leader.wallet);
+  if (certified?.kind === "elected" && actual === formatMember(certified.leader)) {
+    return ok("roster", "leader", `${actual}, by its certificate: not recorded on the chain yet`);
+  }
+  const expected = formatMember(view.leader);
+  const note = certified?.kind === "invalid" && actual !== expected ? `; ${certified.reason}` : "";
+  return toFinding("roster", check("leader", expected, `${actual}${note}`));
 }
 
 const formatLeader = (slot: number, wallet: string): string => `${wallet} (slot ${slot})`;

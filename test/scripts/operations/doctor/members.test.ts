@@ -26,3 +26,11 @@ test("a member is named by its wallet in the deployment, not by its slot", () =>
   expect(memberName(members, members.node3)).toBe("node3");
   expect(memberName(members, `0x${"a2".repeat(20)}`)).toBeNull();
 });
+
+test("a member whose leader is not recorded gets a warning with the reason", async () => {
+  const unrecorded = { since: "2026-01-01T00:00:00.000Z", reason: "no block" };
+  const endpoint = await serveHttp((_, response) => response.end(JSON.stringify({ unrecorded })));
+  const diagnosis = await checkClientEndpoint({ name: "node3", member: { endpoint } }, patienceMs);
+  expect(diagnosis.result).toBe("doubtful");
+  expect(diagnosis.found).toContain(`on the chain since ${unrecorded.since} (no block)`);
+});

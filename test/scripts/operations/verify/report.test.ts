@@ -53,6 +53,7 @@ function createReport(change: Partial<Verdict> = {}, quorumIsEnough = false): Re
       members,
       given: null,
       logs: { forks: [], common: null, laggards: [] },
+      unrecordedLeader: null,
       passing: members.filter(({ passes }) => passes).length,
       quorum: 2,
       ...change,
@@ -300,4 +301,12 @@ test("the JSON output contains the whole verification result", () => {
     expected: "a root",
     actual: "another",
   });
+});
+
+test("a report names a leader that is not recorded yet, and keeps the contract's leader in its JSON", () => {
+  const unrecordedLeader = { mandate: mandate(3), leader: addressForSlot(0) };
+  const report = createReport({ unrecordedLeader });
+  expect(formatReport(report)).toContain("token-1, leader: ");
+  expect(formatReport(report)).toContain("The leader token-1 is not recorded on the chain yet.");
+  expect(reportToJson(report)).toMatchObject({ leader: addressForSlot(1), unrecordedLeader });
 });
