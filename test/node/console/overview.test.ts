@@ -137,5 +137,7 @@ test("the headline blames the chain for a missing leader only if the node waits 
   const chain = { problem: "refused" };
   const explain = (status: object) => headline(reportOf("FFx", status), new Map()).more;
   expect(explain({ chain })).toBe("writes wait until one is elected");
-  expect(explain({ chain, waitingFor: "the chain: a cold start needs it" })).toMatch(/needs the chain/);
+  expect(explain({ chain, waitingFor: "the chain: a cold start needs it" })).toMatch(
+    /needs the chain/,
+  );
 });
