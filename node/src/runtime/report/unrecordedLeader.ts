@@ -40,5 +40,5 @@ export function explainRecordingDelay({ chainProblem, chain }: NodeState): strin
   if (chainProblem !== null) return `this node cannot read the chain: ${chainProblem}`;
   const problem = chain?.funds.problem() ?? null;
   if (problem === null) return "the votes are not in a block yet";
-  return `the votes are not in a block yet, and this node has trouble sending them: ${problem}`;
+  return `the votes are not in a block yet; the latest problem with this node's transactions: ${problem}`;
 }

@@ -494,7 +494,7 @@ test("the status explains why the leader is not recorded", () => {
   const nodeState = followerThatRead(1, election.leader, { accepted: [election] });
   const explain = (state: NodeState) => getNodeStatus(state, nowMs).unrecorded?.reason;
   expect(explain({ ...nodeState, chain: null })).toBe("the votes are not in a block yet");
-  expect(explain(nodeState)).toMatch(/trouble sending them: the wallet has no money$/);
+  expect(explain(nodeState)).toMatch(/node's transactions: the wallet has no money$/);
   expect(explain({ ...nodeState, chainProblem: "refused" })).toBe(
     "this node cannot read the chain: refused",
   );
