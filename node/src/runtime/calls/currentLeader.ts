@@ -4,6 +4,7 @@
  * A membership change starts a new term with the same leader, which is active again within milliseconds. Calls wait
  * during that time and are not refused.
  */
+import { findRecordedLeader, listUnrecorded } from "../../consensus/state/elections.ts";
 import type { Boot, Mandate, MemberId, Term } from "../../consensus/state/ids.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 
@@ -95,4 +96,18 @@ export function isStable(replica: Replica): boolean {
     status === "normal" &&
     (suspicion.sinceMs === null || isOnlySuspecter)
   );
+}
+
+/** A node that cannot read the chain goes by what the other members read. */
+export function isRecorded({ elections }: Replica, { member, mandate }: ServingLeader): boolean {
+  // The members may have elected the recorded leader again, after another one.
+  const awaitsRecord = listUnrecorded(elections).some((election) => election.mandate < mandate);
+  return !awaitsRecord && findRecordedLeader(elections)?.leader === member;
+}
+
+/** True if the contract lacks an election, even while its successor is still taking over. */
+export function hasUnrecordedLeader(replica: Replica): boolean {
+  if (listUnrecorded(replica.elections).length > 0) return true;
+  const leader = findServingLeader(replica);
+  return leader !== null && !isRecorded(replica, leader);
 }

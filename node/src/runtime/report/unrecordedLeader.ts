@@ -1,23 +1,8 @@
-/** Whether the contract has recorded the leader, and if it has not, why and since when (protocol.md, section 13). */
-import { findRecordedLeader, listUnrecorded } from "../../consensus/state/elections.ts";
-import type { Replica } from "../../consensus/state/replica.ts";
-import { findServingLeader, type ServingLeader } from "../calls/currentLeader.ts";
+/** Why and since when the contract has not recorded the leader (protocol.md, section 13). */
+import { listUnrecorded } from "../../consensus/state/elections.ts";
+import { hasUnrecordedLeader } from "../calls/currentLeader.ts";
 import type { Unrecorded } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
-
-/** A node that cannot read the chain goes by what the other members read. */
-export function isRecorded({ elections }: Replica, { member, mandate }: ServingLeader): boolean {
-  // The members may have elected the recorded leader again, after another one.
-  const awaitsRecord = listUnrecorded(elections).some((election) => election.mandate < mandate);
-  return !awaitsRecord && findRecordedLeader(elections)?.leader === member;
-}
-
-/** True if the contract lacks an election, even while its successor is still taking over. */
-export function hasUnrecordedLeader(replica: Replica): boolean {
-  if (listUnrecorded(replica.elections).length > 0) return true;
-  const leader = findServingLeader(replica);
-  return leader !== null && !isRecorded(replica, leader);
-}
 
 /** @returns null while the contract names the leader */
 export function describeUnrecorded(nodeState: NodeState): Unrecorded | null {

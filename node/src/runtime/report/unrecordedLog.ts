@@ -7,9 +7,9 @@ import {
   listUnrecorded,
 } from "../../consensus/state/elections.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
+import { hasUnrecordedLeader } from "../calls/currentLeader.ts";
 import { listNames, type MemberNames } from "../contract/memberNames.ts";
 import type { ElectionLine, ElectionLog } from "./electionLog.ts";
-import { hasUnrecordedLeader } from "./unrecordedLeader.ts";
 
 export type UnrecordedLogOptions = {
   readonly elections: Pick<ElectionLog, "write">;
