@@ -211,3 +211,5 @@ function call(
 export function valueAt(process: Process): number {
   return process.applied.count();
 }
+
+export type Schedule = (set: SetStage) => void;

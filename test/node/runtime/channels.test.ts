@@ -2,11 +2,12 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import type { NoConfidence, Removal } from "../../../node/src/consensus/message.ts";
+import { noElections } from "../../../node/src/consensus/state/elections.ts";
 import { type MemberId, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { type Calls, createCalls } from "../../../node/src/runtime/calls/calls.ts";
 import { createPeerEvents } from "../../../node/src/runtime/channels.ts";
 import type { MemberOptions } from "../../../node/src/runtime/memberTypes.ts";
-import type { Peers } from "../../../node/src/runtime/ports.ts";
+import type { Peers, RecoverVoter } from "../../../node/src/runtime/ports.ts";
 import type { Runner } from "../../../node/src/runtime/runner.ts";
 import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
@@ -17,18 +18,22 @@ import { dayMs, startMachine } from "./clock/machine.ts";
 
 const view = makeView(makeRoster([a, b, c]), 5, a);
 
-/** What a node in mandate 5 does with a vote from B. */
 type Options = Parameters<typeof createPeerEvents>[2];
 
-async function deliverVote(vote: NoConfidence | Removal, signer: MemberId | null) {
+/** What a node in mandate 5 does with a vote from B. @param signer as recovered from the signature, or how to do that */
+async function deliverVote(
+  vote: NoConfidence | Removal,
+  signer: MemberId | null | RecoverVoter,
+  elections = noElections,
+) {
   const [input, refreshView] = [vi.fn(), vi.fn()];
   const { count, counted } = recordingCount();
-  const runner = { input, replica: () => ({ view }) } as unknown as Runner;
+  const runner = { input, replica: () => ({ view, elections }) } as unknown as Runner;
   const options: Partial<MemberOptions> = {
     log: recordingLog().log,
     count,
     refreshView,
-    recoverVoter: async () => signer,
+    recoverVoter: typeof signer === "function" ? signer : async () => signer,
   };
   const { clock } = startMachine();
   createPeerEvents(runner, {} as Calls, {
@@ -72,6 +77,16 @@ describe.each([
       expect(await deliverVote(early, b.member)).toEqual({ ...dropped, refreshes: 1 });
     }
   });
+});
+
+test("a vote that renews an unrecorded election is checked against that election's leader", async () => {
+  const election = { mandate: mandate(4), leader: c.member, successor: a.member };
+  const elections = { ...noElections, accepted: [{ ...election, deadline: 1, signatures: [] }] };
+  const recoverVoter = vi.fn<RecoverVoter>(async () => b.member);
+  const vote = makeVote(4, a, 100);
+  const { inputs } = await deliverVote(vote, recoverVoter, elections);
+  expect(inputs).toEqual([{ kind: "received", from: b, message: vote }]);
+  expect(recoverVoter.mock.calls[0]?.[0]).toMatchObject({ mandate: 4, leader: c.member });
 });
 
 test("a member that starts with a wrong clock adopts the other members' time as soon as a peer connection opens", async () => {

@@ -8,9 +8,8 @@ import { revoke } from "../contract/roster.ts";
 import { memberAt } from "../names.ts";
 import { Violation } from "../oracle/violation.ts";
 import type { Scenario } from "../scenarioType.ts";
-import type { SetStage, Stage } from "../stage.ts";
+import type { Schedule, SetStage, Stage } from "../stage.ts";
 import { checkContractCatchesUp, checkServesWithoutChain, expiryMs } from "../withoutChain.ts";
-import type { Schedule } from "./schedules.ts";
 
 const [a, b, c, d, e] = [0, 1, 2, 3, 4];
 

@@ -4,7 +4,7 @@
  */
 
 import { Violation } from "../oracle/violation.ts";
-import { type SetStage, type Stage, setStage } from "../stage.ts";
+import { type Schedule, type Stage, setStage } from "../stage.ts";
 import { refusedMembers } from "./attestation.ts";
 import {
   coldStartDuringRemoval,
@@ -40,8 +40,6 @@ import {
   unnamedBootsInColdStart,
 } from "./stale.ts";
 import { genesisOnSlowChain, leaderInMinority } from "./timeouts.ts";
-
-export type Schedule = (set: SetStage) => void;
 
 export const schedules: Readonly<Record<string, Schedule>> = {
   "what a stale leader sends to restarted members costs nothing committed": staleLeader,
