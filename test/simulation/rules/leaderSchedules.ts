@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import { createLie } from "../faults/lies.ts";
 import type { Fault } from "../faults/plan.ts";
-import type { Schedule } from "../schedules/schedules.ts";
-import type { Stage } from "../stage.ts";
+import type { Schedule, Stage } from "../stage.ts";
 
 const [a, b, c] = [0, 1, 2];
 
