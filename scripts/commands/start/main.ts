@@ -94,10 +94,12 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   const report = (line: string) => context.log(`${elapsed()} ${line}`);
   const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket } = process.env;
   let faultInjection: FaultInjectionHandle | null = null;
+  let runningCluster: Cluster | null = null;
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
     const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
     const cluster = await startCluster(clusterOptions, stopSignal);
+    runningCluster = cluster;
     report(`serving    all ${cluster.positions().length} nodes are ready`);
     if (options.governance) await setUpGovernance(cluster, report);
     const owner = await readOwner(cluster);
@@ -116,10 +118,13 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     const clockTimer = advanceClockForJobs(cluster, rpc);
     report(`${await stopRequested}: stopping`);
     clearInterval(clockTimer);
+    runningCluster = null;
     await cluster.stop();
     report("stopped");
     return true;
   } catch (error) {
+    // The overview needs the chain, which may have stopped since the nodes began to serve.
+    await runningCluster?.stop();
     if (stopSignal.aborted) return false;
     throw error;
   } finally {
