@@ -166,7 +166,6 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       return { kind: "applied", result };
     } catch (error) {
       if (isRefusal(error)) {
-        transaction.undo();
         return { kind: "applied", result: toUtf8(`${error.status}${formatProblem(error)}`) };
       }
       host.onFailure(service.name, description, error);
