@@ -70,7 +70,18 @@ export function createServer({ binDir, user }: Postgres, port: number): Server {
         if (user.uid !== undefined) chownSync(path, user.uid, user.gid ?? user.uid);
       }
       const data = join(folder, "data");
-      const init = ["-D", data, "-U", superuser, "-A", "scram-sha-256", "--pwfile", secret, "-N"];
+      const init = [
+        "--encoding=UTF8",
+        "-D",
+        data,
+        "-U",
+        superuser,
+        "-A",
+        "scram-sha-256",
+        "--pwfile",
+        secret,
+        "-N",
+      ];
       execFileSync(join(binDir, "initdb"), init, { ...user, cwd: folder, stdio: "ignore" });
       running = await startProcess({
         command: join(binDir, "postgres"),
