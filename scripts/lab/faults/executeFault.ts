@@ -73,13 +73,17 @@ async function applyToNodes(
   context: FaultContext,
 ): Promise<ExpectedState> {
   const { cluster, before } = context;
-  const affected =
+  const named =
     act === "resume" && targets.length === 0
       ? nodesInState("paused", before)
       : resolveTargets(targets, before);
-  if (affected.length === 0) throw new ChangeError("no node is paused");
-  const stoppedNode = affected.find((number) => nodesInState("down", before).includes(number));
-  if (stoppedNode !== undefined && (act === "kill" || act === "pause" || act === "resume")) {
+  if (named.length === 0) throw new ChangeError("no node is paused");
+  const needsProcess = act === "kill" || act === "pause" || act === "resume";
+  const stopped = needsProcess ? nodesInState("down", before) : [];
+  const affected = named.filter((number) => !stopped.includes(number));
+  const stoppedNode = named.find((number) => stopped.includes(number));
+  // `all` means the nodes that still run.
+  if (stoppedNode !== undefined && (affected.length === 0 || !targets.includes("all"))) {
     throw new ChangeError(`${nodeName(stoppedNode)} is not running`);
   }
   if (act === "rollback") for (const number of affected) await cluster.disks.requireSaved(number);
