@@ -85,7 +85,10 @@ export function watchFunds(options: {
         endpoints.call(method, [wallet, "latest"]),
         currentFees(),
       ]);
+      const previousBalance = balance;
       balance = BigInt(parseResult(hexWei, response, method));
+      // The last transaction may have failed for lack of these funds. If not, its retry reports the failure again.
+      if (previousBalance !== null && balance > previousBalance) lastFailure = null;
       feePerGas = fees.maxFeePerGas;
       updateWarning(balance / (leaderChangeGas * fees.maxFeePerGas + 1n));
     } catch (error) {

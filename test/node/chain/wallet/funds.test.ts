@@ -67,3 +67,14 @@ test("a refresh notices new funds, but fetches the balance at most every two sec
   await funds.refreshBalance();
   expect(funds.canPayForColdStart(3)).toBe(true);
 });
+
+test("a failure is no longer reported once the wallet has been funded", async () => {
+  const wallet = { gwei: 0n };
+  const funds = watchWallet(wallet);
+  await funds.checkBalance();
+  funds.recordFailure("insufficient funds");
+  wallet.gwei = 10n ** 9n;
+  vi.advanceTimersByTime(5_000);
+  await funds.checkBalance();
+  expect(funds.problem()).toBeNull();
+});
