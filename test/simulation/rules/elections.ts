@@ -130,4 +130,18 @@ export const electionRules: readonly Rule[] = [
     edits: [{ file: "leadership/splitVotes.ts", find: "!isOverdue", replace: "true" }],
     threatens: "liveness",
   },
+  {
+    name: "a leader takes a higher term at once for a deposed leader that restarted",
+    section: "13.11",
+    edits: [{ file: "leadership/takeover.ts", find: "!wasDeposed", replace: "true" }],
+    threatens: "liveness",
+  },
+  {
+    name: "a leader that cannot pay for a cold start is replaced at once",
+    section: "8.19",
+    edits: [
+      { file: "leadership/emptyWallets.ts", find: 'canElect ? "replace" : null', replace: "null" },
+    ],
+    threatens: "liveness",
+  },
 ];

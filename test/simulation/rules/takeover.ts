@@ -56,8 +56,8 @@ export const takeoverRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: "isPlausible ? recordHigherTerm(replica, leadership, promisedTerm) : replica",
-        replace: "replica",
+        find: "isBound && isPlausible",
+        replace: "false",
       },
     ],
     threatens: "liveness",

@@ -73,6 +73,18 @@ const deposedLeaderReturns: Schedule = (set) => {
   expectServesWithout(stage, [c]);
 };
 
+/** A's next boot reads that it leads, and promises itself the term in which B leads. */
+const deposedLeaderRestarts: Schedule = (set) => {
+  const stage = setElectingStage(set, 3);
+  stage.world.chain.halt(true);
+  const disk = stage.crash(a);
+  expectServesWithout(stage, [a]);
+  const restarted = stage.start(a, disk);
+  stage.run(30);
+  if (restarted.replica().status === "normal") return;
+  throw new Violation("the cluster recovers", "A has not rejoined after three suspicion times");
+};
+
 /** A's last transaction, a handover to E, is mined after both elections. */
 const contractGoesAnotherWay: Schedule = (set) => {
   const stage = electTwice(set);
@@ -190,6 +202,7 @@ export const electionSchedules: Readonly<Record<string, Schedule>> = {
   "two leaders fail while all transactions are lost": twoLeadersFail,
   "a certificate expires while the chain is halted": certificateExpires,
   "a deposed leader returns while the chain is halted": deposedLeaderReturns,
+  "a deposed leader restarts while the chain is halted": deposedLeaderRestarts,
   "a handover is mined after two unrecorded elections": contractGoesAnotherWay,
   "an unrecorded leader is revoked": successorIsRevoked,
   "too few members can sign a certificate again": certificateCannotBeRenewed,

@@ -17,7 +17,7 @@ import { createLiveReporter } from "../report/live.ts";
 import { memberStatuses, peerStatuses } from "../report/memberReport.ts";
 import { findMemberRecord, getHealth, getNodePosition, getNodeStatus } from "../report/report.ts";
 import { CallError, type CallSignal, overloaded, type ReadIndex, withCallFaults } from "./calls.ts";
-import { leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
+import { hasUnrecordedLeader, leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
 import { createKeepAliveForwarder, keepAliveCommand } from "./keepAliveBatches.ts";
 import { createLeaderWait } from "./leaderWait.ts";
 
@@ -131,6 +131,11 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     async handOver(to) {
       const member = requireMember(nodeState);
       if (!leads(member.runner.replica())) throw notLeaderError(member);
+      if (hasUnrecordedLeader(member.runner.replica())) {
+        const reason =
+          "the contract has not recorded this leader yet, so it cannot hand over; try again once /status shows leader.recorded";
+        throw new CallError({ code: "node.unavailable", reason }, reason);
+      }
       const retryAfterMs = handedOverMs + handOverEveryMs - nowMs();
       if (retryAfterMs > 0) {
         throw new CallError(

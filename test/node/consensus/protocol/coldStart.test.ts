@@ -73,7 +73,7 @@ function getColdStartRequests(
 test("10.2 the leader requests a cold start when the members that are normal or silent are fewer than a quorum", () => {
   const five = [a, b, c, d, makeBoot(4)];
   const getRequests = (...reports: Reports) =>
-    getColdStartRequests(reports, { coldStart: "majority" }, five);
+    getColdStartRequests(reports, { coldStart: "majority" }, five, 5_000);
   const recoveringReport = makeReport(1, recovering());
   expect(getRequests([c2, recoveringReport], [b2, recoveringReport])).toMatchObject([
     { kind: "cold-start", mandate: 1 },
@@ -109,9 +109,10 @@ test("10.2 COLD_START=majority restarts its wait whenever a member connects for 
 test("10.2 a lagging member that has not seen the mandate does not trigger a cold start", () => {
   const behind = makeReport(0, recovering());
   const recoveringReport = makeReport(1, recovering());
-  const majority = { coldStart: "majority" } as const;
-  expect(getColdStartRequests([[b2, behind]], majority)).toEqual([]);
-  expect(getColdStartRequests([[b2, recoveringReport]], majority)).toHaveLength(1);
+  const getRequests = (...reports: Reports) =>
+    getColdStartRequests(reports, { coldStart: "majority" }, [a, b, c], 5_000);
+  expect(getRequests([b2, behind])).toEqual([]);
+  expect(getRequests([b2, recoveringReport])).toHaveLength(1);
 });
 
 test("10.2 the leader of a cold start transfers leadership if a boot that the cold start lists is gone and a quorum is in normal status", () => {
@@ -206,7 +207,8 @@ test("10.3 with COLD_START=all, a cold start lists every member's boot key in sl
 
 test("10.3 with COLD_START=majority, a cold start lists the boot keys of the members that responded, and a zero key for silent members", () => {
   const two = [[c2, makeReport(1, recovering())]] as const;
-  expect(getColdStartRequests(two, { coldStart: "majority" })).toMatchObject([
+  expect(getColdStartRequests(two, { coldStart: "majority" }, [a, b, c], 4_999)).toEqual([]);
+  expect(getColdStartRequests(two, { coldStart: "majority" }, [a, b, c], 5_000)).toMatchObject([
     { kind: "cold-start", mandate: 1, bootKeys: [a2.bootKey, noBoot, c2.bootKey] },
   ]);
   expect(getColdStartRequests([], { coldStart: "majority" })).toEqual([]);

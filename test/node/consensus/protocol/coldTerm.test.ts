@@ -25,6 +25,7 @@ import {
   makeEntries,
   makePrepare,
   makePromise,
+  makeReport,
   makeRoster,
   makeView,
   receive,
@@ -32,6 +33,7 @@ import {
   stepAll,
   syncDisk,
   termStart,
+  tick,
   withColdStart,
 } from "../support.ts";
 import { createServingCluster } from "./cluster.ts";
@@ -81,6 +83,9 @@ function gathering(changes: Partial<Setup> = {}, entries = log.slice(0, 2), view
 const promiseWith = (entries: readonly Entry[], view = cold) =>
   makePromise(view, recovering(entries));
 
+/** More than two suspicion times without a message from C. */
+const cFallsSilent = Array.from({ length: 9 }, (_, at) => tick((at + 1) * 250));
+
 test("10.5 a cold start needs promises from all members, and adopts the most up-to-date log", () => {
   const two = step(gathering(), receive(b2, promiseWith(log.slice(0, 1)))).replica;
   expect(two.leadership?.stage).toBe("gathering");
@@ -98,7 +103,16 @@ test("10.5 with COLD_START=majority, a cold start needs the promises of a quorum
   const own = gathering({ coldStart: "majority" });
   expect(own.leadership?.stage).toBe("gathering");
   const two = step(own, receive(b2, promiseWith(log.slice(0, 1)))).replica;
-  expect(two.leadership?.stage).toBe("starting");
+  expect(stepAll(two, cFallsSilent).replica.leadership?.stage).toBe("starting");
+});
+
+test("10.5 with COLD_START=majority, a cold start waits twenty times SUSPECT_AFTER_MS for a listed boot that still responds", () => {
+  const two = step(gathering({ coldStart: "majority" }), receive(b2, promiseWith([]))).replica;
+  const report = receive(c2, makeReport(4, recovering(log)));
+  const seconds = Array.from({ length: 19 }, (_, at) => [report, tick((at + 1) * 1_000)]);
+  const waiting = stepAll(two, seconds.flat()).replica;
+  expect(waiting.leadership?.stage).toBe("gathering");
+  expect(stepAll(waiting, [report, tick(20_000)]).replica.leadership?.stage).toBe("starting");
 });
 
 test("10.5 promises of boots that a cold start does not list do not count", () => {
@@ -145,7 +159,8 @@ test("10.6 the term-start entry of a cold start is committed once all members ha
 });
 
 test("10.6 with COLD_START=majority, the term-start entry of a cold start is committed once a quorum has it", () => {
-  const started = step(gathering({ coldStart: "majority" }, log), receive(b2, promiseWith(log)));
+  const inputs = [receive(b2, promiseWith(log)), ...cFallsSilent];
+  const started = stepAll(gathering({ coldStart: "majority" }, log), inputs);
   const leader = syncDisk(started.replica).replica;
   expect(leader.commitIndex).toBe(0);
   const ack = makeAck(5, leader.log.last, { status: "recovering" });

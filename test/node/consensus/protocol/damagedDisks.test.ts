@@ -83,6 +83,21 @@ test("10.11 with COLD_START=majority, one damaged disk and one silent member, th
   expect(getLogHashes(cluster, c2)).toContain(written);
 });
 
+test("10.3 with COLD_START=majority and accepted data loss, the intact disk is used although its member connects last", () => {
+  const cluster = createServingCluster([a, b, c], { coldStart: "majority" });
+  cluster.take(a, propose(42));
+  cluster.pass(200);
+  const written = cluster.replica(a).log.last.hash;
+  const [ofA = emptyDisk, ofB = emptyDisk, ofC] = [a, b, c].map((one) => cluster.crash(one));
+  cluster.start(a2, damaged(ofA, idOfA, true));
+  cluster.start(b2, damaged(ofB, idOfB, true));
+  const later = runWithContract(cluster, view, 3_000, () => [a2, b2]);
+
+  cluster.start(c2, ofC);
+  expect(runUntilServing(cluster, later, [a2, b2, c2])).toBeDefined();
+  expect(getLogHashes(cluster, a2)).toContain(written);
+});
+
 test("10.11 a cluster of one with a damaged disk waits until an operator accepts the data loss", () => {
   const cluster = createServingCluster([a]);
   const alone = makeView(makeRoster([a]), 1, a);

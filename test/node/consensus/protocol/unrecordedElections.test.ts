@@ -4,9 +4,9 @@ import type { Effect } from "../../../../node/src/consensus/effect.ts";
 import type { Election, ElectionReport } from "../../../../node/src/consensus/message.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { listUnrecorded } from "../../../../node/src/consensus/state/elections.ts";
-import { type Boot, mandate } from "../../../../node/src/consensus/state/ids.ts";
+import { type Boot, mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
-import { a, b, b2, c, d, e } from "../boots.ts";
+import { a, a2, b, b2, c, d, e } from "../boots.ts";
 import { findEffects, findMessages, makeRoster, makeView, receive, wallMsAt } from "../support.ts";
 import { createServingCluster } from "./cluster.ts";
 
@@ -382,4 +382,31 @@ test("13.10 members that remember different failed leaders vote for the same suc
   cluster.crash(a);
   cluster.run(1_400);
   expect(findEffects(cluster.effects(c), "sign-vote")).toMatchObject([{ successor: b.member }]);
+});
+
+test("13.11 a deposed leader that restarts rejoins at once, but cannot force a term change each time", () => {
+  const cluster = createElectingCluster([a, b, c]);
+  cluster.enable();
+  const disk = cluster.crash(a);
+  cluster.run(2_000);
+  cluster.start(a2, disk);
+  cluster.show(cluster.chain.view, a2);
+  cluster.run(1_000);
+  expect(cluster.replica(a2)).toMatchObject({ status: "normal", following: { term: 3 } });
+
+  const [refused, promisedTerm] = [term(3), term(4)];
+  const reason = "higher-term-promised";
+  cluster.take(b, receive(a2, { kind: "refusal", term: refused, reason, promisedTerm }));
+  cluster.run(1_000);
+  expect(cluster.replica(b).leadership).toMatchObject({ term: 3, stage: "active" });
+});
+
+test("13.12 an unrecorded leader hands over only once the contract names it", () => {
+  const cluster = electWithoutChain([a, b, c]);
+  const stepDown = () =>
+    findEffects(cluster.take(b, { kind: "step-down", successor: null }), "hand-over");
+  expect(stepDown()).toEqual([]);
+  cluster.record(2, b);
+  cluster.show(cluster.chain.view, b, c);
+  expect(stepDown()).toMatchObject([{ mandate: 2, successor: c.member }]);
 });

@@ -292,6 +292,15 @@ test("a client can request a leadership handover only once in ten minutes, becau
   expect(requests).toEqual([c.member]);
 });
 
+test("a leader that the contract has not recorded refuses to hand over", async () => {
+  const replica = activeLeader();
+  const chainView = makeView(makeRoster([a, b, c]), 1, b);
+  const unrecorded = { ...replica, elections: { ...replica.elections, chainView } };
+  const never = () => expect.unreachable();
+  const leader = createApi(never, undefined, unrecorded, never);
+  await expect(leader.handOver(c.member)).rejects.toThrow("has not recorded this leader yet");
+});
+
 test("a member that has rejoined serves no local reads until it has applied its log", async () => {
   const replicated = { ...createReplicated(storeOptions), isFullyApplied: () => false };
   const applying = { replicated, isCaughtUp: () => false };
