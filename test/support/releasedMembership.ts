@@ -3,20 +3,29 @@ import { inflateRawSync } from "node:zlib";
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import type { Configuration } from "../../scripts/contracts/membershipCreation.ts";
+import { membership as release020 } from "./builds/4838b3b4.ts";
 import { membership as d8055840 } from "./builds/d8055840.ts";
 import { membership as e48c7c7e } from "./builds/e48c7c7e.ts";
 
 /** Files are named for the releases' commits. The first is older than version 1, and counts terms. */
-const builds = { d8055840, e48c7c7e } as const;
+const builds = { d8055840, e48c7c7e, "4838b3b4": release020 } as const;
 export type Release = keyof typeof builds;
 
-const creation = AbiConstructor.from([
+const creationWithMinting = AbiConstructor.from([
   "struct Configuration { string name; string symbol; address owner; address kmsRoot; uint16 genesisSize; uint16 maxMembers; uint64 maxNodes; uint96 mintPrice; }",
+  "constructor(Configuration configuration)",
+]);
+
+const creation = AbiConstructor.from([
+  "struct Configuration { string name; string symbol; address owner; address kmsRoot; uint16 genesisSize; uint16 maxMembers; }",
   "constructor(Configuration configuration)",
 ]);
 
 export function releasedCreation(release: Release, configuration: Configuration): `0x${string}` {
   const bytecode = Hex.fromBytes(inflateRawSync(Buffer.from(builds[release], "base64")));
-  const minting = { maxNodes: 20n, mintPrice: 0n };
-  return AbiConstructor.encode(creation, { bytecode, args: [{ ...configuration, ...minting }] });
+  if (release === "4838b3b4") {
+    return AbiConstructor.encode(creation, { bytecode, args: [configuration] });
+  }
+  const withMinting = { ...configuration, maxNodes: 20n, mintPrice: 0n };
+  return AbiConstructor.encode(creationWithMinting, { bytecode, args: [withMinting] });
 }

@@ -15,7 +15,8 @@ import { clusterGovernanceBytecode, clusterTokenBytecode } from "../governance.b
 import { jobBookBytecode } from "../jobBook.bytecode.ts";
 import { receiptVerifierBytecode } from "../receiptVerifier.ts";
 import { reputationBookBytecode } from "../reputationBook.bytecode.ts";
-import { release as e48c7c7e } from "./e48c7c7e.ts";
+import { release as release020 } from "./4838b3b4.ts";
+import { release as release010 } from "./e48c7c7e.ts";
 
 type Contract =
   | "receiptVerifier"
@@ -81,7 +82,7 @@ export const currentBuild: Build = {
 /**
  * The builds of the releases that changed the contracts, oldest first. Each file is named after the release's commit.
  */
-const released: readonly PackedBuild[] = [e48c7c7e];
+const released: readonly PackedBuild[] = [release010, release020];
 
 /**
  * @param getCreation returns the contract's address and creation data for a given build
