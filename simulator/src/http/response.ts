@@ -1,10 +1,4 @@
-/**
- * Responses that the published client can read over a Unix socket.
- *
- * That client counts UTF-16 units against Content-Length, decodes chunks one by one, and resolves
- * only when the server ends the connection. Hence three rules: the length is always stated, the
- * body is ASCII, and every connection is closed after its response.
- */
+/** Responses as the real agent sends them: unescaped UTF-8, with a length in bytes. */
 import type { ServerResponse } from "node:http";
 
 /** Status 200 and compact JSON; `null` for a method without a result. */
@@ -29,7 +23,7 @@ export function rawRefusal(message: string): string {
   return [
     "HTTP/1.1 400 Bad Request",
     "Content-Type: application/json",
-    `Content-Length: ${body.length}`,
+    `Content-Length: ${Buffer.byteLength(body)}`,
     "Connection: close",
     "",
     body,
@@ -37,23 +31,14 @@ export function rawRefusal(message: string): string {
 }
 
 function errorBody(message: string): string {
-  return asciiJson(JSON.stringify({ error: message }, null, 2));
+  return JSON.stringify({ error: message }, null, 2);
 }
 
 function send(response: ServerResponse, status: number, json: string): void {
-  const body = Buffer.from(asciiJson(json), "ascii");
+  const body = Buffer.from(json);
   response.writeHead(status, {
     "Content-Type": "application/json",
     "Content-Length": body.length,
-    Connection: "close",
   });
   response.end(body);
-}
-
-/** The same JSON value in ASCII. Non-ASCII characters occur only in strings, where they can be escaped. */
-function asciiJson(json: string): string {
-  return json.replace(
-    /[\u007f-\uffff]/g,
-    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
 }

@@ -14,16 +14,20 @@ import { rawRefusal, sendNotFound, sendRefusal, sendResult } from "./response.ts
 /** Which of the two services a listener serves. Their paths do not collide. */
 export type Service = "guest" | "tappd";
 
-const requestTimeoutMs = 30_000;
+const timeouts = {
+  requestTimeout: 30_000,
+  /** The real agent keeps an idle connection open for this long. */
+  keepAliveTimeout: 10_000,
+};
 
 export function createAgentServer(
   instance: Instance,
   services: readonly Service[],
   logger: Logger,
 ): Server {
-  const latestRequests = new WeakMap<Duplex, IncomingMessage>();
-  const server = createServer({ requestTimeout: requestTimeoutMs }, (request, response) => {
-    latestRequests.set(request.socket, request);
+  const latestResponses = new WeakMap<Duplex, ServerResponse>();
+  const server = createServer(timeouts, (request, response) => {
+    latestResponses.set(request.socket, response);
     serve(request, response).catch((error: unknown) => {
       logger.debug({ err: error, instance: instance.name }, "connection lost before the response");
       response.destroy();
@@ -31,8 +35,12 @@ export function createAgentServer(
   });
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
     // Extra bytes arrived after a complete request, for example from a client that counts characters instead of bytes.
-    // That request still gets its response.
-    if (latestRequests.get(socket)?.complete) return;
+    // That request still gets its response, and then the connection is closed.
+    const pending = latestResponses.get(socket);
+    if (pending?.req.complete && !pending.writableFinished) {
+      pending.once("finish", () => socket.end());
+      return;
+    }
     logger.info({ instance: instance.name, reason: error.message }, "refused");
     if (socket.writable) socket.end(rawRefusal(`invalid HTTP request: ${error.message}`));
     else socket.destroy();

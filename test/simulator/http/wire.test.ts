@@ -12,21 +12,33 @@ function post(path: string, body: string, length = Buffer.byteLength(body)): str
   ].join("\r\n");
 }
 
+/** Asks the server to close the connection after its response. */
+function closing(request: string): string {
+  return request.replace("\r\n", "\r\nConnection: close\r\n");
+}
+
 function split(message: string): { head: string; body: string } {
   const end = message.indexOf("\r\n\r\n");
   return { head: message.slice(0, end), body: message.slice(end + 4) };
 }
 
 describe("a response", () => {
-  test("a response has a Content-Length, is not chunked, and closes the connection", async () => {
+  test("a response has a Content-Length, and is not chunked", async () => {
     const { socket } = await startTestSimulator();
-    const { head, body } = split(await exchange(socket, post("/Version", "{}")));
+    const { head, body } = split(await exchange(socket, closing(post("/Version", "{}"))));
 
     expect(head).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
     expect(head).toContain("Content-Type: application/json");
     expect(head).toContain(`Content-Length: ${body.length}`);
-    expect(head).toContain("Connection: close");
     expect(head.toLowerCase()).not.toContain("transfer-encoding");
+  });
+
+  test("a response leaves the connection open for the next request", async () => {
+    const { socket } = await startTestSimulator();
+    const request = post("/Version", "{}");
+    const received = await exchange(socket, request + closing(request));
+
+    expect(received.match(/HTTP\/1\.1 200 OK/g)).toHaveLength(2);
   });
 
   test("a response is compact JSON", async () => {
@@ -36,15 +48,14 @@ describe("a response", () => {
     );
   });
 
-  test("a response is ASCII, whatever the compose file contains", async () => {
+  test("a response contains non-ASCII text as unescaped UTF-8", async () => {
     const name = "Grüße 🚀 \u007f";
     const { socket } = await startTestSimulator({
       appCompose: Buffer.from(JSON.stringify({ name })),
     });
     const { text, body } = await call(socket, "/Info");
 
-    expect(text).toMatch(/^[\x20-\x7e]+$/);
-    expect(text).toContain("Gr\\u00fc\\u00dfe \\ud83d\\ude80 \\u007f");
+    expect(text).toContain(name);
     expect(body).toMatchObject({ app_name: name });
   });
 
@@ -142,7 +153,7 @@ describe("a request", () => {
   test("a request whose Content-Length counts characters instead of bytes is truncated and rejected", async () => {
     const { socket } = await startTestSimulator();
     const body = JSON.stringify({ path: "ü" });
-    const message = split(await exchange(socket, post("/GetKey", body, body.length)));
+    const message = split(await exchange(socket, closing(post("/GetKey", body, body.length))));
 
     expect(message.head).toMatch(/^HTTP\/1\.1 400/);
     expect(JSON.parse(message.body).error).toContain("invalid request body");

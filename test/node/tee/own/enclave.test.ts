@@ -1,10 +1,13 @@
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { hashMessage, hexToBytes, recoverAddress, recoverMessageAddress } from "viem/utils";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { createGuestAgent } from "../../../../node/src/tee/own/agent.ts";
 import { type Enclave, openEnclave } from "../../../../node/src/tee/own/enclave.ts";
 import { personalHash } from "../../../../node/src/tee/own/wallet.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
+import { call, field } from "../../../simulator/support.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import { listenLocally } from "../../../support/servers.ts";
@@ -28,6 +31,24 @@ test("a node takes its identity from its guest agent", async () => {
   expect(enclave.appId).toBe(simulator.appId);
   expect(enclave.composeHash).toBe(simulator.composeHash);
   expect(enclave.kmsRoot).toBe(simulator.kmsRoot.toLowerCase());
+});
+
+test("a node reads its identity when the measured file contains non-ASCII text", async () => {
+  const file = join(temporaryFolder(), "app-compose.json");
+  // Long enough that characters are split between the chunks of the response.
+  const text = "Zürich 🚀".repeat(20_000);
+  writeFileSync(file, JSON.stringify({ docker_compose_file: text, allowed_envs: [text] }));
+  const own = await startSimulator({ instances: 1, args: ["--app-compose", file] });
+  onTestFinished(own.stop);
+
+  const info = await createGuestAgent(own.sockets[0]).info();
+  expect(info).toMatchObject({ composeHash: own.composeHash, allowedEnvs: [text] });
+});
+
+test("a secret can have a non-ASCII name", async () => {
+  const path = "service/Zürich";
+  const response = await call(simulator.sockets[0] ?? "", "/GetKey", { path, purpose: "service" });
+  expect(await (await open(0)).secret(path)).toBe(field(response, "key"));
 });
 
 test("the wallet lasts as long as the instance, and differs between instances of one app", async () => {
