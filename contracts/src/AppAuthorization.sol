@@ -99,6 +99,7 @@ abstract contract AppAuthorization is
     /// @inheritdoc IAppAuthorization
     function removeOsImageHash(bytes32 osImageHash) external onlyOwner {
         if (!allowedOsImages[osImageHash]) return;
+        require(osImageCount > 1, LastOsImage(osImageHash));
 
         delete allowedOsImages[osImageHash];
         --osImageCount;

@@ -27,7 +27,7 @@ abstract contract Certificates is Roster, EIP712 {
         uint256 revoked = signers & _revokedSlots;
         require(revoked == 0, IMandates.MemberRevoked(revoked.lowest()));
         uint256 signerCount = signers.count();
-        uint256 quorum_ = quorum();
+        uint256 quorum_ = _quorum();
         require(signerCount >= quorum_, ICheckpoints.QuorumNotReached(signerCount, quorum_));
         uint256 expectedLength = signerCount * Signatures.SIGNATURE_BYTES;
         require(

@@ -41,11 +41,15 @@ abstract contract Checkpoints is Certificates, ICheckpoints {
         address signer = _signerOf(_checkpointDigest(a), signatureA);
         address signerB = _signerOf(_checkpointDigest(b), signatureB);
         require(signer == signerB, SignersDiffer(signer, signerB));
-        uint8 slot = _requireRegistered(signer);
-        uint256 tokenId = _seats[slot].tokenId;
-        require(!_tokens[tokenId].revoked, IMandates.MemberRevoked(slot));
+        Wallet memory wallet = _wallets[signer];
+        uint256 tokenId = wallet.tokenId;
+        require(tokenId != 0, NotRegistered(signer));
+        require(!_tokens[tokenId].revoked, IMandates.MemberRevoked(wallet.slot));
+        // A former member's key must not cost a buyer its token, or a later node its seat.
+        require(_tokens[tokenId].generation == wallet.tokenGeneration, TokenPassedOn(tokenId));
+        require(_isLogName(a.beginning), UnknownLog(a.beginning));
 
-        emit EquivocationProved(_cluster.mandate, slot, a.beginning, a.index, signer);
+        emit EquivocationProved(_cluster.mandate, wallet.slot, a.beginning, a.index, signer);
         _revoke(tokenId);
     }
 
@@ -69,12 +73,28 @@ abstract contract Checkpoints is Certificates, ICheckpoints {
     /// @dev Accepts the newest beginning, or its hash together with an earlier one for a log that
     /// began there. So a signature under a log that a host made up is not valid here.
     function _requireNewest(bytes32 beginning) private view {
-        uint256 i = _beginnings.length - 1;
-        bytes32 newest = _beginnings[i];
-        if (beginning == newest) return;
-        while (i != 0) {
-            if (sha256(abi.encode(newest, _beginnings[--i])) == beginning) return;
-        }
+        uint256 position = _beginnings.length - 1;
+        bytes32 newest = _beginnings[position];
+        if (beginning == newest || _isPairedWithEarlier(position, beginning)) return;
         revert StaleBeginning(beginning, newest);
+    }
+
+    /// @dev Whether `_requireNewest` accepts this name, or once did. Pairs are tried last and newest
+    /// first, because their number is quadratic in the number of beginnings.
+    function _isLogName(bytes32 name) private view returns (bool) {
+        if (_isBeginning(name)) return true;
+        for (uint256 i = _beginnings.length; i != 0; --i) {
+            if (_isPairedWithEarlier(i - 1, name)) return true;
+        }
+        return false;
+    }
+
+    /// @dev Whether `name` is the hash of the beginning at this position and an earlier one.
+    function _isPairedWithEarlier(uint256 position, bytes32 name) private view returns (bool) {
+        bytes32 later = _beginnings[position];
+        while (position != 0) {
+            if (sha256(abi.encode(later, _beginnings[--position])) == name) return true;
+        }
+        return false;
     }
 }

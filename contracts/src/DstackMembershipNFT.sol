@@ -5,13 +5,16 @@ import {Ownable} from "@openzeppelin/contracts/access/Ownable.sol";
 import {ERC721} from "@openzeppelin/contracts/token/ERC721/ERC721.sol";
 import {EIP712} from "@openzeppelin/contracts/utils/cryptography/EIP712.sol";
 import {IERC165} from "@openzeppelin/contracts/utils/introspection/IERC165.sol";
+import {LowLevelCall} from "@openzeppelin/contracts/utils/LowLevelCall.sol";
 import {AppAuthorization} from "./AppAuthorization.sol";
+import {ColdStarts} from "./ColdStarts.sol";
 import {IAppAuth} from "./interfaces/IAppAuth.sol";
 import {IAppAuthBasicManagement} from "./interfaces/IAppAuthBasicManagement.sol";
+import {IERC5192} from "./interfaces/IERC5192.sol";
 import {Configuration} from "./interfaces/MembershipTypes.sol";
+import {MembershipViews} from "./MembershipViews.sol";
 import {RegistrationPolicy} from "./RegistrationPolicy.sol";
 import {RosterState} from "./RosterState.sol";
-import {Mandates} from "./Mandates.sol";
 
 /// @title The membership of one cluster
 /// @notice The only authority on who is a member and who leads each mandate. dstack's KMS also asks
@@ -26,17 +29,24 @@ import {Mandates} from "./Mandates.sol";
 /// WHO MAY: a token's holder decides which wallet registers with it. A node registers, changes its
 /// endpoints and leaves by itself. A quorum of members can end a mandate, or mark a member for
 /// removal. The leader hands over, admits, removes marked members, and makes a cold start after a
-/// full outage. The owner mints, keeps the allow-lists and revokes. So it can stop members and keep
-/// out new ones, but has no call that names a leader, adds a member or changes a roster.
+/// full outage. The owner mints, keeps the allow-lists, revokes, and permits a cold start without
+/// some members. So it can stop members and keep out new ones, but has no call that names a leader,
+/// adds a member or changes a roster.
 ///
 /// THE OWNER IS STILL TRUSTED: it decides which code gets the app's keys. A node's wallet is
 /// derived from these keys and a secret on its disk. So allowed code can act as any member whose
 /// disk it can read, and can join as a new node. Until mandate 1 begins, the owner also names the
 /// KMS root that vouches for members, so it could make up a genesis without any enclave.
-contract DstackMembershipNFT is AppAuthorization, Mandates {
+contract DstackMembershipNFT is AppAuthorization, ColdStarts {
     /// @notice Nodes and commands read this first, to know which functions and formats apply. It is
     /// also the version of the EIP-712 domain in which members sign.
     uint256 public constant VERSION = 2;
+    /// @notice Counts additions that programs for this `VERSION` can ignore.
+    uint256 public constant REVISION = 1;
+
+    bytes4 private constant ERC4906_INTERFACE_ID = 0x49064906;
+
+    address private immutable VIEWS = address(new MembershipViews());
 
     constructor(Configuration memory configuration)
         ERC721(configuration.name, configuration.symbol)
@@ -46,10 +56,27 @@ contract DstackMembershipNFT is AppAuthorization, Mandates {
         RosterState(configuration)
     {}
 
+    /// @notice Serves the functions of `IMembershipViews`.
+    /// @dev The contract first calls itself with a static call, so the delegated code cannot write.
+    /// Its only other call to itself is `onERC721Received`, which the views do not have.
+    fallback(bytes calldata input) external returns (bytes memory) {
+        (bool success, bytes memory output) = msg.sender == address(this)
+            ? VIEWS.delegatecall(input)
+            : address(this).staticcall(input);
+        if (!success) LowLevelCall.bubbleRevert(output);
+        return output;
+    }
+
     /// @inheritdoc IERC165
-    function supportsInterface(bytes4 interfaceId) public view override returns (bool) {
+    function supportsInterface(bytes4 interfaceId)
+        public
+        view
+        override(ERC721, IERC165)
+        returns (bool)
+    {
         return interfaceId == type(IAppAuth).interfaceId
             || interfaceId == type(IAppAuthBasicManagement).interfaceId
+            || interfaceId == ERC4906_INTERFACE_ID || interfaceId == type(IERC5192).interfaceId
             || super.supportsInterface(interfaceId);
     }
 }

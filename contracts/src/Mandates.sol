@@ -2,7 +2,6 @@
 pragma solidity 0.8.37;
 
 import {Checkpoints} from "./Checkpoints.sol";
-import {IRoster} from "./interfaces/IRoster.sol";
 import {IMandates} from "./interfaces/IMandates.sol";
 import {MandateReason} from "./interfaces/MembershipTypes.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
@@ -16,9 +15,6 @@ abstract contract Mandates is Checkpoints, IMandates {
         keccak256("NoConfidence(uint64 mandate,address leader,uint8 successor,uint64 deadline)");
     bytes32 private constant REMOVAL_TYPEHASH =
         keccak256("Removal(uint64 mandate,address member,uint64 deadline)");
-
-    /// @dev Keyed by mandate, so that no vote can count in another one.
-    mapping(uint64 mandate => uint256 bitmap) private _voters;
 
     /// @inheritdoc IMandates
     function castVote(uint64 mandate_, uint8 successor, bool noConfidence) external {
@@ -42,7 +38,7 @@ abstract contract Mandates is Checkpoints, IMandates {
         // A member that voted and was revoked since no longer counts. The last vote names the
         // successor, because votes that had to agree might never end a mandate. Unlike signatures,
         // a vote names no leader's wallet: its member can withdraw it after a reorganisation.
-        if ((voters & ~_revokedSlots).count() >= quorum()) {
+        if ((voters & ~_revokedSlots).count() >= _quorum()) {
             _startMandate(successor, MandateReason.NoConfidence);
         }
     }
@@ -88,7 +84,9 @@ abstract contract Mandates is Checkpoints, IMandates {
         _pendingSlots = _pendingSlots.excluding(slot);
         _activeSlots = _activeSlots.including(slot);
         _cluster.memberCount = memberCount + 1;
-        emit MemberAdmitted(_startMandate(leader, MandateReason.Admit), slot, _seats[slot].tokenId);
+        uint256 tokenId = _seats[slot].tokenId;
+        emit MemberAdmitted(_startMandate(leader, MandateReason.Admit), slot, tokenId);
+        emit MetadataUpdate(tokenId);
     }
 
     /// @inheritdoc IMandates
@@ -106,6 +104,8 @@ abstract contract Mandates is Checkpoints, IMandates {
         _activeSlots = _activeSlots.excluding(slot);
         _revokedSlots = _revokedSlots.excluding(slot);
         --_cluster.memberCount;
+        // A permit must not excuse the next node that gets this slot.
+        if (_cluster.hasPermit) _permit.absentSlots = _permit.absentSlots.excluding(slot);
         emit MemberRemoved(_startMandate(leader, MandateReason.Remove), slot, _freeSeat(slot));
     }
 
@@ -126,40 +126,6 @@ abstract contract Mandates is Checkpoints, IMandates {
         _depart(slot);
     }
 
-    /// @inheritdoc IMandates
-    function coldStart(uint64 mandate_, bytes32[] calldata bootKeys, bytes32 former) external {
-        _requireMandate(mandate_);
-        uint8 leader = _requireUnrevokedLeader();
-        uint16 memberCount = _cluster.memberCount;
-        require(bootKeys.length == memberCount, WrongBootKeyCount(bootKeys.length, memberCount));
-        _requireBeginning(former);
-
-        // The count only catches mistakes: a leader could repeat a key, or make some up.
-        uint256 named = _replaceBootKeys(bootKeys);
-        require(named >= quorum(), BootKeysBelowQuorum(named, quorum()));
-        require(_seats[leader].bootKey != 0, LeaderBootKeyMissing(leader));
-
-        uint64 coldMandate = _startMandate(leader, MandateReason.ColdStart);
-        _cluster.coldMandate = coldMandate;
-        _begin(former, coldMandate);
-        emit ColdStarted(coldMandate, bootKeys, former);
-    }
-
-    /// @inheritdoc IMandates
-    function votersOf(uint64 mandate_) external view returns (uint256 bitmap) {
-        return _voters[mandate_];
-    }
-
-    /// @dev The loop runs at most 256 times.
-    function _replaceBootKeys(bytes32[] calldata bootKeys) private returns (uint256 named) {
-        uint256 slots = _activeSlots;
-        for (uint256 i = 0; i < bootKeys.length; ++i) {
-            _seats[slots.lowest()].bootKey = bootKeys[i];
-            slots = slots.withoutLowest();
-            if (bootKeys[i] != 0) ++named;
-        }
-    }
-
     function _requireCertificateInTime(
         bytes32 structHash,
         uint64 deadline,
@@ -170,17 +136,8 @@ abstract contract Mandates is Checkpoints, IMandates {
         _requireCertificate(_hashTypedDataV4(structHash), signerBitmap, signatures);
     }
 
-    /// @dev Searches from the newest beginning, which nearly always matches.
-    function _requireBeginning(bytes32 beginning) private view {
-        if (beginning == 0 && _anchor.index == 0) return;
-        for (uint256 i = _beginnings.length; i != 0; --i) {
-            if (_beginnings[i - 1] == beginning) return;
-        }
-        revert UnknownBeginning(beginning);
-    }
-
     /// @dev Mandate 0 is always refused: it has no leader and no roster.
-    function _requireMandate(uint64 mandate_) private view {
+    function _requireMandate(uint64 mandate_) internal view {
         uint64 current = _cluster.mandate;
         require(current != 0, NotStarted());
         require(mandate_ == current, StaleMandate(mandate_, current));
@@ -197,7 +154,7 @@ abstract contract Mandates is Checkpoints, IMandates {
         require(_seats[leader].wallet == msg.sender, NotLeader(msg.sender));
     }
 
-    function _requireUnrevokedLeader() private view returns (uint8 leader) {
+    function _requireUnrevokedLeader() internal view returns (uint8 leader) {
         leader = _requireLeader();
         require(!_revokedSlots.contains(leader), MemberRevoked(leader));
     }

@@ -2,40 +2,17 @@
 pragma solidity 0.8.37;
 
 import {Ownable2Step} from "@openzeppelin/contracts/access/Ownable2Step.sol";
+import {IERC4906} from "@openzeppelin/contracts/interfaces/IERC4906.sol";
 import {ERC721} from "@openzeppelin/contracts/token/ERC721/ERC721.sol";
+import {IERC5192} from "./interfaces/IERC5192.sol";
 import {INodeAccess} from "./interfaces/INodeAccess.sol";
+import {MembershipStorage} from "./MembershipStorage.sol";
 
 /// @title Tokens that admit nodes
 /// @notice A token cannot be transferred while a node is registered with it, so a membership never
 /// changes hands.
-abstract contract NodeAccess is ERC721, Ownable2Step, INodeAccess {
-    /// @dev `seat` is the slot of the token's node plus 1, or 0 if no node is registered with it.
-    struct Token {
-        address nodeWallet;
-        uint16 seat;
-        bool revoked;
-    }
-
-    /// @dev One storage slot. `tokenId` is the token of the wallet's current or last registration.
-    /// The wallet counts as revoked if that token is.
-    struct Wallet {
-        uint64 tokenId;
-        uint16 seat;
-    }
-
-    /// @dev Like `Wallet`, for an instance.
-    struct Instance {
-        uint64 tokenId;
-        uint16 seat;
-    }
-
+abstract contract NodeAccess is MembershipStorage, ERC721, Ownable2Step, IERC4906, INodeAccess {
     uint256 internal constant NODE_NAME_BYTES_MAX = 64;
-
-    uint64 private _lastTokenId;
-
-    mapping(uint256 tokenId => Token) internal _tokens;
-    mapping(address wallet => Wallet) internal _wallets;
-    mapping(bytes20 instanceId => Instance) internal _instances;
 
     /// @inheritdoc INodeAccess
     function mint(address to) external onlyOwner returns (uint256 tokenId) {
@@ -69,22 +46,6 @@ abstract contract NodeAccess is ERC721, Ownable2Step, INodeAccess {
     }
 
     /// @inheritdoc INodeAccess
-    function isRevoked(uint256 tokenId) external view returns (bool) {
-        return _tokens[tokenId].revoked;
-    }
-
-    /// @inheritdoc INodeAccess
-    function totalMinted() external view returns (uint256) {
-        return _lastTokenId;
-    }
-
-    /// @notice Always empty: tokens have no metadata elsewhere.
-    function tokenURI(uint256 tokenId) public view override returns (string memory) {
-        _requireOwned(tokenId);
-        return "";
-    }
-
-    /// @inheritdoc INodeAccess
     function nodeWalletOf(uint256 tokenId) public view returns (address) {
         address holder = _requireOwned(tokenId);
         address assigned = _tokens[tokenId].nodeWallet;
@@ -97,10 +58,12 @@ abstract contract NodeAccess is ERC721, Ownable2Step, INodeAccess {
         override
         returns (address from)
     {
-        require(_tokens[tokenId].seat == 0, TokenInUse(tokenId));
+        Token storage token = _tokens[tokenId];
+        require(token.seat == 0, TokenInUse(tokenId));
 
-        delete _tokens[tokenId].nodeWallet;
-        return super._update(to, tokenId, auth);
+        delete token.nodeWallet;
+        from = super._update(to, tokenId, auth);
+        if (from != address(0) && from != to) ++token.generation;
     }
 
     function _mintNodeAccess(address to, string memory name) private returns (uint256 tokenId) {
@@ -108,7 +71,9 @@ abstract contract NodeAccess is ERC721, Ownable2Step, INodeAccess {
         require(length <= NODE_NAME_BYTES_MAX, NodeNameTooLong(length, NODE_NAME_BYTES_MAX));
 
         tokenId = ++_lastTokenId;
+        if (length != 0) _nodeNames[tokenId] = name;
         emit NodeAccessMinted(tokenId, to, name);
+        emit IERC5192.Unlocked(tokenId);
 
         _safeMint(to, tokenId);
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {IERC5192} from "./interfaces/IERC5192.sol";
 import {IRoster} from "./interfaces/IRoster.sol";
 import {KeyProof, NodeRecord, MandateReason} from "./interfaces/MembershipTypes.sol";
 import {KmsSignatureChain} from "./libraries/KmsSignatureChain.sol";
@@ -19,13 +20,15 @@ abstract contract Roster is RegistrationPolicy {
     {
         _requireRegistrable(tokenId, record.instanceId);
         require(record.instanceId != 0, ZeroInstanceId());
-        require(record.bootKey != 0, ZeroBootKey());
+        _requireBootKey(record.bootKey);
         _requireEndpoint(record.endpoint);
         _requirePeerEndpoint(record.peerEndpoint);
         KmsSignatureChain.requireValid(proof, msg.sender, record.instanceId, appId, kmsRoot);
 
         uint8 slot = _takeSeat(tokenId, record);
         emit NodeRegistered(_cluster.mandate, slot, tokenId, msg.sender, record);
+        emit IERC5192.Locked(tokenId);
+        emit MetadataUpdate(tokenId);
 
         _join(slot);
     }
@@ -52,7 +55,7 @@ abstract contract Roster is RegistrationPolicy {
     function reregister(bytes32 bootKey, bytes32 quoteHash) external {
         uint8 slot = _requireRegistered(msg.sender);
         require(!_isSeated(slot), AlreadyActive(slot));
-        require(bootKey != 0, ZeroBootKey());
+        _requireBootKey(bootKey);
 
         _seats[slot].bootKey = bootKey;
         _seats[slot].quoteHash = quoteHash;
@@ -62,7 +65,7 @@ abstract contract Roster is RegistrationPolicy {
     /// @inheritdoc IRoster
     function announceBoot(bytes32 bootKey, bytes32 quoteHash) external {
         uint8 slot = _requireRegistered(msg.sender);
-        require(bootKey != 0, ZeroBootKey());
+        _requireBootKey(bootKey);
 
         emit BootAnnounced(_cluster.mandate, slot, msg.sender, bootKey, quoteHash);
     }
@@ -97,11 +100,14 @@ abstract contract Roster is RegistrationPolicy {
         delete _wallets[seat.wallet].seat;
         delete _instances[seat.instanceId].seat;
         delete _seats[slot];
+        emit IERC5192.Unlocked(tokenId);
+        emit MetadataUpdate(tokenId);
     }
 
     function _revoke(uint256 tokenId) internal {
         Token storage token = _tokens[tokenId];
         token.revoked = true;
+        emit MetadataUpdate(tokenId);
         if (token.seat == 0) {
             emit NodeRevoked(_cluster.mandate, tokenId, address(0));
             return;
@@ -124,6 +130,7 @@ abstract contract Roster is RegistrationPolicy {
 
         seat.departing = true;
         emit NodeDeparting(_cluster.mandate, slot, seat.tokenId);
+        emit MetadataUpdate(seat.tokenId);
     }
 
     /// @dev Removes a node that is in no roster: a pending one, or any node before mandate 1.
@@ -157,26 +164,37 @@ abstract contract Roster is RegistrationPolicy {
         taken_.endpoint = record.endpoint;
         taken_.peerEndpoint = record.peerEndpoint;
         uint16 seat = uint16(slot) + 1;
-        _tokens[tokenId].seat = seat;
-        _wallets[msg.sender].seat = seat;
-        _wallets[msg.sender].tokenId = uint64(tokenId);
-        _instances[record.instanceId].seat = seat;
-        _instances[record.instanceId].tokenId = uint64(tokenId);
+        Token storage token = _tokens[tokenId];
+        token.seat = seat;
+        _wallets[msg.sender] = Wallet(uint64(tokenId), seat, slot, ++token.generation);
+        _instances[record.instanceId] = Instance(uint64(tokenId), seat);
     }
 
     function _join(uint8 slot) private {
-        Cluster memory current = _cluster;
-        if (current.mandate != 0) {
+        if (_cluster.mandate != 0) {
             _pendingSlots = _pendingSlots.including(slot);
             return;
         }
 
-        uint256 active = _activeSlots.including(slot);
-        _activeSlots = active;
-        _cluster.memberCount = current.memberCount + 1;
-        if (current.memberCount + 1 == current.genesisSize) {
-            _begin(0, _startMandate(active.lowest(), MandateReason.Genesis));
+        _activeSlots = _activeSlots.including(slot);
+        if (++_cluster.memberCount == _cluster.genesisSize) _startGenesis();
+    }
+
+    function _startGenesis() private {
+        uint256 slots = _activeSlots;
+        uint64 first = _startMandate(slots.lowest(), MandateReason.Genesis);
+        bytes32[] memory bootKeys = new bytes32[](_cluster.memberCount);
+        for (uint256 i = 0; i < bootKeys.length; ++i) {
+            bootKeys[i] = _seats[slots.lowest()].bootKey;
+            slots = slots.withoutLowest();
         }
+        _begin(0, first, bootKeys);
+        emit BatchMetadataUpdate(1, _lastTokenId);
+    }
+
+    function _requireBootKey(bytes32 bootKey) private pure {
+        require(bootKey != 0, ZeroBootKey());
+        require(bootKey != EXCUSED, ReservedBootKey());
     }
 
     function _requireRegistrable(uint256 tokenId, bytes20 instanceId) private view {

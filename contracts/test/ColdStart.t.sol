@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {IColdStarts} from "../src/interfaces/IColdStarts.sol";
 import {IMandates} from "../src/interfaces/IMandates.sol";
 import {IRoster} from "../src/interfaces/IRoster.sol";
 import {
@@ -50,7 +51,7 @@ contract ColdStartTest is ClusterTest {
             0,
             1,
             bootKeys(count),
-            abi.encodeWithSelector(IMandates.WrongBootKeyCount.selector, count, 3)
+            abi.encodeWithSelector(IColdStarts.WrongBootKeyCount.selector, count, 3)
         );
     }
 
@@ -59,7 +60,7 @@ contract ColdStartTest is ClusterTest {
         keys[1] = 0;
         keys[2] = 0;
         expectRefusal(
-            0, 1, keys, abi.encodeWithSelector(IMandates.BootKeysBelowQuorum.selector, 1, 2)
+            0, 1, keys, abi.encodeWithSelector(IColdStarts.BootKeysBelowQuorum.selector, 1, 2)
         );
     }
 
@@ -67,14 +68,14 @@ contract ColdStartTest is ClusterTest {
         bytes32[] memory keys = bootKeys(3);
         keys[0] = 0;
         expectRefusal(
-            0, 1, keys, abi.encodeWithSelector(IMandates.LeaderBootKeyMissing.selector, 0)
+            0, 1, keys, abi.encodeWithSelector(IColdStarts.LeaderBootKeyMissing.selector, 0)
         );
     }
 
     function testFuzz_refusesToFollowABeginningThatTheContractDoesNotKeep(bytes32 other) public {
         vm.assume(other != 0 && other != newestBeginning());
         vm.prank(wallets(0));
-        vm.expectRevert(abi.encodeWithSelector(IMandates.UnknownBeginning.selector, other));
+        vm.expectRevert(abi.encodeWithSelector(IColdStarts.UnknownBeginning.selector, other));
         nft.coldStart(1, bootKeys(3), other);
     }
 
@@ -82,7 +83,7 @@ contract ColdStartTest is ClusterTest {
         Checkpoint memory checkpoint = Checkpoint(newestBeginning(), 1, 0, 0);
         nft.anchor(checkpoint, 3, signatures(2, nobody(), checkpointDigest(checkpoint)));
         vm.prank(wallets(0));
-        vm.expectRevert(abi.encodeWithSelector(IMandates.UnknownBeginning.selector, 0));
+        vm.expectRevert(abi.encodeWithSelector(IColdStarts.UnknownBeginning.selector, 0));
         nft.coldStart(1, bootKeys(3), 0);
     }
 
@@ -91,7 +92,7 @@ contract ColdStartTest is ClusterTest {
         vm.expectEmit(address(nft));
         emit IRoster.MandateStarted(2, 0, MandateReason.ColdStart);
         vm.expectEmit(address(nft));
-        emit IMandates.ColdStarted(2, bootKeys(3), genesis);
+        emit IColdStarts.ColdStarted(2, bootKeys(3), genesis);
         vm.prank(wallets(0));
         nft.coldStart(1, bootKeys(3), genesis);
 

@@ -8,6 +8,9 @@ interface IAppAuthorization {
     event OsImageHashAdded(bytes32 osImageHash);
     event OsImageHashRemoved(bytes32 osImageHash);
 
+    /// @notice An empty list would allow every OS image. Add another image before removing this one.
+    error LastOsImage(bytes32 osImageHash);
+
     /// @notice Allows every machine, listed or not. Only the owner may call it.
     function setAllowAnyDevice(bool allowed) external;
 
@@ -18,7 +21,7 @@ interface IAppAuthorization {
     /// may call it.
     function addOsImageHash(bytes32 osImageHash) external;
 
-    /// @notice Takes an OS image off the list. Only the owner may call it.
+    /// @notice Takes an OS image off the list, unless it is the last. Only the owner may call it.
     function removeOsImageHash(bytes32 osImageHash) external;
 
     function allowedComposeHashes(bytes32 composeHash) external view returns (bool);

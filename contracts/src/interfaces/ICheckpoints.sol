@@ -9,7 +9,8 @@ interface ICheckpoints {
     event Anchored(
         bytes32 indexed beginning, uint64 indexed index, bytes32 logRoot, bytes32 stateHash
     );
-    /// @notice A member signed two different roots for one index. It was revoked.
+    /// @notice A member signed two different roots for one index. It was revoked. `slot` is the one
+    /// that it has, or last had.
     event EquivocationProved(
         uint64 indexed mandate, uint8 indexed slot, bytes32 beginning, uint64 index, address wallet
     );
@@ -29,6 +30,10 @@ interface ICheckpoints {
     error NotEquivocation();
     /// @notice The two checkpoints were signed by different keys.
     error SignersDiffer(address signerA, address signerB);
+    /// @notice The checkpoints name a log that began with none of this contract's beginnings.
+    error UnknownLog(bytes32 beginning);
+    /// @notice The signer has left, and its token has since got a new holder or another node.
+    error TokenPassedOn(uint256 tokenId);
 
     /// @notice Stores a checkpoint that a quorum signed (EIP-712 `Checkpoint`), if it is newer than
     /// the stored one. Anyone may submit it.
@@ -40,7 +45,9 @@ interface ICheckpoints {
         bytes calldata signatures
     ) external;
 
-    /// @notice Revokes a registered node that signed two roots for one index. Anyone may prove it.
+    /// @notice Revokes the token of a node that signed two roots for one index of a log of this
+    /// cluster. If the node has left, it revokes its last token, unless that has since got a new
+    /// holder or another node. Anyone may submit the evidence.
     /// @param signatureA the node's EIP-712 signature over `a`, 65 bytes
     /// @param signatureB the node's EIP-712 signature over `b`, 65 bytes
     function reportEquivocation(

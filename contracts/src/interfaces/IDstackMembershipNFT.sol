@@ -6,6 +6,8 @@ import {IAppAuth} from "./IAppAuth.sol";
 import {IAppAuthBasicManagement} from "./IAppAuthBasicManagement.sol";
 import {IAppAuthorization} from "./IAppAuthorization.sol";
 import {ICheckpoints} from "./ICheckpoints.sol";
+import {IColdStarts} from "./IColdStarts.sol";
+import {IMembershipViews} from "./IMembershipViews.sol";
 import {INodeAccess} from "./INodeAccess.sol";
 import {IRegistrationPolicy} from "./IRegistrationPolicy.sol";
 import {IRoster} from "./IRoster.sol";
@@ -18,6 +20,8 @@ interface IDstackMembershipNFT is
     IRegistrationPolicy,
     IRoster,
     IMandates,
+    IColdStarts,
+    IMembershipViews,
     ICheckpoints,
     IAppAuth,
     IAppAuthBasicManagement,
@@ -26,4 +30,8 @@ interface IDstackMembershipNFT is
     /// @notice The contract's version, which nodes and commands read first. It is also the version
     /// of the EIP-712 domain. Contracts of version 1 do not have this function.
     function VERSION() external view returns (uint256);
+
+    /// @notice Counts additions that programs for this `VERSION` can ignore. Contracts of revision
+    /// 0 do not have this function.
+    function REVISION() external view returns (uint256);
 }

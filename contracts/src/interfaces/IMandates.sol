@@ -13,9 +13,6 @@ interface IMandates {
     event MemberAdmitted(uint64 indexed mandate, uint8 indexed slot, uint256 indexed tokenId);
     /// @notice A member was removed with this mandate.
     event MemberRemoved(uint64 indexed mandate, uint8 indexed slot, uint256 indexed tokenId);
-    /// @notice A cold start began this mandate. The boot keys are ascending by slot; `former` is
-    /// the beginning that it follows.
-    event ColdStarted(uint64 indexed mandate, bytes32[] bootKeys, bytes32 former);
 
     /// @notice The genesis is not complete: there is no mandate yet.
     error NotStarted();
@@ -43,15 +40,6 @@ interface IMandates {
     error DeadlineExpired(uint64 deadline, uint256 blockTimestamp);
     /// @notice The roster is full.
     error MaxMembersReached(uint256 maxMembers);
-    /// @notice A cold start gives one boot key, possibly zero, for each active member.
-    error WrongBootKeyCount(uint256 count, uint256 expected);
-    /// @notice A cold start must name the boots of at least a quorum, the leader's among them.
-    error BootKeysBelowQuorum(uint256 named, uint256 quorum);
-    /// @notice The leader that makes a cold start must name its own boot.
-    error LeaderBootKeyMissing(uint8 slot);
-    /// @notice A cold start must follow a recorded beginning. It may follow the empty log only
-    /// while nothing is anchored.
-    error UnknownBeginning(bytes32 beginning);
 
     /// @notice Votes to end the mandate, or withdraws that vote if `noConfidence` is false. The
     /// vote that completes a quorum names the next leader, whatever earlier votes named. Active
@@ -98,13 +86,4 @@ interface IMandates {
         uint256 signerBitmap,
         bytes calldata signatures
     ) external;
-
-    /// @notice Replaces the roster's boot keys after a full outage. Only the leader may call it.
-    /// @param bootKeys one for each active member, ascending by slot; a minority of them may be
-    /// zero
-    /// @param former the beginning of the log to continue; zero: the log is empty
-    function coldStart(uint64 mandate, bytes32[] calldata bootKeys, bytes32 former) external;
-
-    /// @notice The members that have voted to end a mandate, bit i for slot i.
-    function votersOf(uint64 mandate) external view returns (uint256 bitmap);
 }

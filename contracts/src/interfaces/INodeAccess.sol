@@ -32,7 +32,7 @@ interface INodeAccess {
     function mint(address to) external returns (uint256 tokenId);
 
     /// @notice Mints a token for a node called `name`, at most 64 bytes. The name is for people,
-    /// and appears only in the event. Only the owner may call it.
+    /// and appears in the token's metadata. Only the owner may call it.
     /// @return tokenId from 1 upwards
     function mintNodeAccess(address to, string calldata name) external returns (uint256 tokenId);
 
@@ -49,10 +49,4 @@ interface INodeAccess {
     /// registered, and later retire that node. So if untrusted accounts hold tokens, configure each
     /// node's token instead.
     function tokenFor(address wallet) external view returns (uint256 tokenId);
-
-    /// @notice Whether the token was revoked.
-    function isRevoked(uint256 tokenId) external view returns (bool);
-
-    /// @notice How many tokens have been minted.
-    function totalMinted() external view returns (uint256);
 }

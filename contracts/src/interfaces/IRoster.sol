@@ -1,14 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-import {
-    ClusterView,
-    KeyProof,
-    Member,
-    NodeRecord,
-    NodeView,
-    MandateReason
-} from "./MembershipTypes.sol";
+import {KeyProof, NodeRecord, MandateReason} from "./MembershipTypes.sol";
 
 /// @title Registration, departure and revocation of nodes
 interface IRoster {
@@ -60,6 +53,8 @@ interface IRoster {
     error ZeroInstanceId();
     /// @notice The boot key, an Ed25519 public key, must not be zero.
     error ZeroBootKey();
+    /// @notice The boot key with all bits set is reserved for excused members.
+    error ReservedBootKey();
     /// @notice All 256 slots are taken by active and pending nodes.
     error NoFreeSlot();
     /// @notice Only a cold start changes an active member's boot key.
@@ -106,24 +101,4 @@ interface IRoster {
     /// leader, and as the leader it can only hand over. If a revoked leader stays silent and no
     /// quorum of live, unrevoked members is left, the cluster stops for good.
     function revoke(uint256 tokenId) external;
-
-    /// @notice Mandate, leader, active members and beginnings at one block.
-    /// @dev A beginning is sha256(the beginning that it follows, its mandate as 8 bytes, the boot
-    /// keys of its roster ascending by slot). The genesis follows the empty log, which is zero.
-    function cluster() external view returns (ClusterView memory);
-
-    /// @notice The nodes that wait to be admitted, ascending by slot.
-    function pending() external view returns (Member[] memory);
-
-    /// @notice A wallet's standing, slot and token.
-    function nodeOf(address wallet) external view returns (NodeView memory);
-
-    /// @notice The current mandate; 0 before the genesis is complete.
-    function mandate() external view returns (uint64);
-
-    /// @notice The size of a majority of the roster.
-    function quorum() external view returns (uint256);
-
-    /// @notice The most members that may be active at once.
-    function maxMembers() external view returns (uint256);
 }

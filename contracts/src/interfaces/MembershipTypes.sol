@@ -23,6 +23,16 @@ enum NodeStanding {
     Revoked
 }
 
+/// @notice A token's standing. `Unused`: no node is registered with it. `Pending`: its node waits
+/// for mandate 1, or to be admitted. `Revoked` takes precedence over all others.
+enum TokenStanding {
+    Unused,
+    Pending,
+    Active,
+    Departing,
+    Revoked
+}
+
 /// @notice The constructor's settings. Name, symbol and sizes never change.
 struct Configuration {
     /// ERC-721 name and symbol of the tokens.
@@ -68,7 +78,7 @@ struct Member {
     uint256 tokenId;
     address wallet;
     bytes20 instanceId;
-    /// Zero for a member that the last cold start did not name.
+    /// Zero for a member that the last cold start did not name, and all ones if it excused it.
     bytes32 bootKey;
     bytes32 quoteHash;
     bool revoked;
@@ -99,6 +109,17 @@ struct NodeView {
     uint8 slot;
     /// The token it is, or was last, registered with; 0 if none.
     uint256 tokenId;
+}
+
+/// @notice The facts in a token's metadata.
+struct TokenView {
+    /// The node's name as it was minted: up to 64 arbitrary bytes.
+    string name;
+    TokenStanding standing;
+    /// Whether a node is registered with the token.
+    bool locked;
+    /// Valid only for a locked token.
+    uint8 slot;
 }
 
 /// @notice The message that members sign once they have applied the log up to a checkpoint.

@@ -95,9 +95,13 @@ library KmsSignatureChain {
 
     function _hex(bytes memory data) private pure returns (bytes memory text) {
         text = new bytes(2 * data.length);
-        for (uint256 i = 0; i < data.length; ++i) {
-            text[2 * i] = HEX_DIGITS[uint8(data[i]) >> 4];
-            text[2 * i + 1] = HEX_DIGITS[uint8(data[i]) & 0x0f];
+        // Unchecked: the positions are below the length of `text`.
+        unchecked {
+            for (uint256 i = 0; i < data.length; ++i) {
+                uint8 value = uint8(data[i]);
+                text[2 * i] = HEX_DIGITS[value >> 4];
+                text[2 * i + 1] = HEX_DIGITS[value & 0x0f];
+            }
         }
     }
 }

@@ -12,7 +12,7 @@ import { foundryProgram } from "../../lib/foundry.ts";
 import { biome, root } from "./tools.ts";
 
 type Artefact = {
-  readonly abi: readonly object[];
+  readonly abi: readonly { readonly type: string }[];
   readonly bytecode: { readonly object: string };
 };
 
@@ -33,7 +33,7 @@ function main(): void {
 }
 
 function generateModules(): readonly (readonly [path: string, text: string])[] {
-  const membership = readArtefact("DstackMembershipNFT");
+  const membership = readMembership();
   const verifier = readArtefact("ReceiptVerifier");
   const kms = readArtefact("DevelopmentKms");
   const workloads = readArtefact("Workloads");
@@ -88,6 +88,15 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
       `${formatAbi("developmentKms", kms)}\n\n${formatBytecode("developmentKms", kms)}`,
     ),
   ];
+}
+
+/** The membership contract also serves the functions of its views, through its fallback function. */
+function readMembership(): Artefact {
+  const { abi, bytecode } = readArtefact("DstackMembershipNFT");
+  const items = [...abi, ...readArtefact("MembershipViews").abi].filter(
+    ({ type }) => type !== "fallback",
+  );
+  return { abi: [...new Map(items.map((item) => [formatLiteral(item), item])).values()], bytecode };
 }
 
 /** A contract that both compiler profiles build may have the profile in its artefact's name. */

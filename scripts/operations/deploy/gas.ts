@@ -4,11 +4,11 @@ import type { ClusterValues } from "../release/appCompose.ts";
 
 /** Gas limits of whole transactions. Tests compare them with the actual use. */
 export const gasLimits = {
-  creation: 5_500_000n,
+  creation: 6_800_000n,
   registerApp: 50_000n,
   setKmsRoot: 35_000n,
   listing: 75_000n,
-  mint: 110_000n,
+  mint: 140_000n,
   assign: 55_000n,
   retire: 60_000n,
   transfer: 21_000n,

@@ -5,6 +5,9 @@
  *
  * Version 1 has no `VERSION`, and its checkpoints name only the newest beginning. In version 2, checkpoints distinguish
  * a log from all other logs.
+ *
+ * Additions that earlier releases can ignore raise the contract's `REVISION` instead, because those releases refuse a
+ * newer version.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../abi/membership.abi.ts";
@@ -21,6 +24,7 @@ export type ContractIdentity =
   | { readonly problem: string };
 
 const versionFunction = AbiFunction.fromAbi(membershipAbi, "VERSION");
+const revisionFunction = AbiFunction.fromAbi(membershipAbi, "REVISION");
 const mandateFunction = AbiFunction.fromAbi(membershipAbi, "mandate");
 /** Only the contract before version 1 has this function. */
 const termFunction = AbiFunction.from("function term() view returns (uint64)");
@@ -50,6 +54,19 @@ export async function contractVersion(endpoint: Endpoint, contract: string): Pro
   throw wrongContract(contract, identified.problem);
 }
 
+/**
+ * Revision 1 adds the owner's cold-start permit and the tokens' metadata.
+ *
+ * @returns 0 if the contract has no `REVISION`
+ * @throws ChainError chain.unreachable; RpcRefusal
+ */
+export async function contractRevision(
+  endpoint: Pick<Endpoint, "call">,
+  contract: string,
+): Promise<number> {
+  return Number((await readNumber(endpoint, contract, revisionFunction)) ?? 0n);
+}
+
 export function wrongContract(contract: string, reason: string): ChainError {
   return new ChainError(
     { code: "chain.wrongContract", contract, reason },
@@ -68,7 +85,7 @@ function checkVersion(version: number): ContractIdentity {
 
 /** @returns null if the contract has no such function */
 async function readNumber(
-  endpoint: Endpoint,
+  endpoint: Pick<Endpoint, "call">,
   contract: string,
   definition: AbiFunction.AbiFunction,
 ): Promise<bigint | null> {

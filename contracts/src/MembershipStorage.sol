@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity 0.8.37;
+
+import {SlotBitmap} from "./libraries/SlotBitmap.sol";
+
+/// @title The state that the membership contract shares with `MembershipViews`
+/// @dev This must be the first base of both contracts, so that both use the same storage slots.
+abstract contract MembershipStorage {
+    using SlotBitmap for uint256;
+
+    /// @dev One storage slot: 8 + 8 + 2 + 2 + 2 + 1 + 1 + 5 + 1 bytes. Counts reach 256, so they
+    /// need two bytes.
+    struct Cluster {
+        uint64 mandate;
+        uint64 coldMandate;
+        uint16 memberCount;
+        uint16 genesisSize;
+        uint16 maxMembers;
+        uint8 leader;
+        uint8 nextSlot;
+        /// The time at which the allowance of cold starts is full again.
+        uint40 coldStartsRefilledAt;
+        /// False if `_permit` was used or never set. It saves a cold start two storage slots.
+        bool hasPermit;
+    }
+
+    /// @dev A registered node. The first slot: 20 + 8 + 1 bytes.
+    struct Seat {
+        address wallet;
+        uint64 tokenId;
+        bool departing;
+        bytes32 bootKey;
+        bytes32 quoteHash;
+        bytes20 instanceId;
+        string endpoint;
+        string peerEndpoint;
+    }
+
+    /// @dev One storage slot.
+    struct Token {
+        address nodeWallet;
+        /// The slot of the token's node plus 1, or 0 if no node is registered with it.
+        uint16 seat;
+        bool revoked;
+        /// Grows with each registration and each new holder.
+        uint64 generation;
+    }
+
+    /// @dev One storage slot. All fields but `seat` describe the wallet's current or last
+    /// registration. The wallet counts as revoked if that token is.
+    struct Wallet {
+        uint64 tokenId;
+        uint16 seat;
+        uint8 slot;
+        uint64 tokenGeneration;
+    }
+
+    /// @dev Like `Wallet`, for an instance.
+    struct Instance {
+        uint64 tokenId;
+        uint16 seat;
+    }
+
+    /// @dev The owner's permit for one cold start without these members.
+    struct Permit {
+        uint256 absentSlots;
+        uint64 expiry;
+    }
+
+    uint64 internal _lastTokenId;
+    mapping(uint256 tokenId => Token) internal _tokens;
+    mapping(uint256 tokenId => string) internal _nodeNames;
+    mapping(address wallet => Wallet) internal _wallets;
+    mapping(bytes20 instanceId => Instance) internal _instances;
+
+    Cluster internal _cluster;
+    /// @dev These two sets are disjoint. A slot in neither is free.
+    uint256 internal _activeSlots;
+    uint256 internal _pendingSlots;
+    /// @dev A subset of the active slots.
+    uint256 internal _revokedSlots;
+    mapping(uint8 slot => Seat) internal _seats;
+    /// @dev Grows by one with the genesis and with each cold start.
+    bytes32[] internal _beginnings;
+    /// @dev Keyed by mandate, so that no vote can count in another one.
+    mapping(uint64 mandate => uint256 bitmap) internal _voters;
+    Permit internal _permit;
+
+    function _quorum() internal view returns (uint256) {
+        // Unchecked: there are at most 256 members.
+        unchecked {
+            return _cluster.memberCount / 2 + 1;
+        }
+    }
+
+    /// @dev Whether the node in this slot is an active member of a mandate.
+    function _isSeated(uint8 slot) internal view returns (bool) {
+        return _cluster.mandate != 0 && _activeSlots.contains(slot);
+    }
+
+    /// @dev The members that a cold start may excuse now.
+    function _permittedSlots() internal view returns (uint256) {
+        return _cluster.hasPermit && block.timestamp < _permit.expiry ? _permit.absentSlots : 0;
+    }
+
+    /// @dev The cast is safe: a seat is a slot plus 1.
+    function _slotOf(uint16 seat) internal pure returns (uint8) {
+        return uint8(seat - 1);
+    }
+}

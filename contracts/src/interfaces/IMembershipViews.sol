@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity 0.8.37;
+
+import {IERC5192} from "./IERC5192.sol";
+import {ClusterView, Member, NodeView, TokenView} from "./MembershipTypes.sol";
+
+/// @title The read-only functions that `MembershipViews` implements
+/// @notice Call them at the address of the membership contract.
+interface IMembershipViews is IERC5192 {
+    /// @notice Mandate, leader, active members and beginnings at one block.
+    /// @dev A beginning is sha256(the beginning that it follows, its mandate as 8 bytes, the boot
+    /// keys of its roster ascending by slot). The genesis follows the empty log, which is zero.
+    function cluster() external view returns (ClusterView memory);
+
+    /// @notice The nodes that wait to be admitted, ascending by slot.
+    function pending() external view returns (Member[] memory);
+
+    /// @notice A wallet's standing, slot and token.
+    function nodeOf(address wallet) external view returns (NodeView memory);
+
+    /// @notice The current mandate; 0 before the genesis is complete.
+    function mandate() external view returns (uint64);
+
+    /// @notice The size of a majority of the roster.
+    function quorum() external view returns (uint256);
+
+    /// @notice The most members that may be active at once.
+    function maxMembers() external view returns (uint256);
+
+    /// @notice The members that have voted to end a mandate, bit i for slot i.
+    function votersOf(uint64 mandate) external view returns (uint256 bitmap);
+
+    /// @notice The members that `coldStartWithPermit` may excuse, bit i for slot i. It is 0 once
+    /// the permit has expired or was used.
+    function coldStartPermit() external view returns (uint256 absentSlots);
+
+    /// @notice A token's name, standing and slot. Reverts if the token does not exist.
+    function tokenOf(uint256 tokenId) external view returns (TokenView memory);
+
+    /// @notice Whether the token was revoked.
+    function isRevoked(uint256 tokenId) external view returns (bool);
+
+    /// @notice How many tokens have been minted.
+    function totalMinted() external view returns (uint256);
+
+    /// @notice The same as `totalMinted`, because tokens cannot be burnt.
+    function totalSupply() external view returns (uint256);
+
+    /// @notice The leader's wallet; zero before mandate 1.
+    function currentLeader() external view returns (address);
+
+    /// @notice The size of the roster, including revoked and departing members.
+    function totalActiveNodes() external view returns (uint256);
+
+    /// @notice The votes that replace a leader: the same as `quorum`.
+    function requiredVotes() external view returns (uint256);
+
+    /// @notice The instance ids of the roster, ascending by slot. Each id has 20 bytes, followed by
+    /// 12 zero bytes.
+    function getActiveInstances() external view returns (bytes32[] memory);
+}
