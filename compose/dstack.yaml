@@ -109,6 +109,8 @@ services:
       TLS_KEY: ""
       ATTESTATION_ROOT: ""
       OS_MEASUREMENTS: ""
+      # `app-compose` adds a hash of this file to the name of every service, and writes this service's name here.
+      MEASURED_SERVICE: ""
     volumes:
       - /var/run/dstack.sock:/var/run/dstack.sock
       # - /var/run/docker.sock:/var/run/docker.sock

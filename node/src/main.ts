@@ -62,7 +62,16 @@ async function main(): Promise<void> {
   const metrics = createMetrics();
   const { files } = filesResult;
   const services = await loadServices(config.services, config, config.servicesOff);
-  const node = await startNode({ config, files, services, version, log, metrics, onHalt: exit });
+  const node = await startNode({
+    config,
+    environment: process.env,
+    files,
+    services,
+    version,
+    log,
+    metrics,
+    onHalt: exit,
+  });
   collectWhenFirstIdle(() => measureProcessLoad(metrics.loopDelayMs()));
   collectYoungBuffers();
   let stopping = false;

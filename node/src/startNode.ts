@@ -16,7 +16,11 @@ import { findContract, register, watchContract } from "./startup/chain.ts";
 import { type Clients, serveClients } from "./startup/clients.ts";
 import { createClientTls } from "./startup/clientTls.ts";
 import { monitorClock } from "./startup/clock.ts";
-import { connectToGuestAgent, isControlledByHost } from "./startup/enclave.ts";
+import {
+  connectToGuestAgent,
+  describeMeasuredMismatch,
+  isControlledByHost,
+} from "./startup/enclave.ts";
 import { connectServices, createMember } from "./startup/member.ts";
 import { createMemberDirectory } from "./startup/memberDirectory.ts";
 import type { NodeContext, NodeOptions } from "./startup/nodeContext.ts";
@@ -102,6 +106,8 @@ export async function startNode(options: NodeOptions): Promise<Node> {
 async function join(context: NodeContext, clients: Clients): Promise<void> {
   const { config, services, log, nodeState, signal } = context;
   const enclave = await connectToGuestAgent(context);
+  const mismatch = describeMeasuredMismatch(context, enclave);
+  if (mismatch !== null) return context.onHalt(exitBadConfiguration, mismatch);
   nodeState.identity = { wallet: enclave.wallet.address, instanceId: enclave.instanceId };
   nodeState.endpoint = fillPlaceholders(config.endpoint, enclave);
   if (isControlledByHost(context, enclave)) return;

@@ -124,7 +124,9 @@ test("deploying a release starts three members that serve requests and pass veri
   expect(third).toMatchObject({ code: 0, stdout: "No transactions are needed.\n" });
   expect(verified).toMatchObject({ code: 0, stderr: "" });
   expect(diagnosis).toMatchObject({ code: 0, stderr: "" });
-  expect(diagnosis.stdout).toMatch(/^(?:ok {2}.*\n)+\nAll checks passed\.\n$/);
+  expect(diagnosis.stdout).toMatch(
+    /^(?:ok {2}.*\n)+warning +machines +node1, node2, node3 run on the same device, .*\n\nAll checks passed, 1 with a warning\.\n$/,
+  );
 });
 
 test("allowlist entries that members use are not removed, and members keep serving", async () => {

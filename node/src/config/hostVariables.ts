@@ -16,6 +16,22 @@ export const hostSettableVariables: readonly string[] = [
   "LOG_LEVEL",
 ];
 
+/** Variables that must match the compose file's own ports, volumes and mounts. */
+export const containerVariables: readonly string[] = [
+  "HTTP_HOST",
+  "HTTP_PORT",
+  "PEER_HOST",
+  "PEER_PORT",
+  "DATA_DIR",
+  "LOG_DIR",
+  "DSTACK_SIMULATOR_ENDPOINT",
+  "WALLET_SECRET",
+  "TLS_CERT",
+  "TLS_KEY",
+  "ATTESTATION_ROOT",
+  "OS_MEASUREMENTS",
+];
+
 /**
  * Returns the variables that a host is allowed to set although it should not be.
  *

@@ -114,6 +114,7 @@ export const schema = z.object({
     "addresses or networks such as 10.0.0.0/8, separated by commas",
     readNetworks,
   ).default([]),
+  MEASURED_SERVICE: text("the name of a service", (value) => value).optional(),
   SNAKE_CASE: oneOf(["off", "on"]).default("off"),
   SERVICES: text("files, separated by commas", (value) => value.split(",")).default([]),
   SERVICES_OFF: text("names, separated by commas", (value) =>

@@ -1,4 +1,5 @@
 import { findForbiddenHostVariables } from "../config/hostVariables.ts";
+import { findUnmeasuredVariables } from "../config/measuredVariables.ts";
 import { getErrorMessage } from "../errors.ts";
 import { type Enclave, openEnclave } from "../tee/own/enclave.ts";
 import type { NodeContext } from "./nodeContext.ts";
@@ -47,6 +48,19 @@ export async function connectToGuestAgent({
     quote: (reportData) => trackOutcome(enclave.quote(reportData)),
     secret: (path) => trackOutcome(enclave.secret(path)),
   };
+}
+
+/** Returns null unless this node's quotes would name a compose file that it was not started from. */
+export function describeMeasuredMismatch(
+  { environment }: NodeContext,
+  { composeFile, composeHash }: Enclave,
+): string | null {
+  const names = findUnmeasuredVariables(composeFile, environment);
+  if (names.length === 0) return null;
+  return (
+    `this node's release or variables differ from the measured app-compose.json, ${composeHash}, in ${names.join(", ")}; ` +
+    "expected a container that was created from that file: check that the CVM can pull its images, and restart it"
+  );
 }
 
 /** Whether the host may choose whom this node trusts. The host would then control this member. */

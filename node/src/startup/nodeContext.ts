@@ -3,6 +3,7 @@
 import type { Watch } from "../chain/contract/watch.ts";
 import type { Config } from "../config/config.ts";
 import type { Quotas } from "../config/quotas.ts";
+import type { Environment } from "../config/values.ts";
 import type { Files } from "../files.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import type { Attestation } from "../runtime/nodeApi.ts";
@@ -16,6 +17,8 @@ import type { CallContract } from "../walletSignature.ts";
 
 export type NodeOptions = {
   readonly config: Config;
+  /** The variables from which `config` was read. */
+  readonly environment: Environment;
   readonly files: Files;
   readonly services: readonly AnyService[];
   readonly version: string;

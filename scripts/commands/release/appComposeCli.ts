@@ -9,6 +9,8 @@ export type AppComposeOptions = {
   readonly release: string;
   /** A Compose file with additional services to run beside each node. */
   readonly with?: string;
+  readonly gateway: boolean;
+  readonly publicLogs?: boolean;
   readonly output: string;
   readonly record: string;
 };
@@ -44,6 +46,9 @@ export function command(): Command {
       "--with <file>",
       "a compose file with services to run beside each node: see docs/postgres.md",
     )
+    .option("--no-gateway", "for CVMs without dstack's gateway; no effect on 0.2.0 and earlier")
+    .option("--public-logs", "let anyone read the logs of all containers")
+    .option("--no-public-logs", "keep the logs private (the default after 0.2.0)")
     .option("--output <file>", "the file to write", "app-compose.json")
     .option("--record <file>", "the file that lists the releases", "compose/releases.json");
 }

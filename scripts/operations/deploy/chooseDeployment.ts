@@ -20,6 +20,7 @@ export function chooseDeployment(
     );
   }
   const isSameContract = options.contract === undefined || options.contract === previous?.contract;
+  const publicLogs = options.publicLogs ?? previous?.publicLogs;
   return {
     chainId,
     kms: options.kms ?? previous?.kms ?? throwMissing("--kms, dstack's KMS contract"),
@@ -31,6 +32,7 @@ export function chooseDeployment(
     values: checkValues({ ...previous?.values, ...options.values }),
     ...chooseFurtherServices(previous, options),
     gateway: chooseGateway(previous, options),
+    ...(publicLogs === undefined ? {} : { publicLogs }),
     devices: chooseDevices(previous?.devices ?? [], options),
     osImages: union(previous?.osImages ?? [], options.osImage),
     composeHashes: union(previous?.composeHashes ?? [], options.composeHash),

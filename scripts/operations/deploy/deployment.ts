@@ -33,11 +33,10 @@ const schema = z.strictObject({
   values: z.record(z.string(), z.string()),
   /** The content of the compose file given with `--with`; absent if nodes run without further services. */
   furtherServices: furtherServicesSchema.optional(),
-  /**
-   * The domain of the dstack gateway in front of the CVMs; null if there is no gateway, or if each member's environment
-   * file names it.
-   */
+  /** The domain of the dstack gateway in front of the CVMs; null if there is no gateway. */
   gateway: z.string().nullable(),
+  /** Whether anyone may read the containers' logs; absent if the release's template decides. */
+  publicLogs: z.boolean().optional(),
   /** "any", or a list of devices. */
   devices: z.union([z.literal("any"), z.array(bytes32)]),
   osImages: z.array(bytes32),

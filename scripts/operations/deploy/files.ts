@@ -22,10 +22,11 @@ type Deployed = Deployment & { readonly contract: Address };
  */
 export async function buildAppCompose(
   record: string,
-  { release, values, contract, furtherServices }: Deployed,
+  { release, values, contract, furtherServices, gateway, publicLogs }: Deployed,
 ): Promise<AppCompose> {
   const allValues = { ...values, CONTRACT_ADDRESS: contract };
-  const text = await renderReleaseAppCompose({ record, release }, allValues, furtherServices);
+  const source = { record, release, gateway: gateway !== null, publicLogs };
+  const text = await renderReleaseAppCompose(source, allValues, furtherServices);
   return { text, hash: `0x${computeComposeHash(Buffer.from(text))}` };
 }
 

@@ -8,9 +8,12 @@
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { type Address, type Deployment, fileNames } from "./deployment.ts";
-import { chooseMachineSize } from "./machineSize.ts";
+import { chooseMachineSize, choosePhalaInstanceType } from "./machineSize.ts";
 
-type Deployed = Pick<Deployment, "chainId" | "kms" | "values"> & { readonly contract: Address };
+type Deployed = Pick<Deployment, "chainId" | "kms" | "values" | "gateway"> & {
+  readonly contract: Address;
+};
+type AppCompose = Readonly<Record<string, unknown>>;
 
 /** `phala`'s name for its KMS on each chain. */
 const phalaKms: Readonly<Record<number, string>> = { 1: "ethereum", 8453: "base" };
@@ -28,18 +31,19 @@ export function hostFiles(
   appCompose: string,
 ): readonly (readonly [name: string, content: string])[] {
   const kms = phalaKms[deployment.chainId];
-  if (kms === undefined) return [["vmm.sh", vmmScript(deployment)]];
-  const { docker_compose_file: compose } = parseAppCompose(Buffer.from(appCompose));
+  const content = parseAppCompose(Buffer.from(appCompose));
+  if (kms === undefined) return [["vmm.sh", vmmScript(deployment, content)]];
+  const { docker_compose_file: compose } = content;
   return [
-    ["vmm.sh", vmmScript(deployment)],
-    ["phala.sh", phalaScript(deployment, kms)],
+    ["vmm.sh", vmmScript(deployment, content)],
+    ["phala.sh", phalaScript(deployment, content, kms)],
     ["docker-compose.yaml", String(compose)],
   ];
 }
 
 /**
  * Shell code for both scripts. It refuses an environment file with which the node would not start, before anybody pays
- * for a machine.
+ * for a machine. It leaves the member's name in `$member`, and the user's further arguments in `$@`.
  */
 function memberCheck({ values }: Deployed): string {
   const { RPC_URLS = "" } = values;
@@ -49,11 +53,12 @@ cd "$(dirname "$0")"
 : "\${1:?the member, such as node1}"
 refuse() { echo "error: $member.env: $1" >&2; exit 2; }
 member="$1"
-[ -r "$1.env" ] || refuse "the file is missing or unreadable"
-case "$(od -An -tx1 -N2 "$1.env" | tr -d ' ')" in
+shift
+[ -r "$member.env" ] || refuse "the file is missing or unreadable"
+case "$(od -An -tx1 -N2 "$member.env" | tr -d ' ')" in
   efbb | fffe | feff) refuse "it begins with a byte-order mark; expected UTF-8 without one" ;;
 esac
-lines="$(tr -d '\\r' < "$1.env")"
+lines="$(tr -d '\\r' < "$member.env")"
 # Sets name to the first variable whose line matches.
 has() {
   name="$(printf '%s\\n' "$lines" | grep -E "$1" | head -n 1 | cut -d = -f 1)"
@@ -68,50 +73,76 @@ if has "^(RPC_KEYS|DATABASE_PASSWORD)=.*[#\\\\[:blank:]'\\"]"; then
 fi
 if has "^[A-Z0-9_]+=[[:blank:]]*['\\"]"; then refuse "$name is in quotes; expected a value without them"; fi
 needed="ENDPOINT PEER_ENDPOINT${keys}"
-if grep -q "{gatewayDomain}" "$1.env"; then needed="$needed GATEWAY_DOMAIN"; fi
+if grep -q "{gatewayDomain}" "$member.env"; then needed="$needed GATEWAY_DOMAIN"; fi
 for each in $needed; do
   has "^$each=.*[^[:blank:]]" || refuse "$each is not set"
 done`;
 }
 
-function vmmScript(deployment: Deployed): string {
+function vmmScript(deployment: Deployed, appCompose: AppCompose): string {
   const { memory, disk } = chooseMachineSize(deployment.values);
+  const { notes, check, options } = chooseVmmNetwork(deployment, appCompose);
   return `#!/bin/sh
-# Starts a member's CVM on a dstack host of your own: sh vmm.sh node1
+# Starts a member's CVM on a dstack host of your own: sh vmm.sh node1 [options of vmm-cli.py deploy]
 # vmm-cli.py is dstack's, vmm/src/vmm-cli.py; DSTACK_VMM_URL is the URL of the host's VMM.
 # CVM_MEMORY and CVM_DISK choose another size.
-${memberCheck(deployment)}
-exec vmm-cli.py deploy --name "$1" --app-id ${deployment.contract.slice(2)} \\
-  --compose ${fileNames.appCompose} --env-file "$1.env" \\
+${[...notes, memberCheck(deployment), ...check].join("\n")}
+exec vmm-cli.py deploy --name "$member" --app-id ${deployment.contract.slice(2)} \\
+  --compose ${fileNames.appCompose} --env-file "$member.env" \\
   --image "\${OS_IMAGE:?an image of the host: vmm-cli.py lsimage}" \\
-  --kms-url "\${KMS_URL:?the URL of dstack's KMS}" \\
-  --gateway-url "\${GATEWAY_URL:?the URL of its gateway}" \\
-  --vcpu 2 --memory "\${CVM_MEMORY:-${memory}G}" --disk "\${CVM_DISK:-${disk}G}"
+  --kms-url "\${KMS_URL:?the URL of the dstack KMS}" \\
+  ${options.join(" \\\n  ")} \\
+  --vcpu 2 --memory "\${CVM_MEMORY:-${memory}G}" --disk "\${CVM_DISK:-${disk}G}" "$@"
 `;
+}
+
+/** Lines of vmm.sh that depend on how clients and members reach the CVM. */
+function chooseVmmNetwork(
+  { gateway }: Deployed,
+  { gateway_enabled }: AppCompose,
+): Readonly<Record<"notes" | "check" | "options", readonly string[]>> {
+  const gatewayOption = `--gateway-url "\${GATEWAY_URL:?the URL of its gateway}"`;
+  if (gateway !== null) return { notes: [], check: [], options: [gatewayOption] };
+  const notes = [
+    "# The host forwards CLIENT_PORT and PEER_PORT to the CVM. That needs enabled = true under [cvm.port_mapping] in vmm.toml.",
+  ];
+  const ports = [
+    `--port "tcp:0.0.0.0:\${CLIENT_PORT:-8080}:8080"`,
+    `--port "tcp:0.0.0.0:\${PEER_PORT:-8181}:8181"`,
+  ];
+  // The CVMs of 0.2.0 and earlier register with a gateway even if nobody uses it.
+  if (gateway_enabled !== false) return { notes, check: [], options: [gatewayOption, ...ports] };
+  const check = `if has '^[A-Z_]+=.*[{]gatewayDomain[}]'; then refuse "$name names a gateway; expected an address of the host"; fi`;
+  return { notes, check: [check], options: ports };
 }
 
 /**
  * Phala Cloud generates its own app-compose.json, so the contract must allow the compose hash that Phala Cloud prints.
  */
-function phalaScript(deployment: Deployed, chain: string): string {
+function phalaScript(deployment: Deployed, { public_logs }: AppCompose, chain: string): string {
+  const { memory, disk } = chooseMachineSize(deployment.values);
+  const logsOption = public_logs === true ? "--public-logs" : "--no-public-logs";
   return `#!/bin/sh
-# Starts a member's CVM on Phala Cloud: sh phala.sh node1
+# Starts a member's CVM on Phala Cloud: sh phala.sh node1 [options of phala deploy]
+# Give each member a --node-id or --region of its own, or all may run on one machine.
+# CVM_TYPE and CVM_DISK choose another size. The images must be public.
 # Needs phala 1.2.0 or newer: older ones can deploy neither without their own script nor by a KMS contract.
 # Then have the contract allow the compose_hash and device_id that it prints last, and start it again:
 #   npx dstack-cluster deploy --compose-hash 0x… --device 0x… …   # waits some 20 minutes, until that is final
-#   phala cvms restart node1
+#   phala cvms restart node1   # or, if it has stopped: phala cvms start node1
 ${memberCheck(deployment)}
 version="$(phala --version)"
 case "\${version#v}" in
   0.* | 1.[01].*) echo "error: phala is $version: expected 1.2.0 or newer" >&2; exit 2 ;;
 esac
-phala deploy --name "$1" --custom-app-id ${deployment.contract} \\
-  --kms ${chain} --kms-contract ${deployment.kms} -c docker-compose.yaml -e "$1.env" \\
-  --no-pre-launch-script --no-dev-os --no-public-sysinfo --secure-time || {
+phala deploy --name "$member" --custom-app-id ${deployment.contract} \\
+  --kms ${chain} --kms-contract ${deployment.kms} -c docker-compose.yaml -e "$member.env" \\
+  --instance-type "\${CVM_TYPE:-${choosePhalaInstanceType(memory)}}" --disk-size "\${CVM_DISK:-${disk}G}" \\
+  --no-pre-launch-script --no-dev-os --no-public-sysinfo ${logsOption} --secure-time "$@" || {
   echo "If the KMS does not know the app: it sees a change some 20 minutes after it was mined." >&2
   echo "npx dstack-cluster doctor --wait exits once it does. Then run this again." >&2
   exit 1
 }
-exec phala api "/cvms/$1/is-allowed" -X POST -d '{}'
+exec phala api "/cvms/$member/is-allowed" -X POST -d '{}'
 `;
 }

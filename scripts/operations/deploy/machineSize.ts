@@ -19,3 +19,17 @@ export function chooseMachineSize(values: Deployment["values"]): typeof gibibyte
     disk: Math.max(gibibytesMin.disk, Math.ceil(diskBytes / gibibyte)),
   };
 }
+
+/** Phala Cloud's instance types, with their memory in GiB. */
+const phalaInstanceTypes = [
+  ["tdx.medium", 4],
+  ["tdx.large", 8],
+  ["tdx.xlarge", 16],
+  ["tdx.2xlarge", 32],
+  ["tdx.4xlarge", 64],
+] as const;
+
+/** Returns the smallest type with that much memory, or else the largest. */
+export function choosePhalaInstanceType(memoryGibibytes: number): string {
+  return phalaInstanceTypes.find(([, memory]) => memory >= memoryGibibytes)?.[0] ?? "tdx.8xlarge";
+}

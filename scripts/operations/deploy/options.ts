@@ -35,6 +35,8 @@ export type DeployOptions = SignerOptions & {
   readonly composeHash: readonly Bytes32[];
   /** The gateway's domain; false if there is no gateway in front of the CVMs. */
   readonly gateway?: string | false;
+  /** Whether anyone may read the containers' logs; absent: leave it as it was. */
+  readonly publicLogs?: boolean;
   /** The balance to which each node's wallet is topped up, in wei. */
   readonly fund?: bigint;
   readonly jobBook: boolean;

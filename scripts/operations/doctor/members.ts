@@ -12,7 +12,7 @@ import { readCertificateKey } from "../../../node/src/transport/identity.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { findMissingEntries } from "../deploy/allowlists.ts";
+import { findMissingEntries, type Measurements } from "../deploy/allowlists.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { dailyGas } from "../deploy/gas.ts";
 import { readAllowlists } from "../deploy/membership.ts";
@@ -20,6 +20,7 @@ import { formatEther } from "../deploy/report.ts";
 import { fetchMeasurements } from "../deploy/running.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
+import { checkSharedDevices } from "./devices.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 const fundedDaysMin = 30;
@@ -50,7 +51,10 @@ export async function checkMembers(
       name: memberName(names, wallet) ?? tokenNames.get(wallet) ?? wallet,
       member,
     };
-    return [
+    const measurements = await fetchMeasurements(member);
+    // A member that does not report its measurements does not serve clients either, and another check reports that.
+    const reported = "unknown" in measurements ? [] : [{ ...measurements, name: namedMember.name }];
+    const diagnoses = [
       checkGas(
         namedMember,
         await createViemActions(rpc).getBalance({ address: wallet as Address }),
@@ -58,10 +62,15 @@ export async function checkMembers(
       ),
       await checkClientEndpoint(namedMember, timeoutMs),
       await checkPeerEndpoint(namedMember, timeoutMs),
-      ...(await checkAllowlists(rpc, contract, namedMember)),
+      ...(await Promise.all(reported.map((each) => checkAllowlists(rpc, contract, each)))),
     ];
+    return { diagnoses, reported };
   });
-  return (await Promise.all(checks)).flat();
+  const results = await Promise.all(checks);
+  return [
+    ...results.flatMap(({ diagnoses }) => diagnoses),
+    ...checkSharedDevices(results.flatMap(({ reported }) => reported)),
+  ];
 }
 
 function checkGas(
@@ -131,11 +140,8 @@ export async function checkClientEndpoint(
 async function checkAllowlists(
   rpc: Endpoint,
   contract: Address,
-  { name, member }: NamedMember,
-): Promise<readonly Diagnosis[]> {
-  const measurements = await fetchMeasurements(member);
-  // A member that does not report its measurements does not serve clients either, and another check reports that.
-  if ("unknown" in measurements) return [];
+  { name, ...measurements }: Measurements & { readonly name: string },
+): Promise<Diagnosis> {
   const { composeHash, deviceId, osImageHash } = measurements;
   const lists = await readAllowlists(rpc, contract, {
     composeHashes: [composeHash],
@@ -144,11 +150,9 @@ async function checkAllowlists(
   });
   const missingEntries = findMissingEntries(measurements, lists);
   const check = `${name}: lists`;
-  if (missingEntries.length === 0) return [healthy(check, "the contract allows what it runs")];
+  if (missingEntries.length === 0) return healthy(check, "the contract allows what it runs");
   const remedy = `\`dstack-cluster deploy ${missingEntries.join(" ")}\` fixes it`;
-  return [
-    failure(check, "the contract does not allow what it runs, so it will be removed", remedy),
-  ];
+  return failure(check, "the contract does not allow what it runs, so it will be removed", remedy);
 }
 
 const unreachableRemedy =

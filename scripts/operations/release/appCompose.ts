@@ -8,7 +8,10 @@
  * @see dstack: `AppCompose` in dstack-types; https://github.com/Dstack-TEE/dstack
  */
 import { readConfig } from "../../../node/src/config/config.ts";
-import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
+import {
+  containerVariables,
+  hostSettableVariables,
+} from "../../../node/src/config/hostVariables.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "./composeHash.ts";
 import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
@@ -18,19 +21,6 @@ export type ClusterValues = Readonly<Record<string, string>>;
 
 const imageVariablePattern = /\$\{NODE_IMAGE\b[^}]*\}/g;
 const variablePattern = /\$\{([A-Za-z_][A-Za-z0-9_]*)[^}]*\}/g;
-
-/** Variables that must match the compose file's own ports, volumes and mounts. */
-const containerVariables = [
-  ...["HTTP_HOST", "HTTP_PORT", "PEER_HOST", "PEER_PORT", "DATA_DIR", "LOG_DIR"],
-  ...[
-    "DSTACK_SIMULATOR_ENDPOINT",
-    "WALLET_SECRET",
-    "TLS_CERT",
-    "TLS_KEY",
-    "ATTESTATION_ROOT",
-    "OS_MEASUREMENTS",
-  ],
-];
 
 /**
  * @param composeFile `compose/dstack.yaml`, whose image is a variable
@@ -53,9 +43,8 @@ export function buildTemplate(composeFile: string, image: string): string {
     gateway_enabled: true,
     local_key_provider_enabled: false,
     key_provider_id: "",
-    // The logs are public because a node logs its wallet, for which its operator mints a token. They contain no
-    // secrets.
-    public_logs: true,
+    // dstack would serve the log of every container to anyone, including those of deployments and databases.
+    public_logs: false,
     public_sysinfo: false,
     // An operator who admits a node needs to fetch this file, to compare it with the compose hash.
     public_tcbinfo: true,
@@ -75,7 +64,7 @@ export function findValueProblems(values: ClusterValues): readonly string[] {
     const remedy = "expected it in the environment of its machine";
     if (hostSettableVariables.includes(name))
       return [`${name}: differs for each member; ${remedy}`];
-    return containerVariables.includes(name)
+    return containerVariables.includes(name) || name === "MEASURED_SERVICE"
       ? [`${name}: fixed by the rest of the compose file`]
       : [];
   });
@@ -147,6 +136,14 @@ export function withComposeFile(
   const content = parseAppCompose(Buffer.from(appCompose));
   const { docker_compose_file: before } = content;
   return serialize({ ...content, docker_compose_file: change(String(before)) });
+}
+
+/** The same app-compose.json with other values for some of dstack's settings. */
+export function withSettings(
+  appCompose: string,
+  settings: Readonly<Record<string, unknown>>,
+): string {
+  return serialize({ ...parseAppCompose(Buffer.from(appCompose)), ...settings });
 }
 
 /**

@@ -15,7 +15,9 @@ import {
   findValueProblems,
   renderAppCompose,
   withComposeFile,
+  withSettings,
 } from "./appCompose.ts";
+import { parseAppCompose } from "./composeHash.ts";
 import {
   connectImage,
   type FurtherServices,
@@ -23,6 +25,7 @@ import {
   memberVolume,
 } from "./furtherServices.ts";
 import { type Release, readReleases, readTemplate, requireRelease } from "./records.ts";
+import { hasMeasuredService, withHashedServiceNames } from "./serviceNames.ts";
 
 const nodeFileSchema = z.object({
   services: z.object({
@@ -38,20 +41,45 @@ const nodeFileSchema = z.object({
 const memberFolder = "/run/member";
 const sharedNetworkMode = { network_mode: `service:${machineService}` };
 
+export type AppComposeSource = {
+  /** The path of the file that lists the releases. */
+  readonly record: string;
+  readonly release: string;
+  /** false: the CVMs do not register with dstack's gateway. */
+  readonly gateway?: boolean;
+  /** Whether anyone may read the containers' logs. By default, the release's template decides. */
+  readonly publicLogs?: boolean | undefined;
+};
+
 /**
  * Renders the app-compose.json of a cluster.
  *
- * @param record the path of the file that lists the releases
  * @param values must have passed `findValueProblems`
  * @param furtherServices undefined if the node runs alone
  * @throws RecordError, UsageError
  */
 export async function renderReleaseAppCompose(
-  { record, release }: { readonly record: string; readonly release: string },
+  source: AppComposeSource,
   values: ClusterValues,
   furtherServices: FurtherServices | undefined,
 ): Promise<string> {
+  const { record, release, gateway = true, publicLogs } = source;
   const template = await readTemplate(record, release);
+  const text = withSettings(
+    await renderServices(source, template, values, furtherServices),
+    publicLogs === undefined ? {} : { public_logs: publicLogs },
+  );
+  const { docker_compose_file: nodeFile } = parseAppCompose(template);
+  if (!hasMeasuredService(String(nodeFile))) return text;
+  return withSettings(withComposeFile(text, withHashedServiceNames), { gateway_enabled: gateway });
+}
+
+async function renderServices(
+  { record, release }: AppComposeSource,
+  template: Uint8Array,
+  values: ClusterValues,
+  furtherServices: FurtherServices | undefined,
+): Promise<string> {
   if (furtherServices === undefined) return renderAppCompose(template, values);
   const recorded = requireRelease(await readReleases(record), release);
   const allValues = addSharedPorts(values, furtherServices);

@@ -26,7 +26,7 @@ export type Machines = {
 const names = ["node1", "node2", "node3"];
 const appComposeSchema = z.object({ docker_compose_file: z.string() });
 const composeSchema = z.object({
-  services: z.object({ node: z.object({ environment: z.record(z.string(), z.string()) }) }),
+  services: z.record(z.string(), z.object({ environment: z.record(z.string(), z.string()) })),
 });
 
 /** @param contract the app id */
@@ -37,7 +37,8 @@ export async function startMachines(deployment: string, contract: string): Promi
   const { docker_compose_file } = appComposeSchema.parse(
     JSON.parse(await readFile(appCompose, "utf8")),
   );
-  const { environment: cluster } = composeSchema.parse(parse(docker_compose_file)).services.node;
+  const [service] = Object.values(composeSchema.parse(parse(docker_compose_file)).services);
+  const cluster = service?.environment ?? {};
   const start = async (name: string, { http, peer }: Ports): Promise<Node> => {
     const file = join(deployment, `${name}.env`);
     const [data, keys] = [join(deployment, name, "data"), join(deployment, name, "keys")];

@@ -22,6 +22,8 @@ export type Enclave = {
   readonly composeHash: string;
   /** The variables that the host may set, according to the compose file that was hashed. */
   readonly allowedEnvs: readonly string[];
+  /** The `docker_compose_file` that was hashed; empty if there is none. */
+  readonly composeFile: string;
   readonly wallet: Wallet;
   readonly keyProof: KeyProof;
   /** Address of the KMS root behind `keyProof`. */

@@ -37,7 +37,7 @@ test("app-compose writes a cluster's app-compose.json, and prints its hash", asy
   expect(code).toBe(0);
   expect(output).toBe(`${createHash("sha256").update(file).digest("hex")}\n`);
   expect(JSON.parse(file.toString()).docker_compose_file).toContain(
-    '      RPC_URLS: "https://eth.example/v2/{key},https://other.example"\n',
+    '"RPC_URLS": "https://eth.example/v2/{key},https://other.example",\n',
   );
   const again = await run(...release, RPC_URLS, CONTRACT_ADDRESS, "COLD_START=majority");
   expect(again.complaint).toContain(`, replacing ${output.trim()}; its compose hash:`);

@@ -1,5 +1,5 @@
 /** The files that start members, as read by the tools of CVM operators. */
-import { execFile } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { chmod, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -14,11 +14,16 @@ const kms = `0x${"5f".repeat(20)}` as const;
 const allowed_envs = ["ENDPOINT", "PEER_ENDPOINT", "RPC_KEYS", "GATEWAY_DOMAIN"];
 const text = JSON.stringify({ allowed_envs, docker_compose_file: "services: {}\n" });
 
-type Change = Partial<Pick<Deployment, "gateway" | "values">>;
+const hasShellcheck = spawnSync("shellcheck", ["--version"]).status === 0;
+
+type Change = Partial<Pick<Deployment, "gateway" | "values">> & {
+  /** Fields of app-compose.json. */
+  readonly settings?: object;
+};
 
 async function writeDeploymentFiles(
   chainId: number,
-  change: Change = {},
+  { settings, ...change }: Change = {},
   existingFolder?: string,
 ): Promise<string> {
   const folder = existingFolder ?? temporaryFolder();
@@ -32,7 +37,8 @@ async function writeDeploymentFiles(
     ...change,
   };
   const before = existingFolder === undefined ? null : { gateway: "gateway.example" };
-  await writeFiles(folder, deployment, { text, hash: `0x${"11".repeat(32)}` }, before);
+  const appCompose = JSON.stringify({ ...JSON.parse(text), ...settings });
+  await writeFiles(folder, deployment, { text: appCompose, hash: `0x${"11".repeat(32)}` }, before);
   return folder;
 }
 
@@ -41,6 +47,7 @@ async function captureToolCalls(
   folder: string,
   script: string,
   { phala = "v1.2.0+d27a321", ...env }: Readonly<Record<string, string>> = {},
+  args: readonly string[] = [],
 ): Promise<readonly string[]> {
   for (const tool of ["vmm-cli.py", "phala"]) {
     const path = join(folder, tool);
@@ -49,7 +56,7 @@ async function captureToolCalls(
     await chmod(path, 0o700);
   }
   const { PATH } = process.env;
-  const { stdout } = await promisify(execFile)("sh", [join(folder, script), "node1"], {
+  const { stdout } = await promisify(execFile)("sh", [join(folder, script), "node1", ...args], {
     env: { PATH: `${folder}:${PATH}`, ...env },
   });
   return stdout.trimEnd().split("\n");
@@ -190,3 +197,43 @@ test("phala.sh deploys the compose file on chains with Phala's KMS, and prints t
     /ENOENT/,
   );
 });
+
+test("phala.sh asks for a CVM that holds the limits, keeps logs private, and passes arguments on", async () => {
+  const deploy = async (change: Change, ...args: readonly string[]) =>
+    (await captureToolCalls(await writeDeploymentFiles(8_453, change), "phala.sh", {}, args))[0];
+  expect(await deploy({}, "--node-id", "7")).toMatch(
+    / --instance-type tdx.medium --disk-size 20G .* --no-public-logs --secure-time --node-id 7$/,
+  );
+  expect(
+    await deploy({ values: { NODE_MEMORY_LIMIT: "8GiB" }, settings: { public_logs: true } }),
+  ).toMatch(/ --instance-type tdx.xlarge .* --public-logs --secure-time$/);
+});
+
+const withoutGateway = { gateway: null, settings: { gateway_enabled: false } };
+
+test("vmm.sh maps both ports if there is no gateway, and refuses addresses that name one", async () => {
+  const folder = await writeDeploymentFiles(31_337);
+  await writeDeploymentFiles(31_337, withoutGateway, folder);
+  const env = { OS_IMAGE: "dstack-0.5.8", KMS_URL: "https://kms", PEER_PORT: "9181" };
+  await expect(captureToolCalls(folder, "vmm.sh", env)).rejects.toThrow("ENDPOINT names a gateway");
+  await writeFile(join(folder, "node1.env"), "ENDPOINT=https://a:8080\nPEER_ENDPOINT=a:9181\n");
+  const [call] = await captureToolCalls(folder, "vmm.sh", env, ["--port", "tcp:1:2"]);
+  expect(call).toContain(
+    "https://kms --port tcp:0.0.0.0:8080:8080 --port tcp:0.0.0.0:9181:8181 --vcpu 2",
+  );
+  expect(call).toMatch(/ --port tcp:1:2$/);
+});
+
+async function checkScripts(program: string, ...args: readonly string[]): Promise<void> {
+  for (const change of [{}, withoutGateway]) {
+    const folder = await writeDeploymentFiles(8_453, change);
+    for (const script of ["vmm.sh", "phala.sh"]) {
+      const result = spawnSync(program, [...args, join(folder, script)], { encoding: "utf8" });
+      expect(result).toMatchObject({ stdout: "", stderr: "", status: 0 });
+    }
+  }
+}
+
+test("the scripts are valid for bash", () => checkScripts("bash", "-n"));
+
+test.skipIf(!hasShellcheck)("the scripts pass shellcheck", () => checkScripts("shellcheck"));

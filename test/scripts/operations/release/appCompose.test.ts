@@ -54,7 +54,7 @@ test("a template's bytes depend only on the compose file and the image", () => {
   "gateway_enabled": true,
   "local_key_provider_enabled": false,
   "key_provider_id": "",
-  "public_logs": true,
+  "public_logs": false,
   "public_sysinfo": false,
   "public_tcbinfo": true,
   "allowed_envs": [

@@ -48,7 +48,10 @@ async function renderWithServices(text: string, others = {}, from = record): Pro
   );
 }
 
-const parseCompose = (text: string) => parse(JSON.parse(text).docker_compose_file);
+const readComposeFile = (text: string): string => JSON.parse(text).docker_compose_file;
+/** Leaves the hash out of the services' names. */
+const parseCompose = (text: string) => parse(readComposeFile(text).replaceAll(/-\w{16}"/g, '"'));
+const listServices = (text: string) => Object.keys(parse(readComposeFile(text)).services);
 const serviceWith = (fields: string) => `services: { a: { image: "${image}", ${fields} } }`;
 
 test("PostgreSQL's services share the node's network, and give the host no further variables", async () => {
@@ -75,10 +78,49 @@ test("PostgreSQL's services share the node's network, and give the host no furth
   });
 });
 
+test("no service keeps its name when the release, a value or another service changes", async () => {
+  const otherRecord = join(folder, "other.json");
+  const releases = await readReleases(record);
+  const connect = { image: `x/connect@${digest}`, imageId: null };
+  await writeReleases(
+    otherRecord,
+    releases.map((release) => ({ ...release, connect })),
+  );
+  const renderAlone = (others = {}) =>
+    renderReleaseAppCompose({ record, release: "1.0.0" }, { ...values, ...others }, undefined);
+  const names = [
+    await renderAlone(),
+    await renderAlone({ COLD_START: "majority" }),
+    await renderWithServices(postgres),
+    await renderWithServices(postgres, { COLD_START: "majority" }),
+    await renderWithServices(postgres, {}, otherRecord),
+    await renderWithServices(postgres.replace("256m", "512m")),
+  ].flatMap(listServices);
+  expect(new Set(names).size).toBe(2 + 4 * 5);
+});
+
+test("services refer to each other by their hashed names, and their plain names still resolve", async () => {
+  const b = `b: { image: "${image}", pid: "service:a", depends_on: { a: { condition: service_started } } }`;
+  const text = await renderWithServices(
+    `services: { a: { image: "${image}", depends_on: [node] }, ${b} }`,
+  );
+  const [machine = "", node = "", a = ""] = listServices(text);
+  expect(node).toMatch(/^node-[0-9a-f]{16}$/);
+  expect(Object.values(parse(readComposeFile(text)).services)).toMatchObject([
+    {
+      networks: { default: { aliases: ["machine"] } },
+      extra_hosts: ["node:127.0.0.1", "a:127.0.0.1", "b:127.0.0.1"],
+    },
+    { network_mode: `service:${machine}`, environment: { MEASURED_SERVICE: node } },
+    { depends_on: [node] },
+    { pid: `service:${a}`, depends_on: { [a]: { condition: "service_started" } } },
+  ]);
+});
+
 test("the local Compose file has the same machine service and shared ports that CVMs get", async () => {
   const { machine, node } = parseCompose(await renderWithServices(postgres)).services;
   const local = parse(await readFile("compose/postgres.yaml", "utf8"), { logLevel: "silent" });
-  const { image: _, ports: __, ...same } = machine;
+  const { image: _, ports: __, networks: _networks, extra_hosts: _hosts, ...same } = machine;
   expect(local["x-machine"]).toMatchObject(same);
   const { ROOT_PASSWORD: ___, ...environment } = local["x-node-environment"];
   expect(node.environment).toMatchObject(environment);
@@ -93,7 +135,7 @@ test("an added service's ports are published by the machine service, and its esc
   expect(configs).toEqual({ c: { content: "no" } });
 });
 
-test("deploy keeps the added services until --no-with, and app-compose produces the same bytes", async () => {
+test("deploy keeps added services and settings until they are changed, and app-compose produces the same bytes", async () => {
   const dir = join(folder, "deployment");
   async function deploy(...args: readonly string[]) {
     const options = parseDeployOptions(["--rpc", "http://127.0.0.1:8545", ...args]);
@@ -107,13 +149,25 @@ test("deploy keeps the added services until --no-with, and app-compose produces 
   const first = await deploy("--with", file);
   const output = join(folder, "app-compose.json");
   const pathArgs = ["--record", record, "--output", output, "--with", file];
-  await appCompose([...pathArgs, "--release", "1.0.0", urls, `CONTRACT_ADDRESS=${contract}`]);
+  await appCompose([
+    "--no-gateway",
+    ...pathArgs,
+    "--release",
+    "1.0.0",
+    urls,
+    `CONTRACT_ADDRESS=${contract}`,
+  ]);
   expect(await readFile(output, "utf8")).toBe(first);
 
   await rm(file);
   expect(await deploy()).toBe(first);
   expect(await deploy("--no-with")).toBe(alone);
   expect(await deploy()).toBe(alone);
+
+  expect(JSON.parse(alone)).toMatchObject({ public_logs: false, gateway_enabled: false });
+  await deploy("--public-logs", "--gateway", "gateway.example");
+  expect(JSON.parse(await deploy())).toMatchObject({ public_logs: true, gateway_enabled: true });
+  expect(await deploy("--no-public-logs", "--no-gateway")).toBe(alone);
 });
 
 test.each<readonly [text: string, problem: string]>([
@@ -136,6 +190,8 @@ test.each<readonly [text: string, problem: string]>([
   [serviceWith("networks: [back]"), "a.networks: all services share"],
   [serviceWith("volumes: ['./a:/a']"), "a.volumes: ./a is not in a CVM"],
   [serviceWith("volumes: [{ type: volume, source: keys, target: /a }]"), "keys is unknown"],
+  [serviceWith("volumes: [/a]"), "a.volumes: every upgrade would empty /a;"],
+  [serviceWith("volumes: [{ type: volume, target: /a }]"), "every upgrade would empty /a;"],
   [serviceWith("volumes: !override []"), "!override"],
   [serviceWith("depends_on: [b]"), "there is no service b"],
   [serviceWith("ports: ['80:8080']"), "a.ports: 8080 is the node's"],
