@@ -15,8 +15,12 @@ import {Time} from "@openzeppelin/contracts/utils/types/Time.sol";
 /// SAFETY ASSUMES nothing. LIVENESS ASSUMES nothing.
 ///
 /// WHO MAY: holders may transfer, burn and approve. `ClusterGovernor` takes only the total supply
-/// from this contract, and the votes from `ClusterStaking`.
+/// from this contract, and the votes from `ClusterStaking`. So nobody may delegate here, and this
+/// contract shows no votes.
 contract ClusterToken is ERC20Burnable, ERC20Permit, ERC20Votes {
+    /// @notice Only staked tokens vote. Stake them, and call `delegate` of `ClusterStaking`.
+    error DelegateInStakingContract();
+
     /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;
 
@@ -39,6 +43,10 @@ contract ClusterToken is ERC20Burnable, ERC20Permit, ERC20Votes {
 
     function nonces(address owner) public view override(ERC20Permit, Nonces) returns (uint256) {
         return super.nonces(owner);
+    }
+
+    function _delegate(address, address) internal pure override {
+        revert DelegateInStakingContract();
     }
 
     function _update(address from, address to, uint256 amount)

@@ -8,18 +8,26 @@ import {JobBookTest} from "./support/JobBookTest.sol";
 import {Greedy, Oddity, Refusing} from "./support/Tokens.sol";
 
 contract ClaimRewardTest is JobBookTest {
-    function test_refusesWhoHasNoCreditInThatToken() public {
+    function test_aClaimWithoutACreditDoesNothing() public {
         earn(address(token), WORKER);
-        vm.expectRevert(
-            abi.encodeWithSelector(IJobBook.NothingToClaim.selector, address(0), WORKER)
-        );
+        vm.recordLogs();
         vm.prank(WORKER);
         book.claim(address(0));
-        vm.expectRevert(
-            abi.encodeWithSelector(IJobBook.NothingToClaim.selector, address(token), STRANGER)
-        );
-        vm.prank(STRANGER);
+        vm.startPrank(STRANGER);
         book.claim(address(token));
+        book.claim(address(token), STRANGER);
+        book.claimTo(address(token), WORKER, 1 ether);
+        assertEq(vm.getRecordedLogs().length, 0);
+        assertEq(token.balanceOf(address(book)), 1 ether);
+        assertEq(book.creditOf(address(token), WORKER), 1 ether);
+    }
+
+    /// Programs for the first job book settle and then claim, because it sent no coins at once.
+    function test_aClaimMayFollowASettlementThatSentTheCoins() public {
+        uint256 id = create(address(0));
+        settle(id, WORKER, proofFor(id, confirmed(WORKER)));
+        book.claim(address(0), WORKER);
+        assertEq(WORKER.balance, 1 ether);
     }
 
     function test_paysAllJobsAtOnceAndOnce() public {
@@ -35,10 +43,8 @@ contract ClaimRewardTest is JobBookTest {
             book.claim(currency);
             assertEq(balanceOf(currency, WORKER), 2 ether);
 
-            vm.expectRevert(
-                abi.encodeWithSelector(IJobBook.NothingToClaim.selector, currency, WORKER)
-            );
             book.claim(currency, WORKER);
+            assertEq(balanceOf(currency, WORKER), 2 ether);
         }
     }
 
@@ -122,11 +128,9 @@ contract ClaimRewardTest is JobBookTest {
     function test_anAccountCanHaveItsOwnCreditPaidElsewhere() public {
         address refusing = address(new Refusing());
         earn(address(0), refusing);
-        vm.expectRevert(
-            abi.encodeWithSelector(IJobBook.NothingToClaim.selector, address(0), STRANGER)
-        );
         vm.prank(STRANGER);
         book.claimTo(address(0), refusing, 1 ether);
+        assertEq(book.creditOf(address(0), refusing), 1 ether);
         vm.startPrank(refusing);
         vm.expectRevert(IJobBook.NoReceiver.selector);
         book.claimTo(address(0), address(0), 1 ether);

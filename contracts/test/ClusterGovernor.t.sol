@@ -125,6 +125,7 @@ contract ClusterGovernorTest is GovernanceTest {
 
     function test_nobodyButTheVotesHasPowerOverTheTimelock() public view {
         assertFalse(timelock.hasRole(timelock.DEFAULT_ADMIN_ROLE(), address(governance)));
+        assertFalse(timelock.hasRole(timelock.DEFAULT_ADMIN_ROLE(), address(timelock)));
         assertFalse(timelock.hasRole(timelock.PROPOSER_ROLE(), address(governance)));
         assertTrue(timelock.hasRole(timelock.PROPOSER_ROLE(), address(governor)));
         assertTrue(timelock.hasRole(timelock.EXECUTOR_ROLE(), address(governor)));

@@ -42,14 +42,12 @@ contract ClusterStakingTest is GovernanceTest {
         staking.slash(BOB, 1);
     }
 
-    function test_refusesRewardsThatNobodyCouldHave() public {
-        unstakeAll();
-        vm.prank(address(timelock));
-        staking.renounceOwnership();
-        vm.expectRevert(abi.encodeWithSelector(IClusterStaking.NobodyStakes.selector));
-        staking.payIn{value: 1}();
-        vm.expectRevert(abi.encodeWithSelector(IClusterStaking.NothingToClaim.selector, ALICE));
+    function test_aClaimWithoutARewardDoesNothing() public {
+        vm.recordLogs();
         staking.claim(ALICE);
+        vm.prank(ALICE);
+        staking.claimTo(BOB);
+        assertEq(vm.getRecordedLogs().length, 0);
     }
 
     /// They would gather, and all be earned by a single unit that somebody stakes.
@@ -182,9 +180,9 @@ contract ClusterStakingTest is GovernanceTest {
         staking.payIn{value: 10 ether}();
         skip(14 days);
         vm.etch(ALICE, hex"fe");
-        vm.expectRevert(abi.encodeWithSelector(IClusterStaking.NothingToClaim.selector, STRANGER));
         vm.prank(STRANGER);
         staking.claimTo(ALICE);
+        assertEq(staking.rewardOf(ALICE), 6 ether);
         vm.startPrank(ALICE);
         vm.expectRevert(IClusterStaking.NoReceiver.selector);
         staking.claimTo(address(0));

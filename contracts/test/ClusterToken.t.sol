@@ -1,9 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {ClusterToken} from "../src/ClusterToken.sol";
 import {GovernanceTest} from "./support/GovernanceTest.sol";
 
 contract ClusterTokenTest is GovernanceTest {
+    /// The token would show votes that the governor does not count.
+    function test_refusesToDelegate() public {
+        vm.expectRevert(ClusterToken.DelegateInStakingContract.selector);
+        vm.prank(OWNER);
+        token.delegate(STRANGER);
+
+        uint256 expiry = vm.getBlockTimestamp();
+        bytes32 typeHash = keccak256("Delegation(address delegatee,uint256 nonce,uint256 expiry)");
+        bytes32 delegation = keccak256(abi.encode(typeHash, STRANGER, 0, expiry));
+        (uint8 v, bytes32 r, bytes32 s) =
+            vm.sign(ALICE_KEY, digestFor("Cluster", address(token), delegation));
+        vm.expectRevert(ClusterToken.DelegateInStakingContract.selector);
+        token.delegateBySig(STRANGER, 0, expiry, v, r, s);
+    }
+
     function test_isAllowedBySignature() public {
         vm.prank(OWNER);
         // forge-lint: disable-next-line(erc20-unchecked-transfer)

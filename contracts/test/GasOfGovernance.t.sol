@@ -43,7 +43,9 @@ contract GasOfGovernanceTest is GovernanceTest {
         vm.snapshotGasLastCall("gas", "propose one action");
     }
 
+    /// The vote is late, and so extends the voting period.
     function test_castVoteOnProposal() public {
+        skip(VOTING_PERIOD - 1);
         vm.prank(ALICE);
         governor.castVote(id, 1);
         vm.snapshotGasLastCall("gas", "vote on a proposal");

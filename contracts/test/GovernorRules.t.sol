@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+import {IAccessControl} from "@openzeppelin/contracts/access/IAccessControl.sol";
 import {IGovernor} from "@openzeppelin/contracts/governance/IGovernor.sol";
 import {ClusterGovernor} from "../src/ClusterGovernor.sol";
+import {ClusterTimelock} from "../src/ClusterTimelock.sol";
+import {IClusterStaking} from "../src/interfaces/IClusterStaking.sol";
 import {ProposalTest} from "./support/ProposalTest.sol";
 
 /// @notice Votes change the rules of votes, and no slip in them ends all votes.
@@ -74,7 +77,75 @@ contract GovernorRulesTest is ProposalTest {
                 )
             );
         }
-        execute(passed(abi.encodeCall(governor.updateQuorumNumerator, (50))));
+    }
+
+    /// ALICE has 30 % of all tokens. If she could raise the quorum further, and then unstake, even
+    /// a larger stake could not slash her.
+    function test_theQuorumRisesOnlyAsFarAsTheVotesForThatReach() public {
+        refuses(
+            abi.encodeCall(governor.updateQuorumNumerator, (31)),
+            abi.encodeWithSelector(
+                ClusterGovernor.QuorumAboveSupport.selector, 310 ether, 300 ether
+            )
+        );
+        execute(passed(abi.encodeCall(governor.updateQuorumNumerator, (30))));
+        assertEq(governor.quorumNumerator(), 30);
+    }
+
+    function test_abstentionsDoNotHelpToRaiseTheQuorum() public {
+        bytes memory call = abi.encodeCall(governor.updateQuorumNumerator, (50));
+        Proposal[2] memory proposals = [
+            toCall(address(governor), call, "abstains"), toCall(address(governor), call, "agrees")
+        ];
+        propose(ALICE, proposals[0]);
+        propose(ALICE, proposals[1]);
+        skip(VOTING_DELAY + 1);
+        vote(ALICE, proposals[0], 1);
+        vote(BOB, proposals[0], 2);
+        vote(ALICE, proposals[1], 1);
+        vote(BOB, proposals[1], 1);
+        skip(VOTING_PERIOD);
+        queue(proposals[0]);
+        queue(proposals[1]);
+        skip(DELAY);
+
+        vm.expectPartialRevert(ClusterGovernor.QuorumAboveSupport.selector);
+        execute(proposals[0]);
+        execute(proposals[1]);
+        assertEq(governor.quorumNumerator(), 50);
+    }
+
+    function test_theTimelockCannotBeReplaced() public {
+        address next = vm.deployCode("ClusterTimelock.sol", abi.encode(DELAY, address(0)));
+        refuses(
+            abi.encodeCall(governor.updateTimelock, (ClusterTimelock(payable(next)))),
+            abi.encodeWithSelector(ClusterGovernor.TimelockIsFixed.selector)
+        );
+    }
+
+    /// Without an owner nobody could be slashed. Another owner could slash without a vote.
+    function test_theOwnerOfTheStakingContractCannotBeChanged() public {
+        bytes memory reason = abi.encodeWithSelector(IClusterStaking.OwnerIsFixed.selector);
+        refuses(address(staking), abi.encodeCall(staking.renounceOwnership, ()), reason);
+        refuses(address(staking), abi.encodeCall(staking.transferOwnership, (BOB)), reason);
+    }
+
+    function test_theRolesInTheTimelockCannotBeChanged() public {
+        bytes32 role = timelock.PROPOSER_ROLE();
+        bytes memory reason = abi.encodeWithSelector(
+            IAccessControl.AccessControlUnauthorizedAccount.selector, timelock, bytes32(0)
+        );
+        refuses(address(timelock), abi.encodeCall(timelock.grantRole, (role, BOB)), reason);
+        refuses(
+            address(timelock),
+            abi.encodeCall(timelock.revokeRole, (role, address(governor))),
+            reason
+        );
+        bytes memory renouncing = abi.encodeCall(timelock.renounceRole, (role, address(governor)));
+        refuses(
+            abi.encodeCall(governor.relay, (address(timelock), 0, renouncing)),
+            abi.encodeWithSelector(ClusterTimelock.RolesAreFixed.selector)
+        );
     }
 
     function test_whoCouldDecideAloneCanAlwaysPropose() public {
@@ -104,14 +175,22 @@ contract GovernorRulesTest is ProposalTest {
     }
 
     function refuses(bytes memory call, bytes memory reason) private {
-        Proposal memory proposal = passed(call);
+        refuses(address(governor), call, reason);
+    }
+
+    function refuses(address target, bytes memory call, bytes memory reason) private {
+        Proposal memory proposal = passed(target, call);
         vm.expectRevert(reason);
         execute(proposal);
     }
 
     /// @notice Votes that have carried a call of the governor, which can be executed now.
-    function passed(bytes memory call) private returns (Proposal memory proposal) {
-        proposal = toCall(address(governor), call, vm.toString(call));
+    function passed(bytes memory call) private returns (Proposal memory) {
+        return passed(address(governor), call);
+    }
+
+    function passed(address target, bytes memory call) private returns (Proposal memory proposal) {
+        proposal = toCall(target, call, vm.toString(call));
         propose(ALICE, proposal);
         pass(proposal);
         skip(DELAY);

@@ -35,9 +35,8 @@ interface IClusterStaking {
     /// @notice The account has staked less than this amount.
     error StakeTooSmall(address account, uint256 amount, uint256 staked);
     error StillCooling(address account, uint256 readyAt);
-    /// @notice Nobody stakes and there is no owner, so nobody could claim the coins.
-    error NobodyStakes();
-    error NothingToClaim(address account);
+    /// @notice The owner cannot be changed or removed.
+    error OwnerIsFixed();
     error NoReceiver();
 
     /// @notice Stakes tokens that the caller has approved. A caller without a delegate becomes its
@@ -65,7 +64,7 @@ interface IClusterStaking {
     /// While nobody stakes, the owner gets the coins.
     function payIn() external payable;
 
-    /// @notice Pays an account its rewards. Anyone may call it.
+    /// @notice Pays an account its rewards, if it has any. Anyone may call it.
     function claim(address account) external;
 
     /// @notice Pays the caller's rewards to another address, for callers that cannot receive coins.

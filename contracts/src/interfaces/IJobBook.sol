@@ -109,7 +109,7 @@ interface IJobBook {
     error NotInState(uint256 id);
     /// @notice The cluster still has time to settle the job.
     error NotExpired(uint256 blockTimestamp, uint64 expiresAt);
-    /// @notice The account has no credit in this token, or none of the token is left.
+    /// @notice The account has a credit in this token, but none of the token is left.
     error NothingToClaim(address token, address account);
     /// @notice Only the membership contract's owner may call this.
     error NotMembershipOwner(address caller, address owner);
@@ -160,7 +160,8 @@ interface IJobBook {
     function expire(uint256 id) external;
 
     /// @notice Pays the caller its credit in a token; zero: in the chain's own coin. If the
-    /// contract holds less of a token, it pays that, and the rest stays a credit.
+    /// contract holds less of a token, it pays that, and the rest stays a credit. Without a credit,
+    /// this and the other ways to claim do nothing.
     function claim(address token) external;
 
     /// @notice Pays any account its credit. Anyone may call it.

@@ -93,13 +93,12 @@ contract GovernanceHandler is ProposalTest {
         } else if (state == IGovernor.ProposalState.Active) {
             waitUntil(bound(late, vm.getBlockTimestamp(), end + 1));
         } else if (state == IGovernor.ProposalState.Succeeded) {
-            waitUntil(bound(late, end + 1, end + governor.EXPIRY()));
+            uint256 lastToQueue = end + governor.EXPIRY() - timelock.getMinDelay();
+            if (vm.getBlockTimestamp() > lastToQueue) return;
+            waitUntil(bound(late, end + 1, lastToQueue));
             this.queueing(proposal);
         } else if (state == IGovernor.ProposalState.Queued) {
-            uint256 eta = governor.proposalEta(id);
-            uint256 last = end + governor.EXPIRY();
-            if (eta > last) return;
-            waitUntil(bound(late, eta, last));
+            waitUntil(bound(late, governor.proposalEta(id), end + governor.EXPIRY()));
             try this.executing(proposal) {
                 ++executed;
                 judge(id);

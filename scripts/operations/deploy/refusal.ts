@@ -23,6 +23,11 @@ const timelockErrors = [
   AbiError.from("error TimelockUnauthorizedCaller(address caller)"),
   AbiError.from("error AccessControlUnauthorizedAccount(address account, bytes32 neededRole)"),
 ];
+/** Errors that only the staking contracts of 0.1.0 and 0.2.0 have. */
+const releasedErrors = [
+  AbiError.from("error NobodyStakes()"),
+  AbiError.from("error NothingToClaim(address account)"),
+];
 const unexpectedStateError = AbiError.fromAbi(
   clusterGovernorAbi,
   "GovernorUnexpectedProposalState",
@@ -38,7 +43,8 @@ export function describeTransactionError(error: unknown): string {
   return "the account has sent another transaction in the meantime: run this command again, it skips what is already done";
 }
 
-const decodeRevert = (data: string) => revertText(data, [...knownErrors, ...timelockErrors]);
+const decodeRevert = (data: string) =>
+  revertText(data, [...knownErrors, ...timelockErrors, ...releasedErrors]);
 
 /** Describes a proposal that changed phase after it was read. Returns null if the revert had another reason. */
 function describePhaseError(data: string): string | null {
