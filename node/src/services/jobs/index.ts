@@ -10,6 +10,7 @@ import { choices, readStrategyChoices, strategy } from "../scheduler/strategy.ts
 import { serveEnvKey } from "../sealedEnv.ts";
 import { address, authenticateCall, signatureFields } from "../signed.ts";
 import { readAmounts } from "./amounts.ts";
+import { bookVersionSchema, watchDisputes } from "./bookVersion.ts";
 import { readCapacityUsage } from "./capacity.ts";
 import { createJob, describeJob, onJobBook } from "./createJob.ts";
 import { applyEventOrRefuse, findJob, findOwnJob, requireWorker, updateJob } from "./findJob.ts";
@@ -57,6 +58,12 @@ base.timer(planningTimer.timer, planningTimer.schema, (context) => {
 });
 
 onEvents(base, "jobbook", (event, context) => onJobBook(context, event), { forgets: true });
+
+export const bookVersionReport = base.report("book version", bookVersionSchema, (context) => {
+  const { book, version } = context.input;
+  context.bookVersions.set(`${book}/${context.member}`, version);
+});
+base.daemon("disputes", (context) => watchDisputes(context, bookVersionReport));
 
 export const jobs = withSchedules(base)
   .command(

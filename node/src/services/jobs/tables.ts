@@ -43,6 +43,8 @@ export const jobTables = {
   lookup,
   descriptions,
   settlements,
+  /** Keyed by job book and member: the version that the member has reported. @see bookVersion.ts */
+  bookVersions: table(z.int(), guardedKey("book-versions")),
   workers,
   reputation,
   nonces,
@@ -97,8 +99,11 @@ export function applyEvent(
 ): Job | null {
   const moment = currentMoment(context);
   if (moment === null) throw new Error(`${job.id} began before any block was confirmed`);
-  const changed = nextJobState(job, event, moment);
-  if (changed === null) return null;
+  const next = nextJobState(job, event, moment);
+  if (next === null) return null;
+  const isHalved =
+    next.isHalved && (next.chain === null || canSplitRewards(context, next.chain.book));
+  const changed = { ...next, isHalved };
   if (actor !== null && (actor === job.worker || event.kind === "claimed"))
     recordUsage(context, actor);
   for (const [address, reputationEvent] of listReputationEvents(job, changed, event)) {
@@ -110,6 +115,12 @@ export function applyEvent(
   if (isFinal(changed)) settle(context, changed);
   const reason = event.kind === "offered" ? event.reason : undefined;
   return writeWithHistory(context, job, changed, { event: event.kind, by: actor, reason });
+}
+
+/** True unless a majority of the members has reported that the job book has version 1. */
+function canSplitRewards({ bookVersions, cluster: { members } }: JobTables, book: string): boolean {
+  const reporters = members.filter((member) => bookVersions.get(`${book}/${member}`) === 1);
+  return reporters.length <= members.length / 2;
 }
 
 /** Records the worker's capacity usage now, because a job may start and end between two of its heartbeats. */
