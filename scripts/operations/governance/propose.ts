@@ -16,6 +16,7 @@ import type { Step } from "../deploy/planTypes.ts";
 import { describeTransactionError } from "../deploy/refusal.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import { cast } from "../deploy/signer.ts";
+import { describeFatalCall } from "./fatalCalls.ts";
 import { type Call, readVoteStart } from "./proposals.ts";
 import {
   type Address,
@@ -159,11 +160,18 @@ async function simulateCalls(calls: readonly Call[], context: GovernanceContext)
   for (const [index, call] of calls.entries()) {
     const { to, data } = call;
     if (!(await hasCode(rpc, to))) throw new UsageError(`there is no contract at ${to}`);
+    const fatalReason = describeFatalCall(call, addresses);
+    if (fatalReason !== null) throw new UsageError(`--call: ${fatalReason}`);
     if (to === addresses.governor || to === addresses.timelock) {
       const violation = await findRuleViolation(call, context);
-      if (violation !== null && index === 0) throw new UsageError(`--call: ${violation}`);
+      // Only an earlier call to the governor can change the bounds.
+      const areBoundsKnown = !calls.slice(0, index).some((each) => each.to === addresses.governor);
+      if (violation !== null && (violation.isFinal || areBoundsKnown))
+        throw new UsageError(`--call: ${violation.reason}`);
       if (violation !== null)
-        printError(`warning: in the current state, call ${index + 1} is wrong: ${violation}`);
+        printError(
+          `warning: in the current state, call ${index + 1} is wrong: ${violation.reason}`,
+        );
     }
     // The governor accepts calls to itself only while it executes a proposal, so these calls cannot be simulated.
     if (to === addresses.governor) continue;

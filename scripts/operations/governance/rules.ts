@@ -6,6 +6,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import {
   clusterGovernorAbi,
   clusterStakingAbi,
+  clusterTokenAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { nullIfLacking } from "../../lib/viem.ts";
 import type { Call } from "./proposals.ts";
@@ -17,6 +18,9 @@ const views = {
   voteMax: AbiFunction.fromAbi(clusterGovernorAbi, "VOTE_MAX"),
   periodMin: AbiFunction.fromAbi(clusterGovernorAbi, "PERIOD_MIN"),
   quorum: AbiFunction.fromAbi(clusterGovernorAbi, "quorum"),
+  quorumPercent: AbiFunction.from("function quorumNumerator() view returns (uint256)"),
+  supply: AbiFunction.fromAbi(clusterTokenAbi, "totalSupply"),
+  staked: AbiFunction.fromAbi(clusterStakingAbi, "totalStaked"),
   coolDown: AbiFunction.fromAbi(clusterStakingAbi, "COOL_DOWN_SECONDS"),
 };
 const mutatingFunctions = clusterGovernorAbi.filter(
@@ -28,13 +32,20 @@ const updateDelay = AbiFunction.from("function updateDelay(uint256 newDelay)");
 const quorumPercent = { min: 1n, max: 50n };
 const timelockDelayMax = 3n * 86_400n;
 
-type Bounds = { readonly min: bigint; readonly max: bigint };
+type Bounds = { readonly min: bigint; readonly max: bigint; readonly note?: string };
+type Violation = {
+  readonly reason: string;
+  /** Whether the call is wrong whatever the earlier calls of its proposal change. */
+  readonly isFinal: boolean;
+};
+/** The bounds of these settings depend on other settings. */
+const dependentSettings = ["setVotingPeriod", "setVotingDelay", "setProposalThreshold"];
 
 /** @returns what is wrong with a call to the governor or the timelock, or null if no problem can be detected now */
 export async function findRuleViolation(
   { to, data }: Call,
   context: GovernanceContext,
-): Promise<string | null> {
+): Promise<Violation | null> {
   const selector = data.slice(0, 10);
   const candidateFunctions = to === context.addresses.governor ? mutatingFunctions : [updateDelay];
   const calledFunction = candidateFunctions.find(
@@ -42,14 +53,19 @@ export async function findRuleViolation(
   );
   if (calledFunction === undefined) {
     if (to !== context.addresses.governor) return null;
-    return `the governor has no function ${selector} that changes anything: expected one such as 'setProposalGuardian(address)'`;
+    const reason = `the governor has no function ${selector} that changes anything: expected one such as 'setProposalGuardian(address)'`;
+    return { reason, isFinal: true };
   }
   const bounds = await readBounds(calledFunction.name, context);
   if (bounds === null) return null;
   const [value] = [AbiFunction.decodeData(calledFunction, data as Address) as unknown].flat();
   const requested = BigInt(value as bigint | number);
   if (requested >= bounds.min && requested <= bounds.max) return null;
-  return `${calledFunction.name} ${requested}: expected a value from ${bounds.min} to ${bounds.max}`;
+  const { min, max, note = "" } = bounds;
+  return {
+    reason: `${calledFunction.name} ${requested}: expected a value from ${min} to ${max}${note}`,
+    isFinal: !dependentSettings.includes(calledFunction.name),
+  };
 }
 
 /** null: the setting has no bounds. Times are in seconds. */
@@ -78,12 +94,28 @@ async function readBounds(
       return { min: 0n, max: await readView(rpc, governor, views.quorum, previousSecond) };
     }
     case "updateQuorumNumerator":
-      return quorumPercent;
+      return await readQuorumBounds({ rpc, addresses });
     case "updateDelay":
       return { min: 0n, max: timelockDelayMax };
     default:
       return null;
   }
+}
+
+/** A quorum above the staked share of all tokens could never be reached, not even to lower it again. */
+async function readQuorumBounds({ rpc, addresses }: GovernanceContext): Promise<Bounds> {
+  const [current, staked, supply] = await Promise.all([
+    readView(rpc, addresses.governor, views.quorumPercent),
+    readView(rpc, addresses.staking, views.staked),
+    readView(rpc, addresses.clustertoken, views.supply),
+  ]);
+  const stakedPercent = (100n * staked) / supply;
+  if (stakedPercent >= quorumPercent.max) return quorumPercent;
+  return {
+    min: quorumPercent.min,
+    max: stakedPercent > current ? stakedPercent : current,
+    note: `, because only ${stakedPercent} % of all tokens are staked`,
+  };
 }
 
 /**

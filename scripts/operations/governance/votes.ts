@@ -1,6 +1,7 @@
 /** Votes on a proposal, and executes one that has passed. */
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
+import { nullIfLacking } from "../../lib/viem.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { findProposalByPrefix, readPhase, readVoteStart } from "./proposals.ts";
 import {
@@ -24,6 +25,8 @@ const functions = {
   execute: AbiFunction.fromAbi(clusterGovernorAbi, "execute"),
   endsAt: AbiFunction.fromAbi(clusterGovernorAbi, "proposalDeadline"),
   readyAt: AbiFunction.fromAbi(clusterGovernorAbi, "proposalEta"),
+  expiry: AbiFunction.fromAbi(clusterGovernorAbi, "EXPIRY"),
+  delay: AbiFunction.from("function getMinDelay() view returns (uint256)"),
   hasVoted: AbiFunction.fromAbi(clusterGovernorAbi, "hasVoted"),
   votesAt: AbiFunction.fromAbi(clusterGovernorAbi, "getVotes"),
 };
@@ -79,6 +82,7 @@ export async function planExecution(prefix: string, context: GovernanceContext):
   const secondsUntilReady = await readSecondsUntilReady(id, context);
   if (secondsUntilReady > 0)
     throw new Error(`it is queued, and can be executed in ${formatDuration(secondsUntilReady)}`);
+  if (phase === "carried") await requireTimeToExecute(id, context);
   const args = [
     calls.map(({ to }) => to),
     calls.map(({ value }) => value),
@@ -91,6 +95,20 @@ export async function planExecution(prefix: string, context: GovernanceContext):
       : (["execute it", functions.execute] as const);
   const gasLimit = gas.carry + callGas * BigInt(calls.length);
   return createStep(what, governor, AbiFunction.encodeData(governorFunction, args), gasLimit);
+}
+
+/** The governor of 0.2.0 queues a proposal even if it will expire before it can be executed. */
+async function requireTimeToExecute(id: bigint, context: GovernanceContext): Promise<void> {
+  const { rpc, addresses } = context;
+  const expiry = await readView(rpc, addresses.governor, functions.expiry).catch(nullIfLacking);
+  if (expiry === null) return;
+  const expiresIn = (await readVoteTimes(id, context)).endsIn + Number(expiry);
+  const delay = Number(await readView(rpc, addresses.timelock, functions.delay));
+  if (delay <= expiresIn) return;
+  throw new Error(
+    `the proposal expires in ${formatDuration(expiresIn)}, before the delay of ${formatDuration(delay)} ` +
+      "would end: propose it again, with another --why",
+  );
 }
 
 /** Seconds until a queued proposal can be executed. */

@@ -3,10 +3,13 @@
  * accessible.
  */
 import * as AbiConstructor from "ox/AbiConstructor";
+import * as AbiFunction from "ox/AbiFunction";
+import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { fetchBookVersion } from "../../../../node/src/services/jobs/bookVersion.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
 import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
@@ -94,6 +97,31 @@ test("a proposal that would break voting is refused before it is sent", async ()
   const { governor } = await readAddresses();
   const milliseconds = ["--call", governor, "setVotingPeriod(uint32)", "432000000"];
   await expect(runAsDeveloper("propose", ...milliseconds)).rejects.toThrow("from 43200 to 518400");
+});
+
+test("calls that would end votes or bypass them are refused, wherever they stand in a proposal", async () => {
+  const { governor, timelock, staking, clusterparams } = await readAddresses();
+  const role = Hash.keccak256(Hex.fromString("PROPOSER_ROLE"));
+  const renounceRole = AbiFunction.from("function renounceRole(bytes32, address)");
+  const renouncing = AbiFunction.encodeData(renounceRole, [role, governor]);
+  const harmless = ["--call", governor, "setProposalGuardian(address)", somebody];
+  for (const [reason, ...call] of [
+    ["end all votes", governor, "updateTimelock(address)", somebody],
+    ["end all votes", timelock, "revokeRole(bytes32,address)", role, governor],
+    ["end all votes", governor, "relay(address,uint256,bytes)", timelock, "0", renouncing],
+    ["power without a vote", timelock, "grantRole(bytes32,address)", role, somebody],
+    ["end slashing", staking, "renounceOwnership()"],
+    ["burn stakes without a vote", staking, "transferOwnership(address)", somebody],
+    ["freeze all parameters", clusterparams, "renounceOwnership()"],
+    ["from 1 to 20, because only 20 %", governor, "updateQuorumNumerator(uint256)", "21"],
+  ] as const) {
+    await expect(runAsDeveloper("propose", ...harmless, "--call", ...call)).rejects.toThrow(reason);
+  }
+});
+
+test("members recognize the legacy job book", async () => {
+  const { call } = createRpcEndpoint(anvil.url, 0, patienceMs);
+  expect(await fetchBookVersion((method, params) => call(method, params), jobBook)).toBe(1);
 });
 
 test("legacy stakes cool down for 21 days, and each unstake restarts the period", async () => {

@@ -103,7 +103,7 @@ test("governance takes ownership of the contract through a --call proposal", asy
     [addresses.governor, "setVotingPeriod(uint32)", "432000000", days, 6 * days],
     [addresses.governor, "setVotingPeriod(uint32)", "5", days, 6 * days],
     [addresses.governor, "setVotingDelay(uint48)", "86400000", 0, 2 * days],
-    [addresses.governor, "updateQuorumNumerator(uint256)", "200", 1, 50],
+    [addresses.governor, "updateQuorumNumerator(uint256)", "200", 1, 20],
     [addresses.governor, "setProposalThreshold(uint256)", `${10n ** 25n}`, 0, 100_000n * ether],
     [addresses.timelock, "updateDelay(uint256)", "172800000", 0, 3 * days],
   ] as const) {
@@ -357,5 +357,18 @@ test("`carry --wait` queues and executes a passed proposal, and reports a defeat
   expect(await runOnQuickGovernor("carry", id, "--wait")).toEqual(done);
   await expect(runOnQuickGovernor("carry", unwanted, "--wait")).rejects.toThrow(
     "the proposal is defeated",
+  );
+});
+
+test("a proposal is not queued if it would expire before the delay ends", async () => {
+  await runAsDeveloper("stake", "150000");
+  await advanceTime(1);
+  const { document } = await runAsDeveloper("propose", "REPUTATION_FIRST=7");
+  const { id } = document as Proposed;
+  await advanceTime(pace.votingDelay + 1);
+  await runAsDeveloper("vote", id, "for");
+  await advanceTime(pace.votingPeriod + 13 * days);
+  await expect(runAsDeveloper("carry", id)).rejects.toThrow(
+    "expires in 24 hours, before the delay of 2 days would end",
   );
 });
