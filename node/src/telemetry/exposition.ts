@@ -137,11 +137,15 @@ function createSeries<Value>({ labels: names = [] }: MetricDescriptor, createVal
 }
 
 function escapeLabel(value: string): string {
-  return value.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n");
+  return escapeText(value).replaceAll('"', '\\"');
+}
+
+function escapeText(text: string): string {
+  return text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
 }
 
 function formatHeader({ name, help }: MetricDescriptor, type: string): string {
-  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+  return `# HELP ${name} ${escapeText(help)}\n# TYPE ${name} ${type}\n`;
 }
 
 function formatSample(name: string, labels: string, value: number): string {
