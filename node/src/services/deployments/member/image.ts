@@ -8,6 +8,12 @@ type Image = {
   readonly Config: { readonly Volumes?: object | null } | null;
 };
 
+type PullProgress = {
+  readonly errorDetail?: { readonly message?: string };
+  /** Deprecated since Engine API 1.48. */
+  readonly error?: string;
+};
+
 /** Headers that authenticate at a registry. */
 type Login = Readonly<Record<string, string>>;
 
@@ -59,8 +65,8 @@ export async function ensureImage(
   const progress = (await engine.bytes("POST", "/images/create", options)).toString("utf8");
   // The engine responds with 200 before it knows the outcome, so errors appear only in the progress stream.
   const errors = progress.split("\n").flatMap((line) => {
-    const { error } = line.trim() === "" ? {} : (JSON.parse(line) as { readonly error?: string });
-    return error ?? [];
+    const { errorDetail, error }: PullProgress = line.trim() === "" ? {} : JSON.parse(line);
+    return errorDetail?.message ?? error ?? [];
   });
   const pulled = await inspectImage(engine, image);
   if (pulled !== null) return listVolumes(pulled);
