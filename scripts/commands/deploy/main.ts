@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { StateCosts } from "../../../node/src/chain/wallet/stateCosts.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
@@ -15,7 +16,13 @@ import { locateContracts } from "../../operations/deploy/contracts.ts";
 import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
 import { writeFiles } from "../../operations/deploy/files.ts";
 import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
-import { requireAffordable, transactionCostMax, walletGas } from "../../operations/deploy/gas.ts";
+import {
+  adjustGas,
+  readStateCosts,
+  requireAffordable,
+  transactionCostMax,
+  walletGas,
+} from "../../operations/deploy/gas.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { planDeployment } from "../../operations/deploy/plan.ts";
@@ -73,8 +80,9 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const deployment = await locateContracts(rpc, resolved.deployment);
   const resolvedWithContracts = { ...resolved, deployment };
 
-  requireAffordable(price, deployment.values);
-  const funds = options.fund ?? defaultFunds(deployment.values, gasPrice);
+  const costs = await readStateCosts(rpc);
+  requireAffordable(price, deployment.values, costs);
+  const funds = options.fund ?? defaultFunds(deployment.values, gasPrice, costs);
   const composeHashes = [appCompose.hash, ...options.composeHash];
   const desiredState = { deployment, composeHashes, prune, despiteSilence, funds };
   const chainState = await readChain(rpc, desiredState, {
@@ -85,7 +93,8 @@ async function deploy(options: DeployOptions): Promise<Result> {
   if (options.owner !== undefined && options.owner !== owner) {
     throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
   }
-  const { steps, refusals, later, ...planned } = planDeployment(desiredState, chainState);
+  const { refusals, later, ...planned } = planDeployment(desiredState, chainState);
+  const steps = adjustGas(planned.steps, costs);
   const unreachableMembers = Object.keys(deployment.instances).map(
     (name) => `${name}: ${unknown[name]}`,
   );
@@ -219,9 +228,9 @@ async function saveDeployment(
  * The default amount for each node's wallet, in wei. It is capped at a node's maximum cost per transaction; --fund can
  * exceed that cap.
  */
-function defaultFunds(values: ClusterValues, gasPrice: bigint): bigint {
+function defaultFunds(values: ClusterValues, gasPrice: bigint, costs: StateCosts): bigint {
   const { ANCHOR_EVERY_MS = "" } = values;
-  const requiredFunds = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null);
+  const requiredFunds = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null, costs);
   const fundsMax = transactionCostMax(values);
   if (requiredFunds <= fundsMax) return requiredFunds;
   const [capped, wanted] = [formatEther(fundsMax), formatEther(requiredFunds)];

@@ -3,6 +3,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { confirm } from "./confirm.ts";
+import { adjustGas, readStateCosts } from "./gas.ts";
 import type { Step } from "./planTypes.ts";
 import { formatPlan, stepsToJson } from "./report.ts";
 import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
@@ -17,10 +18,11 @@ export type SendOptions = Pick<SendStepsOptions, "signer"> & {
 /** @returns the result, with `about` in its document. @throws Error naming the step that was refused */
 export async function confirmAndSend(
   rpc: Endpoint,
-  steps: readonly Step[],
+  plannedSteps: readonly Step[],
   { signer, price, yes }: SendOptions,
   about: object,
 ): Promise<Result> {
+  const steps = adjustGas(plannedSteps, await readStateCosts(rpc));
   const document = { ...about, missing: stepsToJson(steps, price) };
   printLine(formatPlan(steps, price, "To be sent"));
   const sendableSteps = filterSendable(steps, signer);

@@ -1,8 +1,17 @@
 /** The cost of a cluster on its chain: for its deployment, and each month. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import {
+  assumedStateCosts,
+  measureStateCosts,
+  type StateCosts,
+} from "../../../node/src/chain/wallet/stateCosts.ts";
 import { transactionGweiMax } from "../../../node/src/config/schema.ts";
+import { factory } from "../../contracts/factory.ts";
+import { printError } from "../../lib/terminal.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
+import type { Step } from "./planTypes.ts";
 
-/** Gas limits of whole transactions. Tests compare them with the actual use. */
+/** Gas limits of whole transactions, before `adjustGas`. Tests compare them with the actual use. */
 export const gasLimits = {
   creation: 6_800_000n,
   registerApp: 50_000n,
@@ -30,6 +39,26 @@ const nodeGas = {
 
 const dayMs = 86_400_000;
 
+/** Falls back to the assumed costs, because they limit no transaction: each is estimated before it is sent. */
+export async function readStateCosts(rpc: Endpoint): Promise<StateCosts> {
+  const costs = await measureStateCosts(rpc);
+  if (costs !== null) return costs;
+  printError(
+    `warning: ${rpc.name} cannot estimate the cost of new storage: transactions may need more gas than shown`,
+  );
+  return assumedStateCosts;
+}
+
+/** Raises the steps' gas to this chain's costs, as if all of it were spent on new state. */
+export function adjustGas(steps: readonly Step[], costs: StateCosts): readonly Step[] {
+  const { storageFactor, codeFactor, transferGas } = costs;
+  return steps.map((step) => {
+    if (step.data === "0x") return { ...step, gas: transferGas };
+    const isCodeDecisive = step.to === factory && codeFactor > storageFactor;
+    return { ...step, gas: step.gas * (isCodeDecisive ? codeFactor : storageFactor) };
+  });
+}
+
 /**
  * The gas that a node uses in a day if it leads all day, restarts once and submits one vote of no confidence. All nodes of a stable
  * cluster together use less, apart from their registration.
@@ -39,9 +68,16 @@ export function dailyGas(anchorEveryMs: number | null): bigint {
   return nodeGas.announceBoot + nodeGas.submitNoConfidence + BigInt(anchors) * nodeGas.anchor;
 }
 
-/** The gas that a fully funded wallet pays for: the node's registration, and `days` days of operation. */
-export function walletGas(days: number, anchorEveryMs: number | null): bigint {
-  return nodeGas.register + BigInt(days) * dailyGas(anchorEveryMs);
+/**
+ * The gas that a fully funded wallet pays for: the node's registration, and `days` days of operation. The daily
+ * transactions overwrite existing storage, so the cost of new storage does not apply to them.
+ */
+export function walletGas(
+  days: number,
+  anchorEveryMs: number | null,
+  { storageFactor }: StateCosts,
+): bigint {
+  return nodeGas.register * storageFactor + BigInt(days) * dailyGas(anchorEveryMs);
 }
 
 const weiPerGwei = 1_000_000_000n;
@@ -57,8 +93,12 @@ export function transactionCostMax({ TRANSACTION_GWEI_MAX }: ClusterValues): big
  * @param price the maximum gas price to bid, in wei per gas
  * @throws Error if no node of the cluster could register at that price
  */
-export function requireAffordable(price: bigint, values: ClusterValues): void {
-  const priceMax = transactionCostMax(values) / nodeGas.register;
+export function requireAffordable(
+  price: bigint,
+  values: ClusterValues,
+  { storageFactor }: StateCosts,
+): void {
+  const priceMax = transactionCostMax(values) / (nodeGas.register * storageFactor);
   if (price <= priceMax) return;
   throw new Error(
     `the endpoint's gas price requires a bid of ${price / weiPerGwei} gwei: expected at most ` +

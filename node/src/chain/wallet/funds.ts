@@ -10,6 +10,7 @@ import type { Endpoints } from "../endpoints/failover.ts";
 import { hexWei, parseResult, RpcRefusal } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
 import type { Fees } from "../signed/envelope.ts";
+import { assumedStateCosts, measureStateCosts } from "./stateCosts.ts";
 
 export type Funds = {
   /** In the chain's native currency; null if not known yet. */
@@ -18,6 +19,8 @@ export type Funds = {
   affordableLeaderChanges(): number | null;
   /** At current prices; true if they or the balance are not known yet. */
   canPayForColdStart(memberCount: number): boolean;
+  /** The factor for gas budgets on this chain; 1 until it has been measured. @see StateCosts */
+  storageFactor(): bigint;
   /** Why the last transaction failed, or why transactions will soon fail; null if there is no problem. */
   problem(): string | null;
   /** The last transactions since this node's start, newest first. */
@@ -33,7 +36,10 @@ export type Funds = {
   refreshBalance(): Promise<void>;
 };
 
-/** The gas to submit a certificate in a small roster, including the reserve that is added to each transaction. */
+/**
+ * The gas to submit a certificate in a small roster, including the reserve that is added to each transaction. This and
+ * the following budgets are multiplied by the chain's storage factor.
+ */
 const leaderChangeGas = 250_000n;
 /**
  * The gas limit of a cold start, rounded up, with the same reserve. The chain refuses a transaction unless the wallet
@@ -50,6 +56,8 @@ const refreshEveryMs = 2_000;
  * The shorter check interval while there is a problem, so that an operator who funds the wallet soon sees the effect.
  */
 const recheckMs = 30_000;
+/** The costs of state change only with a hard fork. */
+const measureEveryMs = 6 * 3_600_000;
 
 export function watchFunds(options: {
   readonly endpoints: Endpoints;
@@ -60,6 +68,7 @@ export function watchFunds(options: {
   readonly log: Log;
 }): Funds {
   const { endpoints, wallet, currentFees, costMax, log } = options;
+  const storage = trackStorageFactor(endpoints);
   let balance: bigint | null = null;
   let feePerGas = 0n;
   let lastCheckMs = Number.NEGATIVE_INFINITY;
@@ -84,13 +93,14 @@ export function watchFunds(options: {
       const [response, fees] = await Promise.all([
         endpoints.call(method, [wallet, "latest"]),
         currentFees(),
+        storage.update(isHealthy),
       ]);
       const previousBalance = balance;
       balance = BigInt(parseResult(hexWei, response, method));
       // The last transaction may have failed for lack of these funds. If not, its retry reports the failure again.
       if (previousBalance !== null && balance > previousBalance) lastFailure = null;
       feePerGas = fees.maxFeePerGas;
-      updateWarning(balance / (leaderChangeGas * fees.maxFeePerGas + 1n));
+      updateWarning(balance / (leaderChangeGas * storage.factor() * fees.maxFeePerGas + 1n));
     } catch (error) {
       // The next check may succeed. An unreachable chain is reported elsewhere.
       if (!(error instanceof ChainError || error instanceof RpcRefusal)) throw error;
@@ -103,7 +113,8 @@ export function watchFunds(options: {
   }
 
   function canPayForColdStart(memberCount: number): boolean {
-    const cost = (coldStartBaseGas + coldStartGasPerMember * BigInt(memberCount)) * feePerGas;
+    const gas = coldStartBaseGas + coldStartGasPerMember * BigInt(memberCount);
+    const cost = gas * storage.factor() * feePerGas;
     return balance === null || balance >= cost || balance >= costMax;
   }
 
@@ -124,6 +135,7 @@ export function watchFunds(options: {
     checkBalance,
     refreshBalance,
     canPayForColdStart,
+    storageFactor: storage.factor,
     balance: () => inCoins(balance),
     affordableLeaderChanges: () => (affordableChanges === null ? null : Number(affordableChanges)),
     problem: () =>
@@ -145,6 +157,24 @@ export function watchFunds(options: {
       if (reason !== null && feeCapWarning === null) log.warn({}, reason);
       feeCapWarning = reason;
       lastRecordedMs = performance.now();
+    },
+  };
+}
+
+function trackStorageFactor(endpoints: Endpoints) {
+  let costs = assumedStateCosts;
+  let lastAttemptMs = Number.NEGATIVE_INFINITY;
+  let isMeasured = false;
+  return {
+    factor: () => costs.storageFactor,
+    /** Measures more often while the wallet has a problem, because a wrong factor may be its cause. */
+    async update(isHealthy: boolean): Promise<void> {
+      const intervalMs = isMeasured && isHealthy ? measureEveryMs : checkEveryMs;
+      if (performance.now() - lastAttemptMs < intervalMs) return;
+      lastAttemptMs = performance.now();
+      const measured = await measureStateCosts(endpoints);
+      isMeasured = measured !== null;
+      costs = measured ?? costs;
     },
   };
 }

@@ -28,7 +28,10 @@ export type SenderOptions = {
   readonly currentFees: () => Promise<Fees>;
   /** Maximum cost of a transaction and its replacements, in wei. */
   readonly costMax: bigint;
-  readonly funds: Pick<Funds, "recordFailure" | "recordFeeCap" | "recordTransaction">;
+  readonly funds: Pick<
+    Funds,
+    "recordFailure" | "recordFeeCap" | "recordTransaction" | "storageFactor"
+  >;
   readonly chainId: number;
   readonly contract: string;
   readonly wallet: Wallet;
@@ -39,7 +42,7 @@ export type SenderOptions = {
 type CallRequest = { readonly from: string; readonly to: string; readonly data: `0x${string}` };
 
 // A call can cost more than in its simulation: a vote may meanwhile have become the deciding one, which also starts the
-// mandate. Unused gas is not paid for.
+// mandate. Unused gas is not paid for. The reserve is multiplied by the chain's storage factor.
 const gasReserve = 100_000n;
 const weiPerGwei = 1_000_000_000n;
 
@@ -90,7 +93,7 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
 
   async function submit(call: ContractCall): Promise<SentTransaction> {
     const [gas, marketFees, counts] = await Promise.all([
-      estimateGas(endpoints, toCallRequest(call)),
+      estimateGas(endpoints, toCallRequest(call), gasReserve * funds.storageFactor()),
       options.currentFees(),
       unmined.fetchCounts(),
     ]);
@@ -136,10 +139,14 @@ const outcomes = {
 } as const satisfies Record<ChainFault["code"], string>;
 
 /** Simulates the call. A call that would fail is not sent, so losing a race with another member costs no gas. */
-async function estimateGas(endpoints: Endpoints, request: CallRequest): Promise<bigint> {
+async function estimateGas(
+  endpoints: Endpoints,
+  request: CallRequest,
+  reserve: bigint,
+): Promise<bigint> {
   const method = "eth_estimateGas";
   const gas = BigInt(parseResult(hexCount, await endpoints.call(method, [request]), method));
-  return (gas * 12n) / 10n + gasReserve;
+  return (gas * 12n) / 10n + reserve;
 }
 
 /** A receipt has no revert reason, so the call is repeated on the state of its block to get the reason. */

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { watchFunds } from "../../../../node/src/chain/wallet/funds.ts";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
 import { recordingLog } from "../../../support/recorders.ts";
+import { estimateWithEip8037 } from "../../../support/stateCosts.ts";
 
 test("a wallet failure is reported until no further failure has occurred for half a minute", async () => {
   vi.useFakeTimers();
@@ -27,12 +28,14 @@ test("a wallet failure is reported until no further failure has occurred for hal
 });
 
 /** Gas costs one gwei. */
-function watchWallet(wallet: { gwei: bigint }, costMax = 10n ** 17n) {
+function watchWallet(wallet: { gwei: bigint; hasEip8037?: boolean }, costMax = 10n ** 17n) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   return watchFunds({
     endpoints: {
-      call: async () => `0x${(wallet.gwei * 10n ** 9n).toString(16)}`,
+      call: async (method, params) =>
+        (wallet.hasEip8037 ? estimateWithEip8037(method, params) : undefined) ??
+        `0x${(wallet.gwei * 10n ** 9n).toString(16)}`,
       rotate: () => undefined,
     },
     wallet: memberId(`0x${"3c".repeat(20)}`),
@@ -47,6 +50,17 @@ test("a cold start of more members needs more funds, and an unknown balance coun
   expect(funds.canPayForColdStart(21)).toBe(true);
   await funds.checkBalance();
   expect([3, 21].map(funds.canPayForColdStart)).toEqual([true, false]);
+});
+
+test("the budgets follow a hard fork that makes storage more expensive", async () => {
+  const wallet = { gwei: 3_000_000n, hasEip8037: false };
+  const funds = watchWallet(wallet);
+  await funds.checkBalance();
+  expect([funds.affordableLeaderChanges(), funds.canPayForColdStart(100)]).toEqual([11, true]);
+  wallet.hasEip8037 = true;
+  vi.advanceTimersByTime(6 * 3_600_000);
+  await funds.checkBalance();
+  expect([funds.affordableLeaderChanges(), funds.canPayForColdStart(100)]).toEqual([2, false]);
 });
 
 test("a wallet that holds the maximum cost of a transaction can pay for any cold start", async () => {

@@ -1,11 +1,12 @@
 /** What happens to transactions that endpoints lose, and the most that a wallet spends on them. */
-import { keccak256 } from "viem";
+import { keccak256, parseTransaction } from "viem";
 import { afterEach, expect, test } from "vitest";
 import type { ChainOptions } from "../../../../node/src/chain/chain.ts";
 import { ClusterError } from "../../../../node/src/errors.ts";
 import { patience } from "../../../support/patience.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
+import { estimateWithEip8037 } from "../../../support/stateCosts.ts";
 import { startWorld, testBootKey, type World } from "../nodes.ts";
 
 const stops: (() => Promise<unknown>)[] = [];
@@ -47,6 +48,21 @@ const dropsTransactions: Tamper = async ({ method, params }, forward) =>
 
 const countSentTransactions = ({ calls }: RpcProxy) =>
   calls.filter(({ method }) => method === "eth_sendRawTransaction").length;
+
+test("the gas reserve is five times as large on a chain with EIP-8037", async () => {
+  const world = await startSingleNodeWorld();
+  world.proxy.tamper(async ({ method, params }, forward) => {
+    if (method !== "eth_estimateGas") return await forward();
+    const result = estimateWithEip8037(method, params) ?? `0x${(100_000).toString(16)}`;
+    return JSON.stringify({ jsonrpc: "2.0", id: 1, result });
+  });
+  const { chain, announce } = await openMember(world);
+  await chain.read();
+  await expect.poll(chain.funds.balance, patience).not.toBeNull();
+  await announce(1);
+  const sent = world.proxy.calls.find(({ method }) => method === "eth_sendRawTransaction");
+  expect(parseTransaction(sent?.params[0] as `0x${string}`).gas).toBe(120_000n + 500_000n);
+});
 
 test("transactions that an endpoint accepted and lost are sent again, and fill the nonce gap", async () => {
   const world = await startSingleNodeWorld();
