@@ -113,8 +113,8 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   if (isControlledByHost(context, enclave)) return;
 
   const chain = await findContract(context, enclave);
-  const { chainId: id, contract, disagreeingEndpoints, funds } = chain;
-  nodeState.chain = { id, contract, disagreeingEndpoints, funds };
+  const { chainId: id, contract, disagreeingEndpoints, funds, hasPermits } = chain;
+  nodeState.chain = { id, contract, disagreeingEndpoints, funds, hasPermits };
   context.callContract = chain.callContract;
 
   const member = await createMember(context, enclave, chain);

@@ -1,39 +1,21 @@
 /** `workload`: grants or revokes a workload's roles in a cluster's store. The contract's owner signs. */
 import { type Command, InvalidArgumentError } from "commander";
 import * as AbiFunction from "ox/AbiFunction";
-import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
 import { createViewCalls } from "../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../contracts/factory.ts";
 import { workloadsBytecode } from "../contracts/workloads.bytecode.ts";
-import { withSigner } from "../lib/arguments.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
-import { describeError } from "../lib/failure.ts";
-import { createViemActions } from "../lib/viem.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
 import type { Step } from "../operations/deploy/planTypes.ts";
 import { hasCode } from "../operations/deploy/sendSteps.ts";
-import { isUnlocked, openSigner, type SignerOptions } from "../operations/deploy/signer.ts";
-import { findContract } from "../target/find.ts";
-import {
-  type ChainOptions,
-  type LocalOptions,
-  rpcOption,
-  withClusterOptions,
-} from "../target/options.ts";
+import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
-type ParsedOptions = SignerOptions &
-  LocalOptions &
-  ChainOptions & {
-    readonly role?: string;
-    readonly remove: boolean;
-    readonly yes: boolean;
-  };
+type ParsedOptions = { readonly role?: string; readonly remove: boolean };
 
-const callTimeoutMs = 30_000;
 /** Gas limits of whole transactions. */
 const gasLimits = { create: 900_000n, change: 700_000n };
 const noSalt = `0x${"00".repeat(32)}` as const;
@@ -62,85 +44,18 @@ export function command(): Command {
   })
     .argument("<app-id/compose-hash>", "in hex, as `admission` prints them", parseWorkload)
     .option("--role <name>", "the role to grant")
-    .option("--remove", "revoke all its roles", false)
-    .option("--yes", "send without asking for confirmation", false);
-  withClusterOptions(baseCommand, {
-    url: null,
-    cluster: null,
-    rpc: rpcOption().env("ETH_RPC_URL"),
-  });
-  return withSigner(baseCommand).option(
-    "--calldata",
-    "print the calls instead of sending them, for a multisig",
-    false,
-  );
+    .option("--remove", "revoke all its roles", false);
+  return withOwnerOptions(baseCommand);
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
   const parsed = command().parse(args, { from: "user" });
-  const options = parsed.opts<ParsedOptions>();
-  const { role, remove } = options;
+  const { role, remove } = parsed.opts<ParsedOptions>();
   if ((role === undefined) === !remove) throw new UsageError("expected --role or --remove");
-  const isRpcGiven = parsed.getOptionValueSource("rpc") === "cli";
-  const { contract, rpc, isLocal } = await resolveContract(options, isRpcGiven);
   const user = parsed.processedArgs[0] as string;
-  const price = 2n * (await createViemActions(rpc).getGasPrice());
-  const owner = await readOwner(rpc, contract);
-  // If governance owns the local cluster, the owner is not an unlocked account.
-  const usesUnlockedOwner = isLocal && !hasSignerOption(options) && (await isUnlocked(rpc, owner));
-  const signing = usesUnlockedOwner ? { ...options, unlocked: owner } : options;
-  const signer = await openSigner(signing, { rpc, priceMax: price });
+  const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
   const steps = await planSteps(rpc, { contract, owner, user, role: role ?? null });
-  return confirmAndSend(rpc, steps, { signer, price, yes: options.yes }, { user, contract });
-}
-
-type ContractTarget = {
-  readonly contract: Address;
-  readonly rpc: Endpoint;
-  readonly isLocal: boolean;
-};
-
-/**
- * @param isRpcGiven whether --rpc is on the command line; ETH_RPC_URL alone does not select a remote cluster
- * @throws UsageError
- */
-async function resolveContract(
-  options: ParsedOptions,
-  isRpcGiven: boolean,
-): Promise<ContractTarget> {
-  const { dataDir, compose } = options;
-  const isLocal = options.contract === undefined;
-  if (isLocal && isRpcGiven) throw new UsageError("--rpc: expected --contract as well");
-  if (!isLocal && options.rpc === undefined) {
-    throw new UsageError("--contract: expected --rpc as well, with the RPC URL of its chain");
-  }
-  try {
-    const { rpc, contract } = await findContract(
-      isLocal ? { dataDir, compose } : options,
-      callTimeoutMs,
-    );
-    return { contract: contract as Address, rpc, isLocal };
-  } catch (error) {
-    throw new UsageError(
-      `expected --contract and --rpc, or a local cluster: ${describeError(error)}`,
-    );
-  }
-}
-
-function hasSignerOption({
-  account,
-  keystore,
-  ledger,
-  trezor,
-  unlocked,
-  calldata,
-}: ParsedOptions): boolean {
-  return (
-    [account, keystore, unlocked].some((option) => option !== undefined) ||
-    ledger ||
-    trezor ||
-    calldata
-  );
+  return confirmAndSend(rpc, steps, sendOptions, { user, contract });
 }
 
 type RoleChange = {
@@ -182,11 +97,6 @@ const createContractStep: Step = {
   gas: gasLimits.create,
   creates: workloadsContract,
 };
-
-async function readOwner(rpc: Endpoint, contract: Address): Promise<Address> {
-  const read = { address: contract, abi: membershipAbi, functionName: "owner" } as const;
-  return (await createViemActions(rpc).readContract(read)).toLowerCase() as Address;
-}
 
 function parseWorkload(text: string): string {
   if (/^[0-9a-f]{40}\/[0-9a-f]{64}$/i.test(text)) return text.toLowerCase();

@@ -16,6 +16,7 @@ import type { CallContract } from "../walletSignature.ts";
 import { createAdmissionReader } from "./contract/admission.ts";
 import { createContractCaller } from "./contract/anyContract.ts";
 import { createContractCalls } from "./contract/calls.ts";
+import { createPermitReader, type PermitReader } from "./contract/coldStartPermit.ts";
 import {
   type ContractReader,
   type ContractState,
@@ -62,34 +63,38 @@ export type ChainOptions = {
   readonly minedTimeoutMs?: number;
 };
 
-export type ClusterChain = Chain & {
-  /** The contract's `VERSION` (contract/version.ts). */
-  readonly contractVersion: number;
-  /** Calls any endpoint that responds, and trusts its response. */
-  readonly call: Endpoints["call"];
-  /** Calls any contract, and trusts the result that `rpcQuorum` endpoints agree on. */
-  readonly callContract: CallContract;
-  /** The newest block. */
-  head(): Promise<Block>;
-  /** The block with that number on the current chain; null if there is none. */
-  blockAt(number: bigint): Promise<Block | null>;
-  readonly readAdmission: ReadAdmission;
-  /** Whether anything that `readAdmission` reads changed in blocks `from` to `to`, according to any endpoint. */
-  readonly policyChanged: (from: bigint, to: bigint) => Promise<boolean>;
-  readonly readMandates: ReadMandates;
-  readonly findTokenNames: FindTokenNames;
-  /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
-  disagreeingEndpoints(): readonly string[];
-  readonly funds: Pick<
-    Funds,
-    "balance" | "affordableLeaderChanges" | "problem" | "recentTransactions"
-  >;
-  /**
-   * Opens a wallet that all members share.
-   * @param rpcUrls endpoints of another chain
-   */
-  readonly openSharedWallet: (wallet: Wallet, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
-};
+export type ClusterChain = Chain &
+  PermitReader & {
+    /** The contract's `VERSION` (contract/version.ts). */
+    readonly contractVersion: number;
+    /** Calls any endpoint that responds, and trusts its response. */
+    readonly call: Endpoints["call"];
+    /** Calls any contract, and trusts the result that `rpcQuorum` endpoints agree on. */
+    readonly callContract: CallContract;
+    /** The newest block. */
+    head(): Promise<Block>;
+    /** The block with that number on the current chain; null if there is none. */
+    blockAt(number: bigint): Promise<Block | null>;
+    readonly readAdmission: ReadAdmission;
+    /** Whether anything that `readAdmission` reads changed in blocks `from` to `to`, according to any endpoint. */
+    readonly policyChanged: (from: bigint, to: bigint) => Promise<boolean>;
+    readonly readMandates: ReadMandates;
+    readonly findTokenNames: FindTokenNames;
+    /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
+    disagreeingEndpoints(): readonly string[];
+    readonly funds: Pick<
+      Funds,
+      "balance" | "affordableLeaderChanges" | "problem" | "recentTransactions"
+    >;
+    /**
+     * Opens a wallet that all members share.
+     * @param rpcUrls endpoints of another chain
+     */
+    readonly openSharedWallet: (
+      wallet: Wallet,
+      rpcUrls?: readonly string[],
+    ) => Promise<SharedWallet>;
+  };
 
 /**
  * Resolves once the endpoints agree on the chain's id, and the contract exists there.
@@ -167,6 +172,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     read,
     readRegistrationStatus: readOwnStatus,
     ...createContractCalls(send, keyProof),
+    ...createPermitReader(failover(plainEndpoints), contract),
     canPayForColdStart: funds.canPayForColdStart,
     refreshBalance: () => void funds.refreshBalance(),
     disagreeingEndpoints: disagreeing,

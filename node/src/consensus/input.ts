@@ -32,6 +32,8 @@ export type EndpointsProbed = {
 };
 /** Whether this member's wallet holds too little for a cold start. Until this input, it is assumed to hold enough. */
 export type BalanceChecked = { readonly kind: "balance-checked"; readonly cannotPay: boolean };
+/** The members that the contract's owner permits the next cold start to omit. */
+export type PermitRead = { readonly kind: "permit-read"; readonly absent: readonly MemberId[] };
 /** Messages can now reach this boot, until it is `disconnected`. */
 export type Connected = { readonly kind: "connected"; readonly boot: Boot };
 export type Disconnected = { readonly kind: "disconnected"; readonly boot: Boot };
@@ -110,6 +112,7 @@ export type Input =
   | Attesting
   | EndpointsProbed
   | BalanceChecked
+  | PermitRead
   | Connected
   | Disconnected
   | ResponsivenessChanged

@@ -23,6 +23,8 @@ export type NodeState = {
   chain: {
     readonly id: number;
     readonly contract: string;
+    /** Whether the contract is known to let its owner permit a cold start without some members. */
+    readonly hasPermits?: () => boolean;
     /** Endpoints that differed from a quorum at the last read. */
     readonly disagreeingEndpoints: () => readonly string[];
     readonly funds: {

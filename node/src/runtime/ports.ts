@@ -182,6 +182,8 @@ export type Chain = {
   castVote(vote: { mandate: Mandate; successorSlot: number; noConfidence: boolean }): Promise<void>;
   handOver(change: { mandate: Mandate; successorSlot: number }): Promise<void>;
   coldStart(start: { mandate: Mandate; bootKeys: readonly BootKey[]; former: Hash }): Promise<void>;
+  /** The slots of the members that the owner permits the next cold start to omit. */
+  readColdStartPermit(): Promise<readonly number[]>;
   /** By the last known balance and prices; true while they are unknown. */
   canPayForColdStart(memberCount: number): boolean;
   /** Fetches the wallet's balance in the background, unless that was done a moment ago. */

@@ -21,6 +21,7 @@ test.each([
   ["store", ["save", "-"]],
   ["doctor", []],
   ["workload", [workload, "--remove"]],
+  ["permit-cold-start", ["node3"]],
 ])("%s looks for the project that --compose names", async (name, args) => {
   // This stand-in for Docker records its arguments, and lists no container.
   const folder = temporaryFolder();

@@ -68,8 +68,8 @@ export const takeoverRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: ": isQuorumOfEach(rosters, members)",
-        replace: ": members.size > 0",
+        find: "return isQuorumOfEach(rosters, members)",
+        replace: "return members.size > 0",
       },
     ],
     threatens: "safety",

@@ -35,6 +35,8 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
       return () => `the endpoint of ${letterOf(input.unreachableLeader)} is unreachable`;
     case "balance-checked":
       return () => `its wallet ${input.cannotPay ? "cannot" : "can"} pay`;
+    case "permit-read":
+      return () => `a cold start may omit ${input.absent.map(letterOf).join("") || "nobody"}`;
     case "connected":
     case "disconnected":
       return () => `${input.kind} to ${nameOf(input.boot.bootKey)}`;

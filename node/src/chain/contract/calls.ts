@@ -3,6 +3,7 @@
  * checkpoints.
  */
 import * as AbiFunction from "ox/AbiFunction";
+import { excusedBoot } from "../../consensus/state/ids.ts";
 import type { KeyProof } from "../../runtime/attestation.ts";
 import type { Chain } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
@@ -38,6 +39,7 @@ const functions = {
   castVote: AbiFunction.fromAbi(membershipAbi, "castVote"),
   handOver: AbiFunction.fromAbi(membershipAbi, "handOver"),
   coldStart: AbiFunction.fromAbi(membershipAbi, "coldStart"),
+  coldStartWithPermit: AbiFunction.fromAbi(membershipAbi, "coldStartWithPermit"),
   admit: AbiFunction.fromAbi(membershipAbi, "admit"),
   remove: AbiFunction.fromAbi(membershipAbi, "remove"),
   anchor: AbiFunction.fromAbi(membershipAbi, "anchor"),
@@ -124,7 +126,11 @@ function termCalls(send: Send): TermCalls {
     },
     coldStart({ mandate, bootKeys, former }) {
       const start = [BigInt(mandate), bootKeys.map(hex), hex(former)] as const;
-      return send({ name: "coldStart", data: AbiFunction.encodeData(functions.coldStart, start) });
+      // Older contracts would take the excused key like any other, so it is sent only to a function that they lack.
+      const call = bootKeys.includes(excusedBoot)
+        ? functions.coldStartWithPermit
+        : functions.coldStart;
+      return send({ name: "coldStart", data: AbiFunction.encodeData(call, start) });
     },
     admit({ mandate, slot, bootKey }) {
       const change = [BigInt(mandate), slot, hex(bootKey)] as const;

@@ -8,6 +8,7 @@ import type { MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import { asCandidate, emit, type Replica, type Step, stay } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
+import { listOmissible } from "./omittedMembers.ts";
 import { recentlyHeard } from "./peers.ts";
 
 export type DamagedDisk = { readonly member: MemberId; readonly damageId: string };
@@ -22,14 +23,14 @@ export function findBlockingDisks(replica: Replica): readonly DamagedDisk[] {
 }
 
 function findBlockingDisksIn(replica: Replica, roster: Roster): readonly DamagedDisk[] {
-  const { coldStart, suspectAfterMs } = replica.setup;
+  const { suspectAfterMs } = replica.setup;
   const responding = recentlyHeard(replica, roster, suspectAfterMs * 2);
   const damaged = responding.flatMap(({ boot, damageId }) =>
     damageId === undefined ? [] : [{ member: boot.member, damageId }],
   );
   const quorum = quorumSize(roster.members.length);
-  // With `all`, the cold start waits for the silent members anyway, and their disks may be intact.
-  const abandonedCount = coldStart === "majority" ? roster.members.length - responding.length : 0;
+  // The cold start waits for the other silent members anyway, and their disks may be intact.
+  const abandonedCount = listOmissible(replica, roster, responding).length;
   return responding.length >= quorum && damaged.length + abandonedCount >= quorum ? damaged : [];
 }
 

@@ -10,6 +10,7 @@ import type { MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
 import type { Replica } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
+import { listOmissible } from "./omittedMembers.ts";
 import { type Candidate, recentlyHeard } from "./peers.ts";
 
 /**
@@ -56,7 +57,8 @@ export function needsColdStart(replica: Replica, view: ContractView): boolean {
   const restarted = present.filter(
     ({ status, mandate }) => status === "recovering" && mandate >= view.mandate,
   );
-  return !isPaidFor && (needsAll ? length : present.length) - restarted.length < quorum;
+  const omittedCount = listOmissible(replica, view.roster, present).length;
+  return !isPaidFor && length - omittedCount - restarted.length < quorum;
 }
 
 /** Uses the same time span as the leader does when it requests a cold start. */

@@ -5,11 +5,12 @@
  * that an operator gave to another node.
  */
 import { printable } from "../lib/printable.ts";
-import type { ChainView } from "../ports.ts";
+
+type TokenHolder = { readonly id: string; readonly tokenId: bigint };
 
 export type MemberNames = {
   /** Records which wallet has which token. Former members are remembered. */
-  onView(view: Pick<ChainView, "members" | "pending">): void;
+  onView(view: Readonly<Record<"members" | "pending", readonly TokenHolder[]>>): void;
   /** Records the name that a token was minted with. It is untrusted text, and may be empty. */
   add(tokenId: bigint, minted: string): void;
   has(tokenId: bigint): boolean;

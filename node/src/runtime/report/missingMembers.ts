@@ -13,11 +13,15 @@ import type { ChainView } from "../ports.ts";
  */
 const permanentlyLostAfterMs = 60_000;
 
-/** @returns null when the reachable members can elect a leader without waiting for anything else */
+/**
+ * @param hasPermits whether the contract lets its owner permit a cold start without some members
+ * @returns null when the reachable members can elect a leader without waiting for anything else
+ */
 export function describeMissingMembers(
   replica: Replica,
   { view, members }: ChainView,
   names: Pick<MemberNames, "forToken">,
+  hasPermits: boolean,
 ): string | null {
   const { setup } = replica;
   const { length } = members;
@@ -43,14 +47,25 @@ export function describeMissingMembers(
   );
   if (present.length < quorum)
     return `${missingNames}: a quorum (${quorum} of ${length} members) must be connected`;
-  if (normalCount + missing.length >= quorum)
-    return `${missingNames}: too many of the others have restarted`;
-  if (setup.coldStart === "majority") return null;
-  const restarted = `${missingNames}: a majority has restarted, so all members must be running again`;
-  if (!missing.some(({ id }) => isSilentFor(replica, id, permanentlyLostAfterMs))) return restarted;
+  const canRejoin = normalCount + missing.length >= quorum;
+  if (!canRejoin && setup.coldStart === "majority") return null;
+  const reason = canRejoin
+    ? `${missingNames}: too many of the others have restarted`
+    : `${missingNames}: a majority has restarted, so all members must be running again`;
+  const isOverdue = missing.some(({ id }) => isSilentFor(replica, id, permanentlyLostAfterMs));
+  if (!isOverdue || setup.coldStart === "majority") return reason;
+  const lost = missing.map(({ tokenId }) => names.forToken(tokenId));
+  return `${reason}; ${describeRemedy(lost, hasPermits)}`;
+}
+
+function describeRemedy(lost: readonly string[], hasPermits: boolean): string {
+  if (!hasPermits) {
+    return "if one is permanently lost, restart the others with COLD_START=majority (this may lose acknowledged writes)";
+  }
+  const words = lost.map((name) => (/^[\w-]+$/.test(name) ? name : "WALLET"));
   return (
-    `${restarted}; if one is permanently lost, restart the others with COLD_START=majority ` +
-    "(this may lose acknowledged writes)"
+    `if that is permanent, the contract's owner can run \`dstack-cluster permit-cold-start ${words.join(" ")}\` ` +
+    "(this loses acknowledged writes if a remaining disk was emptied or replaced by an older copy)"
   );
 }
 

@@ -391,6 +391,11 @@ test("a node reports the members that it waits for after an outage, and the reme
     `${allBack}; if one is permanently lost, restart the others with COLD_START=majority ` +
       "(this may lose acknowledged writes)",
   );
+  const nodeState = createNodeState(silentFor(60_000), [viewWith(all)]);
+  nodeState.chain = { ...(nodeState.chain ?? expect.unreachable()), hasPermits: () => true };
+  expect(getNodeStatus(nodeState, nowMs).waitingFor).toMatch(
+    /can run `dstack-cluster permit-cold-start node3` \(this loses acknowledged writes if /,
+  );
   const broken = { ...restarted, setup: { ...restarted.setup, coldStart: "majority" as const } };
   expect(waitingFor(broken)).toBeUndefined();
   const inTouch = outage("normal", [[1, "normal"]]);

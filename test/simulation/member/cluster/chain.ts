@@ -51,6 +51,7 @@ export function connectChain(chain: SimulatedChain, sender: MemberId): Chain {
     chainId: 1,
     contract: memberAt(99),
     read: () => callEndpoint(chain, random().integer(1, 30), () => describeLedger(chain.ledger)),
+    readColdStartPermit: async () => [],
     canPayForColdStart: () => true,
     refreshBalance: () => undefined,
     submitNoConfidence({ mandate, successorSlot, deadline, signatures: submitted }) {

@@ -1,0 +1,44 @@
+/** `permit-cold-start`: lets a cluster that waits for lost members go on without them. The contract's owner signs. */
+import type { Command } from "commander";
+import { newCommand, type Result, UsageError } from "../lib/command.ts";
+import { printLine } from "../lib/terminal.ts";
+import { planColdStartPermit } from "../operations/deploy/coldStartPermit.ts";
+import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
+
+const warning =
+  "Acknowledged writes are lost if their only intact copy is on the disk of such a member. That needs another " +
+  "member whose disk was emptied, or replaced by an older copy.";
+
+export function command(): Command {
+  const baseCommand = newCommand({
+    name: "permit-cold-start",
+    description:
+      "Permits one cold start without the named members, by a transaction. Use it when the cluster waits for a " +
+      `member that is permanently lost. ${warning}`,
+    notes:
+      "The other members must be a quorum. The permit lasts for 24 hours, and a member that responds is not left out.\n" +
+      "Without --contract it changes the local cluster, whose owner is an unlocked account.",
+    examples: [
+      ["permit-cold-start node3", "lets the local cluster go on without node3"],
+      ["permit-cold-start node3 --contract 0x… --account me", "does so for another cluster"],
+      ["permit-cold-start --withdraw --contract 0x… --account me", "withdraws an unused permit"],
+    ],
+  })
+    .argument("[member...]", "a member's name or wallet address")
+    .option("--withdraw", "withdraw the permit", false);
+  return withOwnerOptions(baseCommand);
+}
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const parsed = command().parse(args, { from: "user" });
+  const { withdraw } = parsed.opts<{ readonly withdraw: boolean }>();
+  const members = parsed.args;
+  if ((members.length === 0) !== withdraw) {
+    throw new UsageError("expected either the lost members, such as node3, or --withdraw");
+  }
+  const { contract, rpc, owner, sendOptions } = await prepareOwnerCall(parsed);
+  const steps = await planColdStartPermit(rpc, { contract, owner, members });
+  if (!withdraw && steps.length > 0) printLine(warning);
+  return confirmAndSend(rpc, steps, sendOptions, { contract, members });
+}

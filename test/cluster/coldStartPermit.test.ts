@@ -1,0 +1,44 @@
+/** The contract's owner lets a cluster go on without a lost member. */
+import { expect, test } from "vitest";
+import { increment } from "../support/clients.ts";
+import { useCluster } from "../support/cluster.ts";
+import { tryCli } from "../support/commandLine.ts";
+
+const cluster = useCluster();
+const url = (position: number): string => cluster.nodes[position]?.url ?? "";
+const permit = (...args: readonly string[]) =>
+  tryCli(["permit-cold-start", ...args, "--data-dir", cluster.layout.dataDir, "--yes"]);
+
+test.each([
+  [[], "expected either the lost members, such as node3, or --withdraw"],
+  [["node9"], "node9 is not a member: expected one of"],
+  [
+    ["node2", "node3"],
+    "a cold start needs 2 of the 3 members, so it cannot go without node2 and node3",
+  ],
+])("permit-cold-start %j is refused", async (args, message) => {
+  expect(await permit(...args)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(message),
+  });
+});
+
+test("a cluster with one lost and one restarted member resumes with its data once the owner permits it", async () => {
+  const before = await increment(url(0), { by: 7 });
+  await Promise.all([0, 1].map((position) => cluster.kill(position, "SIGKILL")));
+  await cluster.restart(1);
+
+  const { code, stdout } = await permit("node1");
+  expect([code, stdout]).toEqual([
+    0,
+    expect.stringContaining("permit one cold start without node1"),
+  ]);
+  await cluster.waitUntilServing(60_000, [1, 2]);
+  expect((await increment(url(1))).value).toBe(before.value + 1);
+  // The cold start has used the permit up.
+  expect((await permit("--withdraw")).stdout).not.toContain("withdraw the permit");
+
+  await cluster.restart(0);
+  await cluster.waitUntilServing(60_000);
+  expect((await increment(url(0))).value).toBe(before.value + 2);
+});
