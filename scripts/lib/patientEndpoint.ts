@@ -9,14 +9,19 @@ import {
   type Endpoint,
 } from "../../node/src/chain/endpoints/rpc.ts";
 import { ChainError, unreachable } from "../../node/src/chain/errors.ts";
+import { withReadYourWrites } from "./readYourWrites.ts";
 
 const retryDelayMs = { initial: 200, max: 2_000 } as const;
 /** Limits the retries of a call that is always refused while other calls succeed. */
 const triesMax = 60;
 
-/** @param timeoutMs the timeout for each response, and also how long to retry while the endpoint refuses every call */
+/**
+ * The endpoint of a command. It also copes with machines that are behind the command's own transactions.
+ *
+ * @param timeoutMs the timeout for each response, and also how long to retry while the endpoint refuses every call
+ */
 export function createRetryingEndpoint(url: string, timeoutMs: number): Endpoint {
-  return withRateLimitRetries(createRpcEndpoint(url, 0, timeoutMs), timeoutMs);
+  return withReadYourWrites(withRateLimitRetries(createRpcEndpoint(url, 0, timeoutMs), timeoutMs));
 }
 
 /** Retries rate-limited calls. It gives up once no call at all has succeeded for `retryWindowMs`. */

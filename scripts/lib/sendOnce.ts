@@ -31,7 +31,8 @@ type UnsignedTransaction = {
  * before the rest.
  */
 const lookupDelaysMs = [0, 250, 1_000] as const;
-const searchedBlocksMax = 16;
+/** At least this many blocks are searched, because the clock of a development chain can jump. */
+const searchedBlocksMin = 16;
 
 /**
  * @returns the transaction's hash
@@ -42,6 +43,7 @@ export async function sendOnce(
   transaction: Hex | UnsignedTransaction,
 ): Promise<unknown> {
   const isSigned = typeof transaction === "string";
+  const sentMs = performance.now();
   try {
     return await rpc.call(`eth_send${isSigned ? "Raw" : ""}Transaction`, [transaction]);
   } catch (error) {
@@ -52,7 +54,9 @@ export async function sendOnce(
     let isAbsent = false;
     for (const waitMs of lookupDelaysMs) {
       await pause(waitMs);
-      const lookup = isSigned ? findSigned(rpc, transaction) : findUnsigned(rpc, transaction);
+      const lookup = isSigned
+        ? findSigned(rpc, transaction)
+        : findUnsigned(rpc, transaction, sentMs);
       const hash = await lookup.catch(() => undefined);
       if (typeof hash === "string") return hash;
       isAbsent = hash === null;
@@ -74,6 +78,7 @@ async function findSigned(rpc: Endpoint, transaction: Hex): Promise<string | nul
 }
 
 const blockSchema = z.object({
+  timestamp: hexCount.transform(Number),
   transactions: z.array(
     z.object({
       hash: z.string(),
@@ -87,29 +92,19 @@ const blockSchema = z.object({
 });
 
 /**
- * The chain signs this transaction, so its hash is unknown here. The latest blocks are searched for a transaction with
- * the same nonce and call.
+ * The chain signs this transaction, so its hash is unknown here. The blocks since it was sent are searched for a
+ * transaction with the same nonce and call.
  */
-async function findUnsigned(rpc: Endpoint, sent: UnsignedTransaction): Promise<string | null> {
+async function findUnsigned(
+  rpc: Endpoint,
+  sent: UnsignedTransaction,
+  sentMs: number,
+): Promise<string | null> {
   const { from, nonce, to, data = "0x", value = "0x0" } = sent;
   if (nonce === undefined) return null;
   const toComparisonKey = (...parts: readonly unknown[]) => parts.join().toLowerCase();
   const sentKey = toComparisonKey(from, nonce, to, data, value);
-  const latestBlock = Number(
-    parseResult(hexCount, await rpc.call("eth_blockNumber", []), "eth_blockNumber"),
-  );
-  const count = Math.min(searchedBlocksMax, latestBlock);
-  const recentBlocks = Array.from(
-    { length: count },
-    (_, depth) => `0x${(latestBlock - depth).toString(16)}`,
-  );
-  for (const block of [...recentBlocks, "pending"]) {
-    const method = "eth_getBlockByNumber";
-    const { transactions } = parseResult(
-      blockSchema,
-      await rpc.call(method, [block, true]),
-      method,
-    );
+  for await (const { transactions } of fetchBlocksSince(rpc, sentMs)) {
     const match = transactions.find(
       (candidate) =>
         toComparisonKey(
@@ -123,4 +118,23 @@ async function findUnsigned(rpc: Endpoint, sent: UnsignedTransaction): Promise<s
     if (match !== undefined) return match.hash;
   }
   return null;
+}
+
+/** Yields the blocks that were mined since `sinceMs`, newest first, and then the pending block. */
+async function* fetchBlocksSince(rpc: Endpoint, sinceMs: number) {
+  const method = "eth_getBlockByNumber";
+  const fetchBlock = async (tag: string) =>
+    parseResult(blockSchema, await rpc.call(method, [tag, true]), method);
+  const latest = Number(
+    parseResult(hexCount, await rpc.call("eth_blockNumber", []), "eth_blockNumber"),
+  );
+  const elapsedSeconds = Math.ceil((performance.now() - sinceMs) / 1_000);
+  let latestTimestamp: number | undefined;
+  for (let depth = 0; depth < latest; depth += 1) {
+    const block = await fetchBlock(`0x${(latest - depth).toString(16)}`);
+    latestTimestamp ??= block.timestamp;
+    if (depth >= searchedBlocksMin && latestTimestamp - block.timestamp > elapsedSeconds) break;
+    yield block;
+  }
+  yield await fetchBlock("pending");
 }

@@ -6,10 +6,13 @@ import { spawn } from "node:child_process";
 import { statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
+import { setTimeout as pause } from "node:timers/promises";
 import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from "viem";
+import { lagRetryDelaysMs } from "../../../node/src/chain/endpoints/retries.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
+import { addGasMargin } from "../../lib/gasLimit.ts";
 import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./planTypes.ts";
@@ -73,7 +76,7 @@ export async function openSigner(
     address,
     async send({ to, data, value }) {
       const call = { account: address, to, data, value };
-      const gas = await viem.estimateGas({ ...call, prepare: false });
+      const gas = addGasMargin(await viem.estimateGas({ ...call, prepare: false }));
       const bid = { gas, nonce, maxFeePerGas: priceMax };
       const hash = await viem.sendTransaction({ ...call, ...bid, account, chain: null });
       nonce += 1;
@@ -125,9 +128,15 @@ export async function openTextSigner(
 /** @throws Error while the account has pending transactions, because this program may have sent them */
 async function nextNonce(rpc: Endpoint, address: Address): Promise<number> {
   const { getTransactionCount } = createViemActions(rpc);
-  const minedCount = await getTransactionCount({ address });
-  if ((await getTransactionCount({ address, blockTag: "pending" })) <= minedCount)
-    return minedCount;
+  const pendingCount = await getTransactionCount({ address, blockTag: "pending" });
+  let minedCount = await getTransactionCount({ address });
+  // The transaction may be mined already, in a block that only some of the endpoint's machines have.
+  for (const ms of lagRetryDelaysMs) {
+    if (pendingCount <= minedCount) break;
+    await pause(ms);
+    minedCount = await getTransactionCount({ address });
+  }
+  if (pendingCount <= minedCount) return minedCount;
   throw new Error(
     `${address} has a pending transaction, with nonce ${minedCount}: run this again once it is mined`,
   );

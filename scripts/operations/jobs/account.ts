@@ -4,6 +4,7 @@ import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc
 import { revertText } from "../../../node/src/chain/errors.ts";
 import { signerAddress } from "../../../node/src/services/signed.ts";
 import { describeError } from "../../lib/failure.ts";
+import { addGasMargin } from "../../lib/gasLimit.ts";
 import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
 
 type HexText = `0x${string}`;
@@ -53,7 +54,7 @@ export function createAccount(privateKey: string, rpc: Endpoint): Account {
         ...call,
         account: privateKeyToAccount(privateKey as HexText),
         chain: null,
-        gas: (gas * 5n) / 4n,
+        gas: addGasMargin(gas),
         // Twice the current gas price, so that a rising price does not delay the transaction.
         maxFeePerGas: 2n * (await viem.getGasPrice()),
       });

@@ -81,3 +81,15 @@ test("a rate-limited call is retried, and the error names the limit and a remedy
     "rpc 1, eth_chainId: still rate-limited after retries (over rate limit); try again later",
   );
 });
+
+test("a transaction whose response was lost is found although many blocks have followed it", async () => {
+  const [from = ""] = await anvil.rpc<readonly string[]>("eth_accounts");
+  const nonce = await anvil.rpc<`0x${string}`>("eth_getTransactionCount", [from, "pending"]);
+  const failing = failingAfterSend(lost);
+  const call: Endpoint["call"] = (method, params) =>
+    failing.call(method, params).catch(async (error: unknown) => {
+      await anvil.rpc("anvil_mine", ["0x18", "0x0"]);
+      throw error;
+    });
+  expect(await sendOnce({ name: "rpc 1", call }, { from, nonce, to: from })).toMatch(/^0x\w{64}$/);
+});

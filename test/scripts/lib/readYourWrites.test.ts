@@ -1,0 +1,65 @@
+/** Commands on a chain with 200 ms blocks, behind an endpoint that is often a block behind its own receipts. */
+import { join } from "node:path";
+import { generatePrivateKey } from "viem/accounts";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
+import { main as deploy } from "../../../scripts/commands/deploy/main.ts";
+import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
+import { createRetryingEndpoint } from "../../../scripts/lib/patientEndpoint.ts";
+import { withReadYourWrites } from "../../../scripts/lib/readYourWrites.ts";
+import { recordPlaceholderRelease } from "../../../scripts/operations/deploy/rehearse.ts";
+import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
+import { type Anvil, startAnvil } from "../../support/anvil.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { deployKms } from "../../support/kms.ts";
+import { behindReceipts } from "../../support/laggingEndpoint.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { type RpcProxy, startRpcProxy } from "../../support/rpcProxy.ts";
+
+let anvil: Anvil;
+let proxy: RpcProxy;
+beforeAll(async () => {
+  anvil = await startAnvil({ blockTime: 0.2 });
+  proxy = await startRpcProxy(anvil.url);
+  // The lag never ends, so that a slow machine meets it too.
+  proxy.tamper(behindReceipts(anvil, Number.POSITIVE_INFINITY));
+});
+afterAll(() => Promise.all([proxy?.stop(), anvil?.stop()]));
+
+test("deploy sends all its transactions, although each depends on the previous one", async () => {
+  const dir = temporaryFolder();
+  const [kms] = await Promise.all([deployKms(anvil), recordPlaceholderRelease(dir, "1.0.0")]);
+  const result = await deploy([
+    ...["--rpc", proxy.url, "--unlocked", developmentAccount, "--yes"],
+    ...["--dir", join(dir, "deployment"), "--record", join(dir, "releases.json")],
+    ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
+    `RPC_URLS=${anvil.url}`,
+  ]);
+  expect(result).toMatchObject({ exitCode: 0, document: { left: [] } });
+});
+
+test("an account's consecutive transactions get consecutive nonces, and each is visible at once", async () => {
+  const rpc = createRetryingEndpoint(proxy.url, patienceMs);
+  const [payer, payee] = [
+    createAccount(generatePrivateKey(), rpc),
+    createAccount(generatePrivateKey(), rpc),
+  ];
+  await fundOnDevelopmentChain(payer, rpc);
+  for (const total of [1n, 2n, 3n, 4n]) {
+    await payer.send("pay", { to: payee.address, data: "0x", value: 1n });
+    expect(await payee.balance()).toBe(total);
+  }
+});
+
+test("gas is estimated without a block if the endpoint refuses that parameter", async () => {
+  const call: Endpoint["call"] = async (method, params) => {
+    if (method === "eth_blockNumber") return "0x7";
+    if (method !== "eth_estimateGas") return { blockNumber: "0x7" };
+    if (params.length > 1)
+      throw new RpcRefusal(-32_602, "too many arguments, want at most 1", null);
+    return "0x5208";
+  };
+  const rpc = withReadYourWrites({ name: "rpc 1", call });
+  await rpc.call("eth_getTransactionReceipt", ["0x01"]);
+  expect(await rpc.call("eth_estimateGas", [{}])).toBe("0x5208");
+});
