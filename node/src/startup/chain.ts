@@ -117,7 +117,7 @@ export function watchContract(
  */
 function createViewReporter(
   { config, log, nodeState, elections, signal }: NodeContext,
-  { chainId, contract, findTokenNames, readMandates }: ClusterChain,
+  { chainId, contract, findTokenNames, readMandates, blockAt }: ClusterChain,
 ): (view: ChainView) => void {
   const { names } = nodeState;
   const find = withTokenNameFile(findTokenNames, {
@@ -128,7 +128,7 @@ function createViewReporter(
   });
   const nameLookup = createNameLookup({ names, find, nowMs: () => performance.now(), log, signal });
   nodeState.nameLookup = nameLookup;
-  const mandates = trackMandates(readMandates, names, log);
+  const mandates = trackMandates({ readMandates, blockAt }, names, log);
   nodeState.mandates = mandates;
   const namesSettled = nameLookup.settled;
   const reportChanges = reportClusterChanges({ elections, names, namesSettled, mandates });

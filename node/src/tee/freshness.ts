@@ -11,6 +11,7 @@
  * old (though never for another key), or a quote whose image has since been removed from the contract's allowlists.
  * `graceMs` limits for how long.
  */
+import { findBlockByAge } from "../blockSearch.ts";
 import { ClusterError } from "../errors.ts";
 import type { Admission, BootProof, ReadAdmission } from "../runtime/attestation.ts";
 import type { Block, Log } from "../runtime/ports.ts";
@@ -137,15 +138,29 @@ function blockUnknown({ blockNumber, blockHash }: BootProof): QuoteError {
   );
 }
 
-// A proof names a block this far behind the head, because a verifier might not know the newest blocks. Endpoints of
-// different members may lag by a block or two, and the newest blocks are the ones that get replaced.
+// A proof names a block at least this far behind the head, because the newest blocks are the ones that get replaced.
+// Verifiers of all releases count on this number to compute a proof's age.
 const blocksBehindHead = 2n;
+/** A proof's block is also this old, so that a verifier whose endpoint lags by a few seconds knows it. */
+const proofBlockAgeMs = 4_000;
+/** If the newest block is further ahead of this machine's clock, somebody has moved a development chain's clock. */
+const clockSkewMsMax = 15_000;
 
-/** @throws ChainError */
-export async function selectProofBlock({ head, blockAt }: Blocks): Promise<Block> {
+/**
+ * A block that is further behind than `blocksBehindHead` makes the proof start to age at once. So the block's age counts
+ * up to now, not up to the newest block: on a chain that has stopped, a new proof must not be stale.
+ *
+ * @param dateMs milliseconds since the Unix epoch
+ * @throws ChainError
+ */
+export async function selectProofBlock({ head, blockAt }: Blocks, dateMs: number): Promise<Block> {
   const newest = await head();
   const number = newest.number > blocksBehindHead ? newest.number - blocksBehindHead : 0n;
-  return (await blockAt(number)) ?? newest;
+  const block = (await blockAt(number)) ?? newest;
+  if (newest.timestampMs - dateMs > clockSkewMsMax) return block;
+  const missingAgeMs = proofBlockAgeMs - (Math.max(dateMs, newest.timestampMs) - block.timestampMs);
+  if (missingAgeMs <= 0) return block;
+  return (await findBlockByAge(block, missingAgeMs, blockAt)) ?? block;
 }
 
 /** The height from which a boot would have named a later block than the given one. */

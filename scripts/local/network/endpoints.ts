@@ -19,7 +19,7 @@ export type Endpoints = {
 };
 
 const slowMs = 1_500;
-const lateBlocks = 5;
+const lateSeconds = 16;
 
 export const rpcDescriptions: Readonly<Record<RpcBehaviour, string>> = {
   true: "is healthy",
@@ -28,7 +28,7 @@ export const rpcDescriptions: Readonly<Record<RpcBehaviour, string>> = {
   slow: `takes ${slowMs} ms for each response`,
   "over-limit": "refuses all calls, as if over its daily limit",
   indexing: "refuses receipt requests, as if it were still indexing",
-  "late-logs": `returns logs ${lateBlocks} blocks late`,
+  "late-logs": `returns logs ${lateSeconds} s late`,
   "lies-mandate": "lies about the mandate",
   "lies-leader": "lies about the leader",
   "lies-successor": "lies about the leader",
@@ -86,7 +86,7 @@ function toRpcMode(behaviour: RpcBehaviour, nth: number): RpcMode {
     case "indexing":
       return { kind: "provider", tamper: stillIndexing };
     case "late-logs":
-      return { kind: "provider", tamper: lateLogs(lateBlocks) };
+      return { kind: "provider", tamper: lateLogs(lateSeconds) };
     case "lies-mandate":
       return { kind: "lies", lie: createLie("mandate", nth) };
     case "lies-leader":

@@ -23,29 +23,33 @@ export const stillIndexing: Tamper = async ({ method }, forward) =>
     ? errorResponse(-32_000, "transaction indexing is in progress")
     : await forward();
 
-/** Imitates a chain node that indexes logs late: a range query omits the logs of the newest blocks. */
-export function lateLogs(blocks: number): Tamper {
-  let newestBlock = 0;
+/**
+ * Imitates a chain node that indexes logs late: a range query omits the logs of the last `seconds`. The chain's time is
+ * that of the newest block that the client has fetched, and goes on while no blocks are mined.
+ */
+export function lateLogs(seconds: number): Tamper {
+  let newest = { timestamp: 0, seenMs: performance.now() };
   return async (call, forward) => {
     const text = await forward();
     const { result } = JSON.parse(text) as { readonly result?: unknown };
-    if (call.method === "eth_getBlockByNumber")
-      newestBlock = Math.max(newestBlock, readBlockNumber(result));
+    const timestamp = call.method === "eth_getBlockByNumber" ? readTimestamp(result) : 0;
+    if (timestamp > newest.timestamp) newest = { timestamp, seenMs: performance.now() };
     if (!isLogRangeQuery(call) || !Array.isArray(result)) return text;
-    const indexed = result.filter((log: Log) => Number(log.blockNumber) <= newestBlock - blocks);
+    const now = newest.timestamp + (performance.now() - newest.seenMs) / 1_000;
+    const indexed = result.filter((log: Log) => Number(log.blockTimestamp) <= now - seconds);
     return JSON.stringify({ jsonrpc: "2.0", id: 1, result: indexed });
   };
 }
 
-type Log = { readonly blockNumber: string };
+type Log = { readonly blockTimestamp: string };
 
 function isLogRangeQuery({ method, params }: RpcCall): boolean {
   const [filter] = params as readonly [{ readonly blockHash?: string }?];
   return method === "eth_getLogs" && filter?.blockHash === undefined;
 }
 
-function readBlockNumber(block: unknown): number {
-  return Number((block as { readonly number?: string } | null)?.number ?? 0);
+function readTimestamp(block: unknown): number {
+  return Number((block as { readonly timestamp?: string } | null)?.timestamp ?? 0);
 }
 
 function errorResponse(code: number, message: string): string {

@@ -1,4 +1,5 @@
 /** Checks each RPC endpoint of the chain, and whether the endpoints agree with each other. */
+import { findBlockByAge } from "../../../node/src/blockSearch.ts";
 import { readBlock, readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";
 import { type Endpoint, hexNumber, parseResult } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
@@ -8,10 +9,10 @@ import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 /** The number of calls that a node may make within a second or two when it loses its leader. */
 const burstCalls = 20;
-/** A few weeks of blocks on most chains. An endpoint that still has state this old is an archive node. */
-const archiveDepthBlocks = 100_000n;
-/** Nodes let endpoints lag behind one another by a few blocks. */
-const lagBlocksMax = 5;
+/** An endpoint that still has state this old is an archive node. */
+const archiveAgeMs = 7 * 86_400_000;
+/** Nodes let endpoints lag behind one another by a few seconds, or by two blocks if that is longer. */
+const lagMax = { seconds: 10, blocks: 2 } as const;
 const clockSkewMsMax = 15_000;
 
 type EndpointView = {
@@ -58,7 +59,7 @@ async function checkEndpoint(
       const remedy = "use a plan with a higher rate limit, or another endpoint";
       return { view, diagnosis: doubtful(name, `${summary}, ${refused}`, remedy) };
     }
-    const historyNote = (await hasOldState(endpoint, newest.number))
+    const historyNote = (await hasOldState(endpoint, newest))
       ? "keeps old states"
       : "keeps recent states, which is enough";
     return { view, diagnosis: healthy(name, `${summary}, ${historyNote}`) };
@@ -74,14 +75,15 @@ async function checkRateLimit(endpoint: Endpoint): Promise<string | null> {
   return failed.length === 0 ? null : `refused ${failed.length} of ${burstCalls} calls at once`;
 }
 
-async function hasOldState(endpoint: Endpoint, newest: bigint): Promise<boolean> {
-  const oldBlock = newest > archiveDepthBlocks ? newest - archiveDepthBlocks : 0n;
+async function hasOldState(endpoint: Endpoint, newest: Block): Promise<boolean> {
   const zeroAddress = `0x${"00".repeat(20)}`;
-  const call = endpoint.call("eth_getBalance", [zeroAddress, `0x${oldBlock.toString(16)}`]);
-  return await call.then(
-    () => true,
-    () => false,
-  );
+  try {
+    const old = await findBlockByAge(newest, archiveAgeMs, (number) => readBlock(endpoint, number));
+    await endpoint.call("eth_getBalance", [zeroAddress, `0x${(old?.number ?? 0n).toString(16)}`]);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Compares the hash of the newest block that all endpoints have. */
@@ -107,8 +109,11 @@ async function checkAgreement(
       "fix or replace the others: until then, nodes cannot see changes of leader or membership";
     return [failure(check, summary, remedy), largestGroup];
   }
-  if (largestGroup.length < views.length || spreadBlocks > lagBlocksMax) {
-    const lag = `, ${spreadBlocks} blocks apart`;
+  const timesMs = views.map(({ latestBlock }) => latestBlock.timestampMs);
+  const spreadSeconds = (Math.max(...timesMs) - Math.min(...timesMs)) / 1_000;
+  const isLagging = spreadSeconds > lagMax.seconds && spreadBlocks > lagMax.blocks;
+  if (largestGroup.length < views.length || isLagging) {
+    const lag = `, ${spreadSeconds} s and ${spreadBlocks} blocks apart`;
     return [doubtful(check, `${summary}${lag}`, "replace those that differ or lag"), largestGroup];
   }
   return [healthy(check, summary), largestGroup];

@@ -199,7 +199,9 @@ async function requireVotes(
     return;
   const votes = await readView(rpc, addresses.staking, functions.votes, proposer);
   if (votes >= threshold) {
-    throw new Error("the stake counts from the next block on: run this again after that block");
+    throw new Error(
+      "the stake counts once the chain has a block with a later timestamp: run this again then",
+    );
   }
   throw new Error(
     `stake ${formatTokens(threshold - votes)} tokens first: a proposal requires ${formatTokens(threshold)}, ` +

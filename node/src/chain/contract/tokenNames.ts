@@ -33,7 +33,7 @@ export type SearchLimits = {
 
 const defaultLimits: SearchLimits = { pauseMs: 250, scanRequestsMax: 500 };
 /** Limits that providers commonly set on the number of blocks in one request, largest first. */
-const rangeSizes = [10_000n, 2_000n, 500n, 100n, 10n];
+const rangeSizes = [10_000n, 2_000n, 500n, 100n, 10n, 5n];
 /** The contract's `NODE_NAME_BYTES_MAX`. */
 const nameLengthMax = 64;
 

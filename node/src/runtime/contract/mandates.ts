@@ -1,7 +1,8 @@
 /** The latest mandates and how they began, for display: who led, and who voted against whom. */
 import { setTimeout as pause } from "node:timers/promises";
-import { ClusterError } from "../../errors.ts";
-import type { ChainView, Log } from "../ports.ts";
+import { findBlockByAge } from "../../blockSearch.ts";
+import type { Block, ChainView, Log } from "../ports.ts";
+import { createLogRanges } from "./logRanges.ts";
 import type { MemberNames } from "./memberNames.ts";
 
 export type MandateStart = {
@@ -51,21 +52,34 @@ export type Mandates = {
 };
 
 const mandatesMax = 12;
-/** Most RPC endpoints search logs in at most this many blocks at a time. On Ethereum that is a third of a day. */
-const blocksMax = 2_000n;
+/** How far back mandates are searched after a start: an hour, or more if that has few blocks. */
+const history = { ms: 3_600_000, blocksMin: 2_000n } as const;
+/**
+ * Limits the requests to an endpoint that allows only small ranges. A change is in the blocks since the previous view:
+ * with a minute between views, and five blocks a second, those are 60 ranges of five blocks.
+ */
+const requestsMax = { history: 10, change: 64 } as const;
+/** The event of a new mandate is searched again for this long, by the chain's clock. */
+const logsLateMsMax = 20_000;
 /** An RPC endpoint may report a block a moment before it has the block's logs. */
 const [retriesMax, retryMs] = [2, 500];
 
+type BlockAt = (number: bigint) => Promise<Block | null>;
+
 export function trackMandates(
-  read: ReadMandates,
+  {
+    readMandates: read,
+    blockAt,
+  }: { readonly readMandates: ReadMandates; readonly blockAt: BlockAt },
   names: Pick<MemberNames, "forToken">,
   log: Log,
 ): Mandates {
   const knownMandates = new Map<number, KnownMandate>();
   let newest: ChainView | null = null;
+  /** `block` is the newest block that is known to have this mandate and leader. */
   let lastRead = { mandate: 0, leader: "", block: -1n };
-  /** The newest block that is known to have no change of mandate or leader. */
-  let lastUnchangedBlock = -1n;
+  const ranges = createLogRanges();
+  let missingSinceMs: number | null = null;
   let reading: Promise<void> | null = null;
 
   function findUnreadView(): ChainView | null {
@@ -91,31 +105,30 @@ export function trackMandates(
   }
 
   async function readUpTo({ view, members, block }: ChainView): Promise<void> {
-    const earliest = block.number > blocksMax ? block.number - blocksMax : 0n;
     // A reorganisation may have replaced mandates that were read before.
-    const isContinuation = view.mandate > lastRead.mandate && lastRead.block <= block.number;
-    const from = isContinuation && lastRead.block > earliest ? lastRead.block : earliest;
-    const events = await read(from, block.number).catch((error: unknown) => {
-      // Some endpoints allow only a smaller block range. The change itself is in the last few blocks, so search only
-      // those.
-      if (!isTooLarge(error)) throw error;
-      return read(
-        lastUnchangedBlock >= 0n && lastUnchangedBlock < block.number
-          ? lastUnchangedBlock
-          : block.number,
-        block.number,
-      );
-    });
+    const isContinuation =
+      lastRead.block >= 0n && view.mandate > lastRead.mandate && lastRead.block <= block.number;
+    const from = isContinuation ? lastRead.block : await findHistoryStart(block, blockAt);
+    const events = await searchBackwards(
+      ranges.read({ from, to: block.number }, read),
+      Math.max(isContinuation ? lastRead.mandate + 1 : 1, view.mandate - mandatesMax + 1),
+      isContinuation ? requestsMax.change : requestsMax.history,
+    );
+    if (isContinuation && !events.some(({ mandate }) => mandate === view.mandate)) {
+      missingSinceMs ??= block.timestampMs;
+      if (block.timestampMs - missingSinceMs < logsLateMsMax)
+        throw new Error(`the endpoint does not have the logs of mandate ${view.mandate} yet`);
+    }
+    missingSinceMs = null;
     for (const mandate of withTokens(events, members))
       knownMandates.set(mandate.event.mandate, mandate);
     lastRead = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
-    lastUnchangedBlock = block.number;
   }
 
   return {
     onView(view) {
       newest = view;
-      if (findUnreadView() === null) lastUnchangedBlock = view.block.number;
+      if (findUnreadView() === null) lastRead = { ...lastRead, block: view.block.number };
       void catchUp();
     },
     async caughtUp() {
@@ -141,8 +154,33 @@ export function trackMandates(
   };
 }
 
-function isTooLarge(error: unknown): boolean {
-  return error instanceof ClusterError && error.fault.code === "chain.tooLarge";
+async function findHistoryStart(newest: Block, blockAt: BlockAt): Promise<bigint> {
+  if (newest.number <= history.blocksMin) return 0n;
+  const byCount = newest.number - history.blocksMin;
+  const byAge = await findBlockByAge(newest, history.ms, blockAt).then(
+    (block) => block?.number ?? 0n,
+    () => byCount,
+  );
+  return byAge < byCount ? byAge : byCount;
+}
+
+/**
+ * Reads ranges until it has found `oldestMandate`, or has made `requests` requests.
+ * @returns the events, oldest first
+ */
+async function searchBackwards(
+  ranges: AsyncIterable<{ readonly result: readonly MandateEvent[] }>,
+  oldestMandate: number,
+  requests: number,
+): Promise<readonly MandateEvent[]> {
+  const events: MandateEvent[] = [];
+  let requestsLeft = requests;
+  for await (const { result } of ranges) {
+    events.unshift(...result);
+    requestsLeft -= 1;
+    if (requestsLeft === 0 || result.some(({ mandate }) => mandate <= oldestMandate)) break;
+  }
+  return events;
 }
 
 /**

@@ -100,8 +100,7 @@ export function createPollState(): PollState {
 }
 
 /**
- * RPC endpoints are assumed to have a block's logs after this time. Some were observed to lag by up to ten two-second
- * blocks.
+ * RPC endpoints are assumed to have a block's logs after this time. Some were observed to lag by almost as much.
  */
 const settledAfterMs = 20_000;
 
@@ -177,7 +176,7 @@ export async function pollAllSources(
         hasActivity ||=
           observation !== null &&
           !("logReport" in observation && observation.logReport.logs.length === 0);
-        isBehind ||= hasMoreEvents(observation, head.block - context.chain.confirmations + 1);
+        isBehind ||= observation !== null && "hasMore" in observation && observation.hasMore;
         polls.set(source, poll);
       } catch (error) {
         problems.push(`${source}: ${getErrorMessage(error)}`);
@@ -188,20 +187,6 @@ export async function pollAllSources(
   }
   context.signal.throwIfAborted();
   return { hasActivity, isBehind, problems: [...problems, ...listAlarms(context)] };
-}
-
-/** Whether the events up to `lastConfirmedBlock` exceed one report. */
-function hasMoreEvents(
-  observation: Awaited<ReturnType<typeof readSource>>,
-  lastConfirmedBlock: number,
-): boolean {
-  if (observation === null || !("logReport" in observation)) return false;
-  const { blocks, logs } = observation.logReport;
-  const newest = blocks.at(-1);
-  return (
-    newest?.upTo !== undefined ||
-    (logs.length > 0 && (newest?.block ?? lastConfirmedBlock) < lastConfirmedBlock)
-  );
 }
 
 async function pollSource(

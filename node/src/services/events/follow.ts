@@ -7,13 +7,13 @@ import {
   fetchHeader,
   type LogCache,
   type LogFilter,
-  type ReadPlan,
   type Rpc,
   readLogs,
   rememberEmpty,
 } from "./logs.ts";
 import type { ReorgReport } from "./quorum.ts";
-import { type LogReport, recentBlocks } from "./seals.ts";
+import { type KnownBlocks, planReading } from "./readPlan.ts";
+import type { Log, LogReport } from "./seals.ts";
 import type { Block, ReadPosition } from "./tables.ts";
 
 export type FollowedSource = LogFilter & {
@@ -34,24 +34,24 @@ export type FollowedSource = LogFilter & {
 const blockStride = 100_000;
 const peerBlocksMax = 16;
 
-export type Head = {
-  /** The newest block. */
-  readonly head: Block;
+export type Head = KnownBlocks & {
   /** How many confirmations a block needs, counting the block itself. */
   readonly confirmations: number;
-  /** A block that this member has known for long enough that the endpoint has its logs and all older logs. */
-  readonly settled?: Block | undefined;
 };
 
-/** Until a settled block is known after a start, logs are assumed to be available this many blocks behind the head. */
-const settledBlocks = 64;
+export type Observation =
+  /** `hasMore`: there are probably more events than this report holds. */
+  | { readonly logReport: LogReport; readonly hasMore: boolean }
+  | { readonly reorgReport: ReorgReport };
+
 /**
- * To report its position, a member reads up to this many blocks individually. If there are more, it reports the settled
- * block instead, unless that block is older than `freshSeconds`. That happens after a start, or if the chain's clock
- * was changed.
+ * The chain may well revert blocks that are this recent. So members compare each such block that has events, and can
+ * rewind to it.
  */
-const individualReadsMax = 2;
-const freshSeconds = 120;
+const recentSeconds = 128;
+/** Limits the size of a report. */
+const eventBlocksMax = 64;
+const headersAtOnce = 8;
 /** Reading up to this many ranges again costs no more than checking that they are still empty. */
 const cheapRangesMax = 4;
 
@@ -60,7 +60,7 @@ export async function readSource(
   { head, confirmations, settled }: Head,
   followed: FollowedSource,
   logCache: LogCache = createLogCache(),
-): Promise<{ readonly logReport: LogReport } | { readonly reorgReport: ReorgReport } | null> {
+): Promise<Observation | null> {
   const { source, version, cursor, startBlock } = followed;
   const lastConfirmedBlock = head.block - confirmations + 1;
   const nextStrideEnd = Math.min(
@@ -87,13 +87,13 @@ export async function readSource(
   const peerReportedBlocks = followed.reportedBlocks.filter(
     (block) => block >= firstBlock && block <= to,
   );
-  const isWanted = isPositionReportDue(lastHeader) || peerReportedBlocks.length > 0;
+  const wantedBlock = isPositionReportDue(lastHeader) ? to : (peerReportedBlocks.at(-1) ?? 0);
   const readPlan = await planReading(
     rpc,
     { head, settled },
-    { last: lastHeader, isWanted, cursor },
+    { last: lastHeader, wantedBlock, cursor },
   );
-  const { logs, end, upTo, hash } =
+  const { logs, end, upTo, hash, isFull } =
     lastBlockWithoutCode > nextStrideEnd
       ? { logs: [], end: to }
       : await readLogs(rpc, followed, readPlan, logCache);
@@ -105,13 +105,9 @@ export async function readSource(
   if (!hasUpdates && !isPositionReportDue(lastHeader) && isCheapToReread) return null;
   // Members see different heads. So each member reports the blocks with events, which all members have in common, and
   // the blocks that other members have already reported.
-  const eventBlocks = logs.map(({ block }) => block).filter((block) => block > end - recentBlocks);
-  const numbers = new Set([...peerBlocks.slice(-peerBlocksMax), ...eventBlocks, end]);
-  const sortedNumbers = [...numbers].sort((a, b) => a - b);
-  const headers = await Promise.all(sortedNumbers.map((number) => fetchHeader(rpc, number)));
-  const blocks = headers.filter((item) => item !== null).map(toPosition);
-  const newest = blocks.at(-1);
-  if (blocks.length < headers.length || newest === undefined) return null;
+  const blocks = await fetchReportedBlocks(rpc, [...peerBlocks.slice(-peerBlocksMax), end], logs);
+  const newest = blocks?.at(-1);
+  if (blocks === null || newest === undefined) return null;
 
   const hashes = new Map(blocks.map((item) => [item.block, item.hash]));
   const isConsistent = logs.every(
@@ -127,23 +123,35 @@ export async function readSource(
   if (logs.length === 0 && upTo === undefined) rememberEmpty(followed, newest, logCache);
   if (!hasUpdates && !isPositionReportDue(newest)) return null;
   if (upTo !== undefined) blocks.splice(-1, 1, { ...newest, upTo });
-  return { logReport: { source, version, blocks, logs: [...logs] } };
+  const isBehind = to < lastConfirmedBlock || end < Math.min(to, readPlan.settled);
+  const hasMore = isFull === true || (logs.length > 0 && isBehind);
+  return { logReport: { source, version, blocks, logs: [...logs] }, hasMore };
 }
 
-/** @param isWanted whether to report `lastHeader` even without events */
-async function planReading(
+/**
+ * Fetches the headers of the blocks to report, oldest first: all of `required`, and the recent blocks with events.
+ *
+ * @returns null if the endpoint lacks one of them
+ */
+async function fetchReportedBlocks(
   rpc: Rpc,
-  { head, settled }: Pick<Head, "head" | "settled">,
-  { last, isWanted, cursor }: { last: Block; isWanted: boolean; cursor: ReadPosition },
-): Promise<ReadPlan> {
-  const to = last.block;
-  // A reorganization may have just replaced the settled block, and the logs of the new block may still be missing.
-  const isStillOnChain =
-    settled !== undefined && (await fetchHeader(rpc, settled.block))?.hash === settled.hash;
-  const settledNumber = Math.max(isStillOnChain ? settled.block : 0, head.block - settledBlocks);
-  const isFresh = isStillOnChain && last.timestamp - settled.timestamp <= freshSeconds;
-  const isFew = to - Math.max(settledNumber, cursor.block) <= individualReadsMax;
-  return { to, settled: settledNumber, requiredBlock: isWanted && (isFew || !isFresh) ? to : 0 };
+  required: readonly number[],
+  logs: readonly Log[],
+): Promise<ReadPosition[] | null> {
+  const unfetched = [...new Set(logs.map(({ block }) => block))]
+    .filter((block) => !required.includes(block))
+    .slice(-eventBlocksMax);
+  const fetchAll = (numbers: readonly number[]) =>
+    Promise.all(numbers.map((number) => fetchHeader(rpc, number)));
+  const headers = await fetchAll([...new Set(required)]);
+  const endTimestamp = Math.max(...headers.map((header) => header?.timestamp ?? 0));
+  while (unfetched.length > 0) {
+    const batch = await fetchAll(unfetched.splice(-headersAtOnce));
+    headers.push(...batch);
+    if (endTimestamp - (batch[0]?.timestamp ?? 0) >= recentSeconds) break;
+  }
+  const blocks = headers.filter((header) => header !== null).map(toPosition);
+  return blocks.length < headers.length ? null : blocks.sort((a, b) => a.block - b.block);
 }
 
 function toPosition({ block, hash, timestamp }: Block): ReadPosition {

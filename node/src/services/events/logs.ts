@@ -2,7 +2,7 @@
 import { ClusterError } from "../../errors.ts";
 import { z } from "../../framework/service.ts";
 import { truncateEventData } from "./abi.ts";
-import { createRangeSize, type RangeSize } from "./rangeSize.ts";
+import { createRangeSize, type RangeSize } from "../../rangeSize.ts";
 import { type Log, logSchema } from "./seals.ts";
 import type { Block, ReadPosition } from "./tables.ts";
 
@@ -72,6 +72,8 @@ export type ReadPlan = {
   readonly settled: number;
   /** The last block that has to be read even if it seems to have no events; 0 if there is none. */
   readonly requiredBlock: number;
+  /** Whether there are few enough blocks after `settled` to read them one by one, at two calls for each. */
+  readonly mayReadOneByOne?: boolean;
 };
 
 /**
@@ -79,14 +81,14 @@ export type ReadPlan = {
  * far.
  *
  * An endpoint may know a block before it has the block's logs, or it may balance requests over several servers, some of
- * which lack the block. A range query then silently omits those logs. So for blocks after `settled`, a range query is
- * used only to find out whether there is anything to read. The logs themselves are fetched by block hash, because a
- * server rejects that query if it lacks the block.
+ * which lack the block. A range query then silently omits those logs. But a server indexes blocks in order, so a
+ * response is complete up to its last event. After `settled`, a range query is therefore trusted only that far. Any
+ * later blocks that must be read are fetched by hash, because a server rejects that query if it lacks the block.
  */
 export async function readLogs(
   rpc: Rpc,
   filter: LogFilter,
-  { to, settled, requiredBlock }: ReadPlan,
+  { to, settled, requiredBlock, mayReadOneByOne = false }: ReadPlan,
   cache: LogCache,
 ): Promise<ReportContents> {
   const { cursor } = filter;
@@ -108,11 +110,14 @@ export async function readLogs(
     await readRanges(rpc, filter, { from: report.end() + 1, to: settledEnd }, cache, report);
     const from = report.end() + 1;
     if (from > settledEnd && !report.isFull()) {
-      const newest = Math.max(
-        requiredBlock,
-        await findNewestEventBlock(rpc, filter, { from, to }, cache),
-      );
-      await readOneByOne(rpc, filter, { from, to: Math.min(to, newest) }, cache, report);
+      const searched = await readUpToLastEvent(rpc, filter, to, cache, report);
+      // If the endpoint limits the range, an empty response may be followed by one with events. That second response
+      // says nothing about the blocks of the first.
+      const newestEventBlock = mayReadOneByOne
+        ? await findNewestEventBlock(rpc, filter, { from: searched + 1, to }, cache)
+        : 0;
+      const last = Math.min(to, Math.max(requiredBlock, newestEventBlock));
+      await readOneByOne(rpc, filter, { from: report.end() + 1, to: last }, cache, report);
     }
   } catch (error) {
     if (report.end() === previousBlock) throw error;
@@ -140,6 +145,39 @@ async function readRanges(
     ranges += 1;
     if (report.isFull() || ranges === rangesMax) return;
   }
+}
+
+/**
+ * Reads unsettled blocks by range queries, each of which starts right after the last event that was read.
+ *
+ * @returns the last block that was searched
+ */
+async function readUpToLastEvent(
+  rpc: Rpc,
+  filter: LogFilter,
+  to: number,
+  cache: LogCache,
+  report: ReportBuilder,
+): Promise<number> {
+  while (!report.isFull()) {
+    const span = { from: report.end() + 1, to };
+    // If this fails, required blocks can still be read by hash, and the next poll searches again.
+    const first = await fetchRanges(rpc, filter, span, cache.size)
+      .next()
+      .catch(() => null);
+    if (first === null || first.done === true) break;
+    const { until, logs } = first.value;
+    if (logs === null) {
+      await readOneByOne(rpc, filter, { from: until, to: until }, cache, report);
+      continue;
+    }
+    const last = logs.at(-1);
+    if (last === undefined || last.block < span.from || last.block > until) return until;
+    logs.every(report.add);
+    report.markReadUpTo(last.block, last.blockHash);
+    if (until === to) break;
+  }
+  return to;
 }
 
 async function readOneByOne(
@@ -312,8 +350,10 @@ type ReportContents = {
    */
   readonly end: number;
   readonly upTo?: number | undefined;
-  /** The hash of the last block, if it was read by its hash. */
+  /** The hash of the last block, if that block is not settled. */
   readonly hash?: string | undefined;
+  /** Whether there are more events than fit in the report. */
+  readonly isFull?: boolean;
 };
 
 /**
@@ -330,7 +370,7 @@ function createReportBuilder(previousBlock: number) {
     const last = logs.at(-1);
     if (last !== undefined && weight > weightMax) {
       const upTo = entry.block === last.block ? last.logIndex : undefined;
-      fullReport = { logs, end: last.block, upTo };
+      fullReport = { logs, end: last.block, upTo, isFull: true };
       return false;
     }
     weight += logWeight(entry);

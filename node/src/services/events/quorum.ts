@@ -2,7 +2,7 @@
  * Accepts the events that a quorum of members has observed on the chain.
  *
  * Safety assumes: fewer than a quorum of members have RPC endpoints that return the same false data. Liveness assumes:
- * a quorum of members has endpoints that are at most about ten blocks apart, and that return all logs of a block,
+ * a quorum of members has endpoints that are at most about 20 seconds apart, and that return all logs of a block,
  * however many there are.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -10,7 +10,7 @@ import { type ReportContext, table, z } from "../../framework/service.ts";
 import { createLogDecoder } from "./abi.ts";
 import { clusterEventTables } from "./clusterEvents.ts";
 import { countDeletedEvents, undoEvents, wakeHandlers } from "./handlers.ts";
-import { computeSeals, type Log, type LogReport, recentBlocks, type Seals } from "./seals.ts";
+import { computeSeals, type Log, type LogReport, type Seals } from "./seals.ts";
 import { chainWanted, newestFirst, onChain, readPosition } from "./tables.ts";
 
 export const source = z.object({
@@ -58,6 +58,8 @@ export type ReorgReport = z.infer<typeof reorgReportSchema>;
 const reorgSeal = "gone";
 /** How many of the last agreed blocks are stored, for members that report later. */
 const agreedBlocksMax = 8;
+/** The distance between two marks is at least their depth divided by this. As a ratio, it suits any block time. */
+const markSpacingDivisor = 64;
 
 /** Records one member's report, and advances the cursor if a quorum now agrees. */
 export function applyLogReport(context: WriteContext<LogReport>): void {
@@ -203,7 +205,7 @@ function pruneMarks(
 ): void {
   let lastKeptBlock = Number.POSITIVE_INFINITY;
   for (const [id, { block: blockNumber }] of marks.entries(`${name}/`)) {
-    if (lastKeptBlock - blockNumber < Math.floor((newest - blockNumber) / recentBlocks))
+    if (lastKeptBlock - blockNumber < Math.floor((newest - blockNumber) / markSpacingDivisor))
       marks.delete(id);
     else lastKeptBlock = blockNumber;
   }

@@ -32,12 +32,6 @@ export type LogReport = z.infer<typeof logReportSchema>;
 /** Keyed by block number. */
 export type Seals = Readonly<Record<string, string>>;
 
-/**
- * The chain may well revert blocks that are this recent. So members compare each such block that has events, and can
- * rewind to it.
- */
-export const recentBlocks = 64;
-
 const sealCharacters = 32;
 
 export function computeSeals({ blocks, logs }: Pick<LogReport, "blocks" | "logs">): Seals {

@@ -94,7 +94,7 @@ export function createBootProver(prover: BootProver): ProveBoot {
 
 async function makeProof(prover: BootProver): Promise<BootProof> {
   const { enclave, bootKey, tlsKey, cluster } = prover;
-  const block = await selectProofBlock(prover);
+  const block = await selectProofBlock(prover, Date.now());
   const { wallet } = enclave;
   const statement = {
     ...cluster,

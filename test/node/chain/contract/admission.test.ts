@@ -250,3 +250,23 @@ test("checking for policy changes fails if no endpoint returns logs", async () =
     fault: { code: "chain.unreachable", reason: expect.stringContaining("range too large") },
   });
 });
+
+test("a policy change is found by an endpoint that allows 5 blocks a query, unless that takes too many queries", async () => {
+  const [proxy] = proxies;
+  if (proxy === undefined) throw new Error("expected an endpoint");
+  const { policyChanged } = await open(1, [proxy.url]);
+  proxy.tamper(async ({ method, params: [filter] }, answer) => {
+    const { fromBlock, toBlock } = Object(filter);
+    return method === "eth_getLogs" && Number(toBlock) - Number(fromBlock) >= 5
+      ? JSON.stringify({ error: { code: -32_600, message: "up to a 5 block range" } })
+      : await answer();
+  });
+  await sendAsOwner("addComposeHash", `0x${"e5".repeat(32)}`);
+  const changed = BigInt(await world.anvil.rpc<string>("eth_blockNumber"));
+  await world.anvil.rpc("anvil_mine", ["0x64"]);
+  expect(await policyChanged(changed, changed + 20n)).toBe(true);
+  expect(await policyChanged(changed + 1n, changed + 20n)).toBe(false);
+  await expect(policyChanged(changed, changed + 100n)).rejects.toMatchObject({
+    fault: { code: "chain.tooLarge" },
+  });
+});

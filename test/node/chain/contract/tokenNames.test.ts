@@ -77,6 +77,10 @@ test("the name of a newly minted token is found in the latest blocks", async () 
   expect(requests).toHaveLength(probes);
 });
 
+test("token names are found by an RPC endpoint that allows only 5 blocks a query", async () => {
+  expect(await createFinder({ rangeMax: 5 }).namesOf(1n, 2n, 3n)).toEqual(allNames);
+});
+
 test("with a limited log range, old mint events are found by a binary search", async () => {
   const { namesOf: findNames, requests } = createFinder({ rangeMax: 10, scanRequestsMax: 0 });
   expect(await findNames(1n, 2n, 3n)).toEqual(allNames);
@@ -103,5 +107,5 @@ test("all token name searches of a process share one limit on backward scan requ
 test("a token name search fails with the RPC endpoint's error if the endpoint refuses every log request", async () => {
   const { namesOf: findNames, requests } = createFinder({ rangeMax: 0 });
   await expect(findNames(1n)).rejects.toThrow("block range is too wide");
-  expect(requests).toHaveLength(probes);
+  expect(requests).toHaveLength(probes + 1);
 });

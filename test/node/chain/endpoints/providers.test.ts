@@ -77,7 +77,7 @@ test("calls wait and retry when all RPC endpoints have reached a per-second rate
 });
 
 test("events that are briefly missing from a block range are read by block hash", async () => {
-  for (const proxy of proxies) proxy.tamper(lateLogs(2));
+  for (const proxy of proxies) proxy.tamper(lateLogs(3_600));
   await announce(6);
   const block = Number((await lastTransaction(world, chain)).blockNumber);
   const head = await fetchHeader(chain.call, block);

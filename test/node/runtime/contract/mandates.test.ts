@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { ChainError } from "../../../../node/src/chain/errors.ts";
 import {
   type MandateEvent,
+  type ReadMandates,
   trackMandates,
 } from "../../../../node/src/runtime/contract/mandates.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
@@ -11,8 +12,12 @@ import { recordingLog } from "../../../support/recorders.ts";
 const { log } = recordingLog();
 const names = { forToken: (tokenId: bigint) => `node${tokenId}` };
 
+const makeBlock = (number: bigint) => ({ number, hash: "0x", timestampMs: Number(number) * 200 });
+const track = (readMandates: ReadMandates) =>
+  trackMandates({ readMandates, blockAt: async (number) => makeBlock(number) }, names, log);
+
 const viewAt = (mandate: number, number: bigint): ChainView =>
-  ({ view: { mandate }, members: [], block: { number } }) as unknown as ChainView;
+  ({ view: { mandate }, members: [], block: makeBlock(number) }) as unknown as ChainView;
 
 const makeMandateEvent = (mandate: number, leader: number): MandateEvent => ({
   mandate,
@@ -34,19 +39,19 @@ function createFakeChain(leaders: readonly number[]) {
       .map((leader, at) => makeMandateEvent(at + 1, leader))
       .filter(({ block }) => block >= from && block <= to);
   };
-  return { asked, mandates: trackMandates(read, names, log) };
+  return { asked, mandates: track(read) };
 }
 
-test("mandate events are queried once per change, for the blocks since the last query", async () => {
+test("mandate events are queried once per change, for the blocks since the last view without it", async () => {
   const { asked, mandates } = createFakeChain([0, 2, 1]);
   mandates.onView(viewAt(2, 25n));
   await expect.poll(() => mandates.latest().map(({ leader }) => leader)).toEqual([2, 0]);
   mandates.onView(viewAt(2, 28n));
   mandates.onView(viewAt(3, 5_030n));
-  await expect.poll(() => mandates.latest().length).toBe(2);
+  await expect.poll(() => mandates.latest().length).toBe(3);
   expect(asked).toEqual([
     [0n, 25n],
-    [3_030n, 5_030n],
+    [28n, 5_030n],
   ]);
 });
 
@@ -75,7 +80,7 @@ test("a failed read of mandate events is retried at the next read of the contrac
     if (fails) throw new Error("no logs here");
     return [makeMandateEvent(1, 0)];
   };
-  const mandates = trackMandates(read, names, log);
+  const mandates = track(read);
   mandates.onView(viewAt(1, 10n));
   await new Promise(setImmediate);
   expect(mandates.latest()).toEqual([]);
@@ -86,11 +91,7 @@ test("a failed read of mandate events is retried at the next read of the contrac
 
 test("a mandate names the members who held the slots at that time, even if a slot was reused", async () => {
   const removal = { ...makeMandateEvent(3, 0), voters: [], removed: { slot: 1, tokenId: 7n } };
-  const mandates = trackMandates(
-    async () => [makeMandateEvent(2, 1), removal, makeMandateEvent(4, 1)],
-    names,
-    log,
-  );
+  const mandates = track(async () => [makeMandateEvent(2, 1), removal, makeMandateEvent(4, 1)]);
   mandates.onView(createChainView({ tokens: [1, 2, 3], mandate: 4 }));
   await mandates.caughtUp();
   expect(mandates.latest()).toMatchObject([
@@ -102,15 +103,35 @@ test("a mandate names the members who held the slots at that time, even if a slo
 
 test("the event that started a new mandate is found even if the RPC endpoint searches only a few blocks at a time", async () => {
   async function read(from: bigint, to: bigint): Promise<readonly MandateEvent[]> {
-    if (to - from >= 10n) throw new ChainError({ code: "chain.tooLarge", reason: "" }, "too large");
+    if (to - from >= 5n) throw new ChainError({ code: "chain.tooLarge", reason: "" }, "too large");
     return [makeMandateEvent(1, 0), makeMandateEvent(50, 1)].filter(
       ({ block }) => block >= from && block <= to,
     );
   }
-  const mandates = trackMandates(read, names, log);
-  for (const view of [viewAt(49, 100n), viewAt(49, 498n), viewAt(50, 502n)]) {
+  const mandates = track(read);
+  for (const view of [viewAt(49, 100n), viewAt(49, 498n), viewAt(50, 798n)]) {
     mandates.onView(view);
     await mandates.caughtUp();
   }
   expect(mandates.latest()).toMatchObject([{ mandate: 50 }]);
+});
+
+test("mandates of the last hour are found after a start, on a chain with 200 ms blocks", async () => {
+  const { mandates } = createFakeChain([0, 2]);
+  mandates.onView(viewAt(2, 18_010n));
+  await mandates.caughtUp();
+  expect(mandates.latest().map(({ mandate }) => mandate)).toEqual([2, 1]);
+});
+
+test("a mandate whose event comes 16 s late is searched again", async () => {
+  const leaders = [0];
+  const { mandates } = createFakeChain(leaders);
+  for (const view of [viewAt(1, 15n), viewAt(2, 20n), viewAt(2, 99n)]) {
+    mandates.onView(view);
+    await new Promise(setImmediate);
+  }
+  leaders.push(2);
+  mandates.onView(viewAt(2, 100n));
+  await mandates.caughtUp();
+  expect(mandates.latest().map(({ mandate }) => mandate)).toEqual([2, 1]);
 });

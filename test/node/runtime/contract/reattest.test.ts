@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "vitest";
+import { ChainError } from "../../../../node/src/chain/errors.ts";
 import { type BootKey, bootKey, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
 import {
@@ -54,7 +55,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
     ...changes,
   });
   const onBlock = (number: bigint) =>
-    reattest.onView({ block: { number, hash: "0x", timestampMs: 0 } });
+    reattest.onView({ block: { number, hash: "0x", timestampMs: Number(number) * 200 } });
   return { state, told, lines, onBlock, reattest, controller };
 }
 
@@ -154,10 +155,31 @@ test("a policy change that could not be looked up is found when the next blocks 
   expect(queriedRanges).toEqual([[2n, 3n]]);
 });
 
-test("a block range that is too large to search counts as a policy change", async () => {
-  const { state, onBlock } = start({ policyChanged: () => expect.unreachable("it was asked") });
+test("a block range that is too large to search triggers re-attestation, and is not searched again", async () => {
+  const starts: bigint[] = [];
+  const { state, onBlock, lines } = start({
+    policyChanged: async (from) => {
+      starts.push(from);
+      throw new ChainError({ code: "chain.tooLarge", reason: "" }, "too large");
+    },
+  });
   onBlock(1n);
-  onBlock(1_002n);
+  onBlock(301n);
+  await expect.poll(() => state.rounds).toBe(1);
+  onBlock(302n);
+  expect(starts).toEqual([2n, 302n]);
+  expect(lines.filter(({ level }) => level !== "debug")).toEqual([]);
+});
+
+test("blocks that were not searched for half an hour trigger re-attestation", async () => {
+  const { state, onBlock, lines } = start({
+    policyChanged: () => Promise.reject(new Error("no logs")),
+  });
+  onBlock(1n);
+  onBlock(9_001n);
+  await expect.poll(() => lines.length).toBe(1);
+  expect(state.rounds).toBe(0);
+  onBlock(9_002n);
   await expect.poll(() => state.rounds).toBe(1);
 });
 

@@ -31,7 +31,7 @@ async function follow(history: readonly MandateEvent[] | null, views: readonly V
     if (history === null) throw new Error("logs are disabled");
     return history.filter(({ mandate }) => mandate <= currentMandate);
   }
-  const mandates = trackMandates(read, names, log);
+  const mandates = trackMandates({ readMandates: read, blockAt: async () => null }, names, log);
   const elections = createElectionLog(log, () => 0);
   const namesSettled = () => Promise.resolve();
   const report = reportClusterChanges({ elections, names, namesSettled, mandates });

@@ -36,3 +36,29 @@ test("a newly followed contract's events are read promptly, even after a long id
   const { body: stats } = cluster.call("GET /api/v1/events/summary/stats");
   expect(stats).toMatchObject({ sources: { shop: { total: 1 } } });
 });
+
+test.each([5, 1_000])(
+  "no event is lost on a 200 ms chain whose logs come 16 s late, with %i blocks a query",
+  async (rangeMax) => {
+    vi.useFakeTimers();
+    const chain = plainChain({ blockMs: 200, rangeMax });
+    const cluster = inMemory([events]);
+    const body = { address: shop, events: [paid], startBlock: 0 };
+    cluster.call("PUT /api/v1/events/sources/:name", { params: { name: "shop" }, body });
+    // The members start on a chain that has just had an event, and their endpoints are up to 2 s apart.
+    for (let block = 1; block <= 400; block += 1) chain.mine(block === 390 ? [1] : []);
+    for (const [position, member] of cluster.cluster.members.entries()) {
+      const rpc = chain.rpc({ lag: 5 * position, lateLogs: 80 });
+      void events.daemons.get("follow")?.(cluster.at(events, member, rpc));
+    }
+    for (let block = 1; block <= 600; block += 1) {
+      chain.mine(block <= 300 && block % 23 === 0 ? [2] : []);
+      await vi.advanceTimersByTimeAsync(200);
+    }
+    const { body: stats } = cluster.call("GET /api/v1/events/summary/stats");
+    expect(stats).toMatchObject({
+      sources: { shop: { total: chain.events().length } },
+      alarms: [],
+    });
+  },
+);

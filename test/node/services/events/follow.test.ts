@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
 import { readSource } from "../../../../node/src/services/events/follow.ts";
-import { createLogCache, type Rpc } from "../../../../node/src/services/events/logs.ts";
+import {
+  createLogCache,
+  fetchHeader,
+  type Rpc,
+} from "../../../../node/src/services/events/logs.ts";
 import { paid, plainChain, shop, topic } from "./plainChain.ts";
 
 const head = { block: 23_456_789, hash: "0x0165ec15", timestamp: 23_456_789 };
@@ -78,4 +82,49 @@ test("a block whose logs need several reports is not fetched again for each part
   expect(polls).toBeGreaterThan(50);
   expect(readings).toBe(2);
   expect(logCache.readAhead.size).toBe(0);
+});
+
+/** Polls once, 20 s after the settled block. The newest block has the only event. */
+async function readFreshEvent(blockMs: number, rangeMax: number) {
+  const chain = plainChain({ blockMs, rangeMax });
+  const mineFor = (ms: number) => Array.from({ length: ms / blockMs }, () => chain.mine());
+  const newest = async () => (await fetchHeader(chain.rpc(), "latest")) ?? head;
+  mineFor(100_000);
+  const settled = await newest();
+  mineFor(20_000 - blockMs);
+  chain.mine([1]);
+  let calls = 0;
+  const rpc: Rpc = (...args) => {
+    calls += 1;
+    return chain.rpc()(...args);
+  };
+  const source = { ...followed, events: { [topic]: paid }, cursor: settled };
+  const found = await readSource(rpc, { head: await newest(), settled, confirmations: 1 }, source);
+  return { calls, found };
+}
+
+test("a fresh event costs the same few calls on a 200 ms chain as on a 2 s chain", async () => {
+  for (const blockMs of [200, 2_000]) {
+    expect(await readFreshEvent(blockMs, 1_000)).toMatchObject({
+      calls: 4,
+      found: { logReport: { logs: [{ block: 120_000 / blockMs }] }, hasMore: false },
+    });
+  }
+});
+
+test("an endpoint that allows 5 blocks a query is read block by block on a 2 s chain, but not on a 200 ms chain", async () => {
+  const [slow, fast] = [await readFreshEvent(2_000, 5), await readFreshEvent(200, 5)];
+  expect(slow.found).toMatchObject({ logReport: { logs: [{ block: 60 }] } });
+  expect(fast.found).toBeNull();
+  expect(fast.calls).toBeLessThan(slow.calls);
+});
+
+test("each block of the last two minutes that has events can be rewound to, on a 200 ms chain", async () => {
+  const chain = plainChain({ blockMs: 200, rangeMax: 1_000 });
+  for (let block = 1; block <= 600; block += 1) chain.mine(block % 200 === 0 ? [1] : []);
+  const newest = (await fetchHeader(chain.rpc(), "latest")) ?? head;
+  const source = { ...followed, events: { [topic]: paid } };
+  expect(await readSource(chain.rpc(), { head: newest, confirmations: 1 }, source)).toMatchObject({
+    logReport: { blocks: [{ block: 200 }, { block: 400 }, { block: 600 }] },
+  });
 });

@@ -31,7 +31,6 @@ const hashParts = (...parts: readonly unknown[]) =>
 const reportedHash = (hash: string, lies: Falsification | undefined) =>
   lies === "blocks" ? hashParts("a lie", hash) : hash;
 const hex = (value: number) => `0x${value.toString(16)}`;
-const secondsBetween = 2;
 /** Some events have more data than their ABI says. Two of these fill a report. */
 const extraBytes = (amount: number) =>
   amount === tooLong ? 300_000 : amount > 6 && amount < 10 ? 25_000 : 0;
@@ -40,7 +39,8 @@ const logsPerResponseMax = 1_000;
 
 const tooLarge = (reason: string) => new ClusterError({ code: "chain.tooLarge", reason }, reason);
 
-export function plainChain(): PlainChain {
+/** @param options.rangeMax the number of blocks that one log query may cover */
+export function plainChain({ blockMs = 2_000, rangeMax = 10 } = {}): PlainChain {
   const blocks: Block[] = [{ hash: hashParts(0), amounts: [] }];
   let mined = 0;
 
@@ -79,7 +79,7 @@ export function plainChain(): PlainChain {
           const number = first === "latest" ? newest : Number(first);
           const { hash } = blocks[number] ?? {};
           if (hash === undefined || number > newest) return null;
-          const timestamp = hex(number * secondsBetween);
+          const timestamp = hex(Math.floor((number * blockMs) / 1_000));
           const parentHash = reportedHash(blocks[number - 1]?.hash ?? "", lies);
           return { number: hex(number), hash: reportedHash(hash, lies), parentHash, timestamp };
         }
@@ -92,7 +92,7 @@ export function plainChain(): PlainChain {
           return [];
         }
         const [from, to] = [Number(fromBlock), Math.min(Number(toBlock), newest - lateLogs)];
-        if (to - from >= 10) throw tooLarge("a range of at most 10 blocks, please");
+        if (to - from >= rangeMax) throw tooLarge(`a range of at most ${rangeMax} blocks, please`);
         const range = Array.from({ length: Math.max(0, to - from + 1) }, (_, at) => from + at);
         const logs = range.flatMap((number) => listLogs(number, lies));
         if (logs.length > logsPerResponseMax)

@@ -6,12 +6,12 @@ import { openEndpoints } from "../../../../scripts/local/network/endpoints.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
 test("a node's RPC endpoint can be made to exceed its quota, to be still indexing, or to return logs late", async () => {
-  const logs = [{ blockNumber: "0x5" }, { blockNumber: "0xa" }];
+  const logs = [{ blockTimestamp: "0x54" }, { blockTimestamp: "0x64" }];
   const forwarded: string[] = [];
   const chain = createServer(async (request, response) => {
     const { method, id } = (await json(request)) as { method: string; id: number };
     forwarded.push(method);
-    const result = method === "eth_getLogs" ? logs : { number: "0xa" };
+    const result = method === "eth_getLogs" ? logs : { timestamp: "0x64" };
     response.end(JSON.stringify({ jsonrpc: "2.0", id, result }));
   });
   const port = await listenLocally(chain);

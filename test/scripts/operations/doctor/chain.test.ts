@@ -11,10 +11,14 @@ type EndpointBehaviour = {
   /** How many calls it accepts in total. */
   readonly calls?: number;
   readonly forgets?: boolean;
+  readonly blockMs?: number;
 };
+
+const startMs = Date.now();
 
 function endpoint(name: string, behaviour: EndpointBehaviour = {}): Endpoint {
   const { fork = "a", newest = 200_000, aheadS = -3, calls = 1_000, forgets = false } = behaviour;
+  const { blockMs = 2_000 } = behaviour;
   let left = calls;
   const hex = (value: number) => `0x${value.toString(16)}`;
   return {
@@ -27,7 +31,7 @@ function endpoint(name: string, behaviour: EndpointBehaviour = {}): Endpoint {
       if (method !== "eth_getBlockByNumber") return Promise.resolve("0x1");
       const number = first === "latest" ? newest : Number(first);
       const hash = `0x${Buffer.from(`${fork}${number}`).toString("hex").padStart(64, "0")}`;
-      const timestamp = hex(Math.round(Date.now() / 1_000) + aheadS);
+      const timestamp = hex(Math.floor((startMs + (number - 200_000) * blockMs) / 1_000) + aheadS);
       const parentHash = `0x${"00".repeat(32)}`;
       return Promise.resolve({ number: hex(number), hash, parentHash, timestamp });
     },
@@ -44,7 +48,11 @@ test("RPC endpoints that agree pass the check, even if they lack historical stat
   ]);
   expect(one).toEqual(["well", "a", expect.stringMatching(/keeps recent states, which is enough/)]);
   expect(agreement).toEqual(["well", "endpoints", "2 of 2 responding endpoints agree, 2 required"]);
-  expect(clock).toEqual(["well", "clock", expect.stringMatching(/^the newest block is \d s old$/)]);
+  expect(clock).toEqual([
+    "well",
+    "clock",
+    expect.stringMatching(/^the newest block is \d+ s old$/),
+  ]);
 });
 
 test("an endpoint on another fork is a warning, and no agreeing quorum is a failure", async () => {
@@ -58,7 +66,11 @@ test("an endpoint on another fork is a warning, and no agreeing quorum is a fail
 test("an endpoint that lags or refuses calls is a warning", async () => {
   const late = endpoint("late", { newest: 199_990 });
   const [, , agreement] = await diagnose([endpoint("a"), late]);
-  expect(agreement).toEqual(["doubtful", "endpoints", expect.stringMatching(/10 blocks apart$/)]);
+  expect(agreement).toEqual([
+    "doubtful",
+    "endpoints",
+    expect.stringMatching(/20 s and 10 blocks apart$/),
+  ]);
   const [strict] = await diagnose([endpoint("strict", { calls: 12 }), endpoint("b")]);
   expect(strict).toEqual(["doubtful", "strict", expect.stringMatching(/refused 10 of 20 calls/)]);
 });
@@ -67,4 +79,13 @@ test("a clock behind the chain's is a failure", async () => {
   const ahead = { aheadS: 60 };
   const diagnoses = await diagnose([endpoint("a", ahead), endpoint("b", ahead)]);
   expect(diagnoses.at(-1)).toEqual(["ill", "clock", expect.stringMatching(/^it is \d\d s behind/)]);
+});
+
+test.each([
+  [10, 200],
+  [1, 12_000],
+])("an endpoint that lags by %i blocks of %i ms passes", async (blocks, blockMs) => {
+  const late = endpoint("late", { newest: 200_000 - blocks, blockMs });
+  const [, , agreement] = await diagnose([endpoint("a", { blockMs }), late]);
+  expect(agreement?.[0]).toBe("well");
 });
