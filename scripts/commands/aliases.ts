@@ -1,12 +1,12 @@
 /**
- * `deploy IMAGE` is the former name of `run IMAGE`. This file dispatches `deploy` either to `run` or to the command
- * that deploys a cluster.
+ * `deploy IMAGE` is the former name of `run IMAGE`. This file dispatches `deploy` to `run`, to the command that
+ * deploys a cluster, or to its rehearsal.
  */
 
 import { Command } from "commander";
 import type { Result } from "../lib/command.ts";
 import { addSpecOptions } from "../operations/deployments/specOptions.ts";
-import { command as deployCommand } from "./deploy/cli.ts";
+import { command as deployCommand, parseDeployOptions } from "./deploy/cli.ts";
 import { imageCommand } from "./deployment/cli.ts";
 
 /**
@@ -37,5 +37,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (isImageDeployment(args)) return (await import("./deployment/main.ts")).deployImage(args);
   // This parse prints the help, which lists both forms.
   command().parse(args, { from: "user" });
-  return (await import("./deploy/main.ts")).main(args);
+  const options = parseDeployOptions(args);
+  const { deployWithLock } = await import("./deploy/main.ts");
+  if (!options.rehearse) return deployWithLock(options);
+  return (await import("./rehearsal/main.ts")).rehearse(options, deployWithLock);
 }

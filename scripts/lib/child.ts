@@ -9,6 +9,8 @@ export type Command = {
   readonly args: readonly string[];
   /** Variables in addition to this process's own environment. */
   readonly env: Readonly<Record<string, string>>;
+  /** false: the process gets only the variables in `env`. */
+  readonly inheritsEnv?: boolean;
   readonly logFile: string;
 };
 
@@ -28,7 +30,7 @@ export async function run(command: Command): Promise<Child> {
   const log = openSync(command.logFile, "a");
   try {
     const child = spawn(command.program, command.args, {
-      env: { ...process.env, ...command.env },
+      env: command.inheritsEnv === false ? command.env : { ...process.env, ...command.env },
       stdio: ["ignore", log, log],
       // The child has its own process group, so Ctrl-C in a terminal reaches only the parent, which then stops
       // everything in order.

@@ -3,7 +3,7 @@
  * nodes and all commands are real. A simulator replaces the machines, and our own contract replaces dstack's KMS.
  */
 
-import { appendFile, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
+import { appendFile, mkdtemp, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -71,17 +71,6 @@ const run = (...args: readonly string[]) => runWith({ ETH_RPC_URL: anvil.url }, 
 
 const runWith = (environment: Readonly<Record<string, string>>, ...args: readonly string[]) =>
   tryCli(args, environment);
-
-test("a rehearsal of `deploy` needs no chain, KMS or release, and keeps its files for inspection", async () => {
-  const dir = join(folder, "tried");
-  const none = ["--dir", dir, "--record", join(folder, "none.json")];
-  const rehearsed = await runWith({ ETH_RPC_URL: "" }, "deploy", "--rehearse", ...none);
-  expect(rehearsed).toMatchObject({ code: 0, stderr: "" });
-  expect(rehearsed.stdout).toMatch(/lend token 3 to node3.* 13 done, .*node3 {2}may register/s);
-  const files = await readdir(join(dir, "rehearsal"));
-  expect(files).toEqual(expect.arrayContaining(["node1.env", "phala.sh", "vmm.sh"]));
-  expect(await readdir(dir)).toEqual(["rehearsal"]);
-});
 
 test("deploying a release starts three members that serve requests and pass verification", async () => {
   const decisions = [

@@ -48,7 +48,7 @@ const pureModules = ["stateMachine", "consensus", "errors", "store"];
 /** The commands that run, show or test a cluster on this machine. All others are for operators. */
 const localCommands = [
   ...["start", "stop", "status", "members"],
-  ...["fault", "demo", "chaos", "soak", "bench", "sim"],
+  ...["fault", "demo", "chaos", "soak", "bench", "sim", "rehearsal"],
 ];
 
 /** The folder or file directly below `folder` that holds `path`. */

@@ -11,7 +11,12 @@ import { containerVariables, hostSettableVariables } from "./hostVariables.ts";
 import type { Environment } from "./values.ts";
 
 /** A node with a simulated guest agent has no container, and shares its machine's ports and folders with other nodes. */
-const simulatedVariables = [...containerVariables, "SHARED_PORTS", "SHARED_PORTS_FILE"];
+export const simulatedVariables: readonly string[] = [
+  ...containerVariables,
+  "SHARED_PORTS",
+  "SHARED_PORTS_FILE",
+  "HEALTH_FILE",
+];
 
 const composeSchema = z.object({ services: z.record(z.string(), z.unknown()) });
 const serviceSchema = z.object({ environment: z.record(z.string(), z.string()) });

@@ -27,7 +27,7 @@ import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { planDeployment } from "../../operations/deploy/plan.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
-import { rehearse } from "../../operations/deploy/rehearse.ts";
+import { rehearseTransactions } from "../../operations/deploy/rehearse.ts";
 import {
   formatEther,
   formatNextSteps,
@@ -48,13 +48,16 @@ const fundedDays = 90;
 const addressText =
   "The contract's address, and the compose hash derived from it, become fixed after a run without --dry-run.";
 
+/** Deals only with the chain, also in a rehearsal. The machines of a rehearsal are in `../rehearsal`. */
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseDeployOptions(args);
-  return await (options.rehearse ? rehearse(options, deployWithLock) : deployWithLock(options));
+  return await (options.rehearse
+    ? rehearseTransactions(options, deployWithLock)
+    : deployWithLock(options));
 }
 
 /** Locks the folder: two concurrent runs would send everything twice, and overwrite each other's records. */
-async function deployWithLock(options: DeployOptions): Promise<Result> {
+export async function deployWithLock(options: DeployOptions): Promise<Result> {
   if (options.dryRun) return await deploy(options);
   const [createdFolder] = await makeFolder(options.dir);
   const lock = lockDirectory(options.dir);

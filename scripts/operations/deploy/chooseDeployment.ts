@@ -6,7 +6,7 @@ import { readFurtherServices } from "../release/furtherServices.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
 
-const memberCount = 3;
+export const defaultMemberCount = 3;
 
 /** @throws UsageError naming what is missing or not possible */
 export function chooseDeployment(
@@ -49,7 +49,8 @@ export function union<Entry>(first: readonly Entry[], second: readonly Entry[]):
   return [...new Set([...first, ...second])];
 }
 
-function checkValues(values: ClusterValues): Deployment["values"] {
+/** @throws UsageError */
+export function checkValues(values: ClusterValues): Deployment["values"] {
   if ("CONTRACT_ADDRESS" in values) {
     throw new UsageError("CONTRACT_ADDRESS is set by the deployment; use --contract instead");
   }
@@ -102,7 +103,7 @@ function chooseMembers(
   const staying = known.filter((name) => !remove.includes(name));
   if (known.length > 0 && staying.length === 0)
     throw new UsageError("the last member cannot be removed");
-  const count = members ?? (staying.length || memberCount);
+  const count = members ?? (staying.length || defaultMemberCount);
   if (count < staying.length) {
     throw new UsageError(`there are ${staying.length} members already: use --remove to remove one`);
   }

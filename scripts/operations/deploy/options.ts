@@ -15,6 +15,8 @@ export type DeployOptions = SignerOptions & {
   readonly yes: boolean;
   /** Try everything on a development chain. */
   readonly rehearse: boolean;
+  /** Whether a rehearsal also starts simulated machines. */
+  readonly machines: boolean;
   readonly prune: boolean;
   /** Whether to wait until changes are final. By default, it waits on chains where Phala Cloud has a KMS. */
   readonly wait?: boolean;

@@ -1,8 +1,10 @@
 /**
- * Rehearses a deployment on a development chain. Everything is real except dstack's KMS, the nodes' wallets, and the
- * release if none is recorded. The files go into a folder of their own. Unless a chain is named, the rehearsal starts one and stops it.
+ * The chain's side of a rehearsal. Everything is real except dstack's KMS, and the release if none is recorded. The
+ * files go into a folder of their own. Unless a chain is named, the rehearsal starts one and stops it.
  */
 import { spawn } from "node:child_process";
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
@@ -16,19 +18,39 @@ import { createViemActions } from "../../lib/viem.ts";
 import { formatFollowUpOptions } from "../governance/followUpOptions.ts";
 import { buildTemplate } from "../release/appCompose.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
-import { type Release, readReleases } from "../release/records.ts";
+import { type Release, readReleases, writeReleases } from "../release/records.ts";
+import { defaultMemberCount } from "./chooseDeployment.ts";
 import type { Address } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
 
 /** Base's chain id. Phala Cloud has a KMS on Base, so the files for Phala Cloud are written too. */
 const chainId = 8_453;
 const rpcTimeoutMs = 10_000;
-const memberCount = 3;
+const placeholderRecord = "releases.json";
 
-/** @param deploy called with the options for the rehearsal */
-export async function rehearse(
+export type Deploy = (options: DeployOptions) => Promise<Result>;
+
+/** The values that a deployment needs, and that a rehearsal does not ask for. */
+export const placeholderValues = { RPC_URLS: "https://rpc.example" };
+
+/** Rehearses only the transactions, with placeholders for the members' wallets. */
+export function rehearseTransactions(options: DeployOptions, deploy: Deploy): Promise<Result> {
+  const member = {
+    ...placeholderWallets(options.members ?? defaultMemberCount),
+    ...options.member,
+  };
+  const values = { ...placeholderValues, ...options.values };
+  return onRehearsalChain({ ...options, member, values }, deploy, options.osImage);
+}
+
+/**
+ * @param deploy called with the options for the rehearsal
+ * @param osImages the images that the KMS allows
+ */
+export async function onRehearsalChain(
   options: DeployOptions,
-  deploy: (options: DeployOptions) => Promise<Result>,
+  deploy: Deploy,
+  osImages: DeployOptions["osImage"],
 ): Promise<Result> {
   const dir = join(options.dir, "rehearsal");
   await rm(dir, { recursive: true, force: true });
@@ -36,7 +58,7 @@ export async function rehearse(
   const chain = startsOwnChain ? await startChain() : { url: options.rpc, stop: () => undefined };
   try {
     const rpc = createRpcEndpoint(chain.url, 0, rpcTimeoutMs);
-    const kms = await deployDevelopmentKms(rpc, options.osImage);
+    const kms = await deployDevelopmentKms(rpc, osImages);
     const operator = (await createViemActions(rpc).getAddresses())[1]?.toLowerCase();
     const { account: _, keystore: __, ...rest } = options;
     const recorded = await chooseRelease(options, dir);
@@ -45,8 +67,6 @@ export async function rehearse(
       ...(options.device.length === 0 ? { anyDevice: true } : {}),
       ...rest,
       ...recorded,
-      member: { ...placeholderWallets(options.members ?? memberCount), ...options.member },
-      values: { RPC_URLS: "https://rpc.example", ...options.values },
       dir,
       kms,
       rpc: chain.url,
@@ -61,7 +81,9 @@ export async function rehearse(
       ? "its chain has been discarded"
       : "its contracts stay on your chain";
     const closingMessage = `This was a rehearsal: ${chainText}, and its files are in ${dir}.`;
-    const { record } = recorded;
+    // If the rehearsal has made up a release, the deployment ends with that one.
+    const ownRecord = join(dir, placeholderRecord);
+    const record = existsSync(ownRecord) ? ownRecord : recorded.record;
     const continueHint = startsOwnChain
       ? []
       : [formatContinueHint({ dir, record, rpc: chain.url, unlocked: operator })];
@@ -122,7 +144,7 @@ async function chooseRelease(
  * @returns the path of the file that lists the release
  */
 export async function recordPlaceholderRelease(folder: string, version: string): Promise<string> {
-  const digest = `sha256:${"00".repeat(32)}`;
+  const digest = `sha256:${createHash("sha256").update(version).digest("hex")}`;
   const image = `registry.example/made-up@${digest}`;
   const composeFile = await readFile(
     new URL("../../../compose/dstack.yaml", import.meta.url),
@@ -145,7 +167,8 @@ export async function recordPlaceholderRelease(folder: string, version: string):
   };
   await makeFolder(dirname(join(folder, release.template)));
   await writeFile(join(folder, release.template), template);
-  const record = join(folder, "releases.json");
-  await writeFile(record, `${JSON.stringify([release], null, 2)}\n`);
+  const record = join(folder, placeholderRecord);
+  const others = (await readReleases(record)).filter((other) => other.version !== version);
+  await writeReleases(record, [...others, release]);
   return record;
 }

@@ -158,12 +158,19 @@ async function checkAllowlists(
 const unreachableRemedy =
   "is its CVM running, and published by the gateway with TLS passed through (…s)?";
 
-/** Connects as the member's peers do: to the address, and with the key, that the contract names. */
+const bootSchema = z.object({ node: z.object({ bootKey: z.string() }) });
+
+/**
+ * Connects as the member's peers do, and expects the boot key that the member reports to clients. The contract's key is
+ * only a fallback, because a member that restarts rejoins through the log, without a transaction.
+ */
 async function checkPeerEndpoint(
   { name, member }: NamedMember,
   timeoutMs: number,
 ): Promise<Diagnosis> {
-  const { peerEndpoint, bootKey } = member;
+  const { endpoint, peerEndpoint } = member;
+  const status = await createNodeClient(endpoint, timeoutMs).fetchJson(bootSchema, "/status");
+  const { bootKey } = status.kind === "none" ? member : status.value.node;
   const check = `${name}: peers`;
   const { hostname: host, port } = new URL(`https://${peerEndpoint}`);
   const sniOptions = isIP(host) === 0 ? { servername: host } : {};
@@ -179,11 +186,7 @@ async function checkPeerEndpoint(
     if (hasBootKey) return healthy(check, `${peerEndpoint} has its boot key`);
     const remedy =
       "another machine has this address, or the member has just restarted: run `doctor` again";
-    return failure(
-      check,
-      `${peerEndpoint} has a different key from the one on the contract`,
-      remedy,
-    );
+    return failure(check, `${peerEndpoint} does not have the member's boot key`, remedy);
   } catch (error) {
     return failure(check, `${peerEndpoint}: ${describeError(error)}`, unreachableRemedy);
   } finally {

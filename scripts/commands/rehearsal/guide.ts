@@ -1,0 +1,187 @@
+/** Follows docs/dstack.md from step 3 to the end of an upgrade, and prints each step. */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { z } from "zod";
+import { exitCodes, type Result } from "../../lib/command.ts";
+import { printLine } from "../../lib/terminal.ts";
+import { areAgentsListening } from "../../local/agents.ts";
+import type { Container } from "../../local/rehearsal/container.ts";
+import { findKmsRefusal } from "../../local/rehearsal/kms.ts";
+import { createMachine, type Machine } from "../../local/rehearsal/machine.ts";
+import { createOperator, type Operator } from "../../local/rehearsal/operator.ts";
+import type { Processes } from "../../local/rehearsal/processes.ts";
+import { address, fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { type Deploy, recordPlaceholderRelease } from "../../operations/deploy/rehearse.ts";
+import { computeComposeHash } from "../../operations/release/composeHash.ts";
+import { attestationRoot } from "../../target/layout.ts";
+import { getChainPort, getPccsPort } from "../../target/ports.ts";
+
+export type Rehearsal = {
+  readonly options: DeployOptions;
+  readonly deploy: Deploy;
+  readonly processes: Processes;
+  /** The members' names. */
+  readonly names: readonly string[];
+  /** The folder for the machines' sockets and disks. */
+  readonly scratch: string;
+  readonly basePort: number;
+  readonly rootPassword: string;
+};
+
+type Cluster = Rehearsal & {
+  readonly kms: `0x${string}`;
+  readonly contract: `0x${string}`;
+  readonly machines: readonly Machine[];
+  readonly operator: Operator;
+};
+
+/** An app-compose.json, and the container of each machine that has booted it. */
+type Rollout = {
+  readonly appCompose: string;
+  readonly composeHash: string;
+  readonly containers: readonly Container[];
+};
+
+const [key, value] = ["greeting", "hello"];
+const planSchema = z.object({ missing: z.array(z.unknown()) });
+
+/** @throws Error if a step fails */
+export async function followGuide(rehearsal: Rehearsal): Promise<Result> {
+  const { options, deploy } = rehearsal;
+  printLine("Step 3: deploy the contract");
+  const created = await deploy(options);
+  if (created.exitCode !== exitCodes.success) return created;
+
+  printLine("\nStep 4: start the CVMs");
+  const cluster = await createCluster(rehearsal);
+  const { machines, operator } = cluster;
+  const file = await readAppCompose(options.dir);
+  const containers = await Promise.all(machines.map((machine) => machine.boot(file.appCompose)));
+  const first = { ...file, containers };
+  printLine(`  ${rehearsal.names.join(", ")} booted the compose hash ${first.composeHash}`);
+
+  printLine("\nStep 5: admit the members");
+  const admitted = await redeploy(cluster, {});
+  await waitUntilHealthy(machines);
+
+  printLine("\nStep 6: check it, and write");
+  await operator.connect();
+  await check(operator, first);
+  await operator.put(key, value);
+  printLine(`  connect: wrote ${key}`);
+
+  const { second, pruned } = await upgrade(cluster);
+  printLine("\nTry to bring the old release back");
+  await tryOldRelease(cluster, first, second);
+
+  printLine("\nCheck it again, and read");
+  await check(operator, second);
+  const read = await operator.get(key);
+  if (read !== value) throw new Error(`after the upgrade, ${key} is ${read}; expected ${value}`);
+  printLine(`  connect: ${key} has kept its value`);
+
+  const missing = [created, admitted].flatMap(({ document }) => planSchema.parse(document).missing);
+  const composeHashes = [first.composeHash, second.composeHash];
+  return { ...pruned, document: { ...pruned.document, missing, composeHashes } };
+}
+
+async function createCluster(rehearsal: Rehearsal): Promise<Cluster> {
+  const { options, processes, names, scratch, basePort, rootPassword } = rehearsal;
+  const { dir, rpc } = options;
+  const addresses = z.object({ kms: address, contract: address }).parse(await readDeployment(dir));
+  const pccsPort = getPccsPort(basePort);
+  await processes.start("pccs", [
+    ...[processes.programs.simulatorMain, "--socket-dir", scratch],
+    ...["--instances", "0", "--pccs-port", `${pccsPort}`],
+  ]);
+  await processes.waitFor("pccs", async () =>
+    (await areAgentsListening({ socketDir: scratch, nodes: [], pccsPort }))
+      ? null
+      : "does not listen",
+  );
+  const common = { ...addresses, dir, rpc, scratch, basePort };
+  const machines = await Promise.all(
+    names.map((name, index) => createMachine(processes, { ...common, name, number: index + 1 })),
+  );
+  const operator = createOperator(processes, {
+    ...common,
+    attestationRoot: attestationRoot(scratch),
+    // This port of the block is free, because the rehearsal's chain has a port of its own.
+    connectPort: getChainPort(basePort),
+    rootPassword,
+  });
+  return { ...rehearsal, ...addresses, machines, operator };
+}
+
+async function upgrade(
+  cluster: Cluster,
+): Promise<{ readonly second: Rollout; readonly pruned: Result }> {
+  const { options, machines } = cluster;
+  const release = `${options.release}-next`;
+  const next = { release, record: await recordPlaceholderRelease(options.dir, release) };
+  printLine(`\nUpgrade to ${release}, one member at a time`);
+  await redeploy(cluster, next);
+  const file = await readAppCompose(options.dir);
+  const containers: Container[] = [];
+  for (const machine of machines) {
+    await machine.stop();
+    containers.push(await machine.boot(file.appCompose));
+    await waitUntilHealthy(machines);
+    printLine(`  ${machine.name} is healthy with the compose hash ${file.composeHash}`);
+  }
+  printLine("\nPrune the old compose hash");
+  const pruned = await redeploy(cluster, { ...next, prune: true });
+  return { second: { ...file, containers }, pruned };
+}
+
+/** Does to the first machine what a hostile host would, and then starts it normally. */
+async function tryOldRelease(cluster: Cluster, old: Rollout, current: Rollout): Promise<void> {
+  const { machines, options } = cluster;
+  const [[machine], [container], [successor]] = [machines, old.containers, current.containers];
+  if (!(machine && container && successor)) throw new Error("a cluster has at least one member");
+
+  const boot = { ...cluster, name: machine.name, rpc: options.rpc };
+  const refusal = await findKmsRefusal(boot, old.appCompose);
+  if (refusal === null) throw new Error(`the KMS still gives keys to ${old.composeHash}`);
+  printLine(`  under the old hash, the KMS gives it no keys: ${refusal}`);
+
+  if (container.service === successor.service) {
+    throw new Error(`dstack would keep the old container: both files have ${container.service}`);
+  }
+  printLine(
+    `  under the new hash, dstack deletes it: the file has no service ${container.service}`,
+  );
+  const { code, output } = await machine.runInstead(container);
+  if (code === null || !output.includes("MEASURED_SERVICE")) {
+    throw new Error(`the old node did not refuse to start under the new hash:\n${output}`);
+  }
+  printLine("  if Docker restarts it anyway, the node exits: it differs from the measured file");
+  await machine.startNode(successor);
+  await waitUntilHealthy(machines);
+}
+
+async function check(operator: Operator, { composeHash }: Rollout): Promise<void> {
+  const [summary] = await Promise.all([operator.doctor(), operator.verify(composeHash)]);
+  printLine(`  doctor: ${summary}`);
+  printLine(`  verify: every member runs ${composeHash}`);
+}
+
+/** Runs `deploy` again, which prints its own errors. */
+async function redeploy(
+  { deploy, options }: Cluster,
+  changes: Partial<DeployOptions>,
+): Promise<Result> {
+  const result = await deploy({ ...options, ...changes });
+  if (result.exitCode === exitCodes.success) return result;
+  throw new Error(`\`deploy\` did not finish:\n${result.text}`);
+}
+
+async function waitUntilHealthy(machines: readonly Machine[]): Promise<void> {
+  for (const machine of machines) await machine.waitUntilHealthy();
+}
+
+async function readAppCompose(dir: string): Promise<Omit<Rollout, "containers">> {
+  const bytes = await readFile(join(dir, fileNames.appCompose));
+  return { appCompose: bytes.toString(), composeHash: `0x${computeComposeHash(bytes)}` };
+}

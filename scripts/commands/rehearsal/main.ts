@@ -1,0 +1,85 @@
+/**
+ * `deploy --rehearse`. It is a local command, because it runs simulated machines. The dispatcher in `aliases.ts` hands
+ * it the options and the real `deploy`.
+ */
+import { randomBytes } from "node:crypto";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { makeFolder } from "../../../node/src/folder.ts";
+import { rejectOnAbort } from "../../lab/bench/interruption.ts";
+import type { Result } from "../../lib/command.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
+import { findPrograms } from "../../local/programs.ts";
+import { osImageHash } from "../../local/rehearsal/kms.ts";
+import {
+  adaptOptions,
+  findOptionWithoutMachines,
+  listUnusableValues,
+} from "../../local/rehearsal/options.ts";
+import { createProcesses } from "../../local/rehearsal/processes.ts";
+import { checkValues, defaultMemberCount } from "../../operations/deploy/chooseDeployment.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import {
+  type Deploy,
+  onRehearsalChain,
+  placeholderValues,
+  rehearseTransactions,
+} from "../../operations/deploy/rehearse.ts";
+import { findSecrets } from "../../operations/release/appCompose.ts";
+import { findBasePort, getInitialNodeNumbers, getPccsPort } from "../../target/ports.ts";
+import { followGuide } from "./guide.ts";
+
+export async function rehearse(options: DeployOptions, deploy: Deploy): Promise<Result> {
+  const obstacle = findOptionWithoutMachines(options);
+  if (obstacle !== null) {
+    printLine(`With ${obstacle}, the rehearsal starts no machines.`);
+    return await rehearseTransactions(options, deploy);
+  }
+  // The values that the machines cannot use are checked too.
+  checkValues({ ...placeholderValues, ...options.values });
+  const unusable = listUnusableValues(options);
+  for (const secret of findSecrets(options.values)) printError(`warning: ${secret}`);
+  if (unusable.length > 0) {
+    printLine(`The simulated machines do not use your ${unusable.join(", ")}.`);
+  }
+  const signal = abortOnStopRequest();
+  const run = (prepared: DeployOptions) => runMachines(prepared, deploy, signal);
+  return await onRehearsalChain(options, run, [...options.osImage, osImageHash]);
+}
+
+/** The handlers stay after the first signal: npx passes Ctrl-C on, so it arrives twice, the second time during cleanup. */
+function abortOnStopRequest(): AbortSignal {
+  const controller = new AbortController();
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+    process.on(name, () => controller.abort(new Error(`the rehearsal was stopped by ${name}`)));
+  }
+  return controller.signal;
+}
+
+/** Leaves no process and no disk behind, however the rehearsal ends. */
+async function runMachines(
+  prepared: DeployOptions,
+  deploy: Deploy,
+  signal: AbortSignal,
+): Promise<Result> {
+  const count = prepared.members ?? defaultMemberCount;
+  const names = getInitialNodeNumbers(count).map((number) => `node${number}`);
+  const basePort = await findBasePort(count);
+  const rootPassword = randomBytes(16).toString("hex");
+  const pccsPort = getPccsPort(basePort);
+  const options = await adaptOptions(prepared, { names, pccsPort, rootPassword });
+  const logDir = join(options.dir, "logs");
+  await makeFolder(logDir);
+  const processes = createProcesses(await findPrograms(undefined), logDir);
+  signal.throwIfAborted();
+  // The sockets' paths must be short, so this folder is not in the deployment's.
+  const scratch = await mkdtemp(join(tmpdir(), "rehearsal-"));
+  try {
+    const rehearsal = { options, deploy, processes, names, scratch, basePort, rootPassword };
+    return await Promise.race([followGuide(rehearsal), rejectOnAbort(signal)]);
+  } finally {
+    await processes.close();
+    await rm(scratch, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,52 @@
+/** What the simulated machines show to dstack's KMS when they boot, and the KMS contract's decision. */
+import * as Hex from "ox/Hex";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createFakeImage } from "../../../simulator/src/measurement/osImage.ts";
+import { deriveDevice } from "../../../simulator/src/pki/device.ts";
+import { developmentKmsAbi } from "../../contracts/developmentKms.ts";
+import { createViemActions } from "../../lib/viem.ts";
+import { computeComposeHash } from "../../operations/release/composeHash.ts";
+
+const rpcTimeoutMs = 30_000;
+
+/** The simulator's default image. */
+export const osImageHash = Hex.fromBytes(createFakeImage("simulator").osImageHash);
+
+/** Each machine is a device of its own, which has its member's name and the simulator's default seed. */
+export function getDeviceId(name: string): Hex.Hex {
+  return Hex.fromBytes(deriveDevice("dstack-cluster", name).deviceId);
+}
+
+type Boot = {
+  readonly name: string;
+  readonly rpc: string;
+  readonly kms: Hex.Hex;
+  readonly contract: Hex.Hex;
+};
+
+/** @returns null if the machine gets the app's keys with this app-compose.json */
+export async function findKmsRefusal(
+  { name, rpc, kms, contract }: Boot,
+  appCompose: string,
+): Promise<string | null> {
+  const { readContract } = createViemActions(createRpcEndpoint(rpc, 0, rpcTimeoutMs));
+  const bootInfo = {
+    appId: contract,
+    composeHash: `0x${computeComposeHash(Buffer.from(appCompose))}`,
+    deviceId: getDeviceId(name),
+    osImageHash,
+    tcbStatus: "UpToDate",
+    advisoryIds: [],
+    // Neither contract reads these.
+    instanceId: Hex.padLeft("0x", 20),
+    mrAggregated: Hex.padLeft("0x", 32),
+    mrSystem: Hex.padLeft("0x", 32),
+  } as const;
+  const [isAllowed, reason] = await readContract({
+    address: kms,
+    abi: developmentKmsAbi,
+    functionName: "isAppAllowed",
+    args: [bootInfo],
+  });
+  return isAllowed ? null : reason;
+}

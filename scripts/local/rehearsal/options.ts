@@ -1,0 +1,61 @@
+/** Changes a deployment's options so that simulated machines can run it, without contacting anything outside. */
+import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
+import { isThisMachine } from "../../../node/src/services/deployments/urls.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { host, nodeCountMax } from "../../target/ports.ts";
+import { getDeviceId, osImageHash } from "./kms.ts";
+
+const unusableValues = [
+  // These name other servers, or files and programs in a CVM.
+  ...["RPC_URLS", "RPC_QUORUM", "PCCS_URL", "PCCS_CERTIFICATE", "DATABASE_URL", "IPFS_API_URL"],
+  ...["REPUTATION_BOOK", "REPUTATION_RPC_URLS", "DOCKER_SOCKET", "SERVICES"],
+  // A development chain has a new block only when there is a transaction.
+  ...["CONFIRMATIONS", "MAX_CHAIN_LAG_MS"],
+  // The rehearsal connects to the enclaves, and signs in as root.
+  ...["TLS", "ROOT_PASSWORD"],
+];
+
+/** Returns the option that keeps a rehearsal from starting machines, or null if it can start them. */
+export function findOptionWithoutMachines(options: DeployOptions): string | null {
+  const obstacles = {
+    "--no-machines": !options.machines,
+    "--dry-run": options.dryRun,
+    "--member": Object.keys(options.member).length > 0,
+    "--owner": options.owner !== undefined,
+    "--contract": options.contract !== undefined,
+    [`--members above ${nodeCountMax}`]: (options.members ?? 0) > nodeCountMax,
+  };
+  return Object.entries(obstacles).find(([, isGiven]) => isGiven)?.[0] ?? null;
+}
+
+/** The names of the user's values that `adaptOptions` replaces or leaves out. */
+export function listUnusableValues({ values }: DeployOptions): readonly string[] {
+  return unusableValues.filter((name) => name in values);
+}
+
+type Surroundings = {
+  readonly names: readonly string[];
+  readonly pccsPort: number;
+  readonly rootPassword: string;
+};
+
+export async function adaptOptions(
+  options: DeployOptions,
+  { names, pccsPort, rootPassword }: Surroundings,
+): Promise<DeployOptions> {
+  const { rpc, values, anyDevice, device, osImage } = options;
+  const usable = Object.entries(values).filter(([name]) => !unusableValues.includes(name));
+  return {
+    ...options,
+    prune: false,
+    device: anyDevice === true ? device : [...device, ...names.map(getDeviceId)],
+    osImage: osImage.length === 0 ? [] : [...osImage, osImageHash],
+    values: {
+      ...Object.fromEntries(usable),
+      RPC_URLS: rpc,
+      ...(isThisMachine(rpc) ? {} : { RPC_PLAINTEXT: "allowed" }),
+      PCCS_URL: `http://${host}:${pccsPort}`,
+      ROOT_PASSWORD: await hashPassword(rootPassword),
+    },
+  };
+}
