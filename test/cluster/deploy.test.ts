@@ -207,7 +207,7 @@ test("doctor reports each failed check on one line with a remedy, also in a node
   expect(diagnosis.code).toBe(1);
   expect(diagnosis.stdout.match(/^FAIL .*$/gm)).toEqual([
     expect.stringMatching(
-      /^FAIL {2}compose hash .* not allowed: .*; `dstack-cluster deploy` fixes it$/,
+      /^FAIL +compose hash .* not allowed: .*; `dstack-cluster deploy` fixes it$/,
     ),
   ]);
   const inside = await runWith(machines?.environment ?? {}, "doctor", "--json");
