@@ -93,6 +93,10 @@ services:
       CORS_ORIGINS: ""
       RATE_LIMIT: ""
       TRUSTED_PROXIES: ""
+      # The gateway's network, usually "10.0.0.0/8": it then names each client. Needs dstack 0.5.9.
+      PROXY_PROTOCOL_FROM: ""
+      # "/run/health/status": the gateway sends the app id's connections only to healthy members. Needs dstack 0.6.
+      HEALTH_FILE: ""
       # "on" for clients that read the names of fields in snake_case.
       SNAKE_CASE: "off"
       # This container's: the rest of the file goes with them.
@@ -114,6 +118,7 @@ services:
     volumes:
       - /var/run/dstack.sock:/var/run/dstack.sock
       # - /var/run/docker.sock:/var/run/docker.sock
+      # - /run/health:/run/health
       - data:/data
       - keys:/keys
     # A process that runs out of memory would leave its keys on the disk.

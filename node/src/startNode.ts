@@ -11,6 +11,8 @@ import type { HttpServer } from "./http/server.ts";
 import { startDaemons } from "./runtime/hosting/daemons.ts";
 import { newNodeState } from "./runtime/nodeState.ts";
 import { createElectionLog } from "./runtime/report/electionLog.ts";
+import { openHealthFile } from "./runtime/report/healthFile.ts";
+import { getHealth } from "./runtime/report/report.ts";
 import { startAttestation } from "./startup/attestation.ts";
 import { findContract, register, watchContract } from "./startup/chain.ts";
 import { type Clients, serveClients } from "./startup/clients.ts";
@@ -92,6 +94,9 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     callContract: null,
     watch: null,
   };
+  const isHealthy = () => getHealth(nodeState, performance.now()).ok;
+  const healthFile =
+    config.healthFile === null ? null : await openHealthFile(config.healthFile, isHealthy, log);
   const clients = await serveClients(context, tls);
   const { http } = clients;
   registerNodeGauges(metrics, nodeState, http.calls);
@@ -99,7 +104,11 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     const { exitCode, why } = describeStartFailure(error);
     if (!signal.aborted) options.onHalt(exitCode, why);
   });
-  return { stop: () => stop(context, http, stopController, joining) };
+  return {
+    async stop() {
+      await Promise.all([healthFile?.close(), stop(context, http, stopController, joining)]);
+    },
+  };
 }
 
 /** Joins the cluster: from the guest agent's first response to a member that serves. */

@@ -42,6 +42,10 @@ export type Config = {
   readonly rateLimit: number | null;
   /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies: readonly string[];
+  /** Addresses and networks whose connections to the client port and the member port must begin with a PROXY header. */
+  readonly proxyProtocolFrom: readonly string[];
+  /** Path of a file in which the node reports its health to dstack's guest agent; null for none. */
+  readonly healthFile: string | null;
   /** Whether responses also have each field under its snake_case name. */
   readonly hasSnakeCase: boolean;
   readonly httpHost: string;
@@ -259,6 +263,8 @@ function toConfig(variables: Variables): Config {
     corsOrigins: variables.CORS_ORIGINS,
     rateLimit: variables.RATE_LIMIT ?? null,
     trustedProxies: variables.TRUSTED_PROXIES,
+    proxyProtocolFrom: variables.PROXY_PROTOCOL_FROM,
+    healthFile: variables.HEALTH_FILE ?? null,
     hasSnakeCase: variables.SNAKE_CASE === "on",
     services: variables.SERVICES,
     servicesOff: variables.SERVICES_OFF,

@@ -115,6 +115,11 @@ export const schema = z.object({
     readNetworks,
   ).default([]),
   MEASURED_SERVICE: text("the name of a service", (value) => value).optional(),
+  PROXY_PROTOCOL_FROM: text(
+    "addresses or networks such as 10.0.0.0/8, separated by commas",
+    readNetworks,
+  ).default([]),
+  HEALTH_FILE: text("a file's path", (value) => value).optional(),
   SNAKE_CASE: oneOf(["off", "on"]).default("off"),
   SERVICES: text("files, separated by commas", (value) => value.split(",")).default([]),
   SERVICES_OFF: text("names, separated by commas", (value) =>

@@ -6,8 +6,9 @@
  * list is read from its end, and only as long as the last address belongs to a trusted proxy.
  */
 import type { IncomingMessage } from "node:http";
-import { BlockList, isIP, SocketAddress } from "node:net";
-import { toClientNetwork } from "./load/fairQueue.ts";
+import { isIP, SocketAddress } from "node:net";
+import { createNetworkMatcher, ipFamily, toClientNetwork } from "../runtime/network/addresses.ts";
+import { getRemoteAddress } from "../runtime/network/proxyProtocol.ts";
 
 export type FindClient = (connectedFrom?: string, forwardedFor?: string) => string | undefined;
 
@@ -19,27 +20,18 @@ const proxiesMax = 16;
 
 /** @param trusted addresses, and networks such as 10.0.0.0/8 */
 export function createClientFinder(trusted: readonly string[]): FindClient {
-  const proxies = new BlockList();
-  for (const network of trusted) {
-    const [address = "", bits] = network.split("/");
-    if (bits === undefined) proxies.addAddress(address, ipFamily(address));
-    else proxies.addSubnet(address, Number(bits), ipFamily(address));
-  }
+  const isProxy = createNetworkMatcher(trusted);
   return (connectedFrom, forwardedFor) => {
     if (connectedFrom === undefined || forwardedFor === undefined) return connectedFrom;
     let client = connectedFrom;
     for (const entry of forwardedFor.split(",").slice(-proxiesMax).reverse()) {
-      const previousHop = proxies.check(client, ipFamily(client))
-        ? parseForwardedAddress(entry.trim())
-        : null;
+      const previousHop = isProxy(client) ? parseForwardedAddress(entry.trim()) : null;
       if (previousHop === null) break;
       client = previousHop;
     }
     return client;
   };
 }
-
-const ipFamily = (address: string) => (address.includes(":") ? "ipv6" : "ipv4");
 
 /** Normalises an address to the form that sockets report. Some proxies add the port, or write `unknown`. */
 function parseForwardedAddress(entry: string): string | null {
@@ -53,7 +45,7 @@ const clientAddresses = new WeakMap<IncomingMessage, string>();
 /** Called for each request, before `getClientNetwork`. */
 export function recordClientAddress(request: IncomingMessage, findClient: FindClient): void {
   const client = findClient(
-    request.socket.remoteAddress,
+    getRemoteAddress(request.socket),
     request.headers["x-forwarded-for"]?.toString(),
   );
   if (client !== undefined) clientAddresses.set(request, client);
@@ -61,5 +53,7 @@ export function recordClientAddress(request: IncomingMessage, findClient: FindCl
 
 /** Returns "" if the request did not arrive over a connection. */
 export function getClientNetwork(request: IncomingMessage | undefined): string {
-  return toClientNetwork(request && (clientAddresses.get(request) ?? request.socket.remoteAddress));
+  return toClientNetwork(
+    request && (clientAddresses.get(request) ?? getRemoteAddress(request.socket)),
+  );
 }

@@ -5,9 +5,11 @@
  * Safety assumes: a write completes only once it fits into the client's flow-control window. So slow readers cause
  * backpressure, as on any socket.
  */
+
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
+import { getRemoteAddress } from "../runtime/network/proxyProtocol.ts";
 import { type RequestHead, toHttp1RequestHead, toHttp2ResponseHeaders } from "./asHttp1.ts";
 import { codes, encodeFrameHead, flags, frameBytesMax, types } from "./http2/frames.ts";
 import { createOpenCalls } from "./http2/openCalls.ts";
@@ -102,7 +104,7 @@ class StreamSocket extends Duplex {
   constructor(stream: Stream) {
     super();
     this.stream = stream;
-    this.remoteAddress = stream.wire.socket.remoteAddress;
+    this.remoteAddress = getRemoteAddress(stream.wire.socket);
     this.encrypted = stream.wire.socket instanceof TLSSocket;
   }
 

@@ -49,6 +49,7 @@ export async function serveClients(context: NodeContext, tls: ServerTls | null):
     origins: config.corsOrigins,
     rateLimit: config.rateLimit,
     trustedProxies: config.trustedProxies,
+    proxyProtocolFrom: config.proxyProtocolFrom,
     logsRequests: isDebug,
     tls,
     log: log.child({ part: "http" }),

@@ -27,6 +27,7 @@ export async function connectToPeers(
     self: wallet.address,
     host: config.peerHost,
     port: config.peerPort,
+    proxyProtocolFrom: config.proxyProtocolFrom,
     digest: sha256Chain,
     prove,
     verify: verdicts.verify,

@@ -19,6 +19,8 @@ export type RejectionReason =
   | "protocol-version"
   /** No handshake or hello in time. */
   | "timeout"
+  /** A proxy sent no valid PROXY header. */
+  | "proxy-header"
   /** Too many unverified connections: this one was closed to make room. */
   | "crowded";
 

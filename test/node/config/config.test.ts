@@ -39,6 +39,8 @@ test("only the required variables are needed, and the others have defaults", () 
     services: [],
     servicesOff: [],
     trustedProxies: [],
+    proxyProtocolFrom: [],
+    healthFile: null,
     hasSnakeCase: false,
     databaseUrl: null,
     sharedPorts: [],

@@ -5,7 +5,8 @@
  * clients then resume their watch from the last revision they received, so they miss nothing.
  */
 import type { ServerResponse } from "node:http";
-import { toClientNetwork } from "../load/fairQueue.ts";
+import { toClientNetwork } from "../../runtime/network/addresses.ts";
+import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 
 export type BacklogEntry = {
   /** The client's network, from `toClientNetwork`. */
@@ -91,7 +92,7 @@ export function send(
   };
   const slowReaderError = new Error("the client did not read its responses");
   const isFirst = track(response, {
-    address: toClientNetwork(response.socket?.remoteAddress),
+    address: response.socket ? toClientNetwork(getRemoteAddress(response.socket)) : "",
     bytes: response.writableLength,
     disconnect: () => response.destroy(slowReaderError),
   });

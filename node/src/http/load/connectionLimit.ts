@@ -5,8 +5,9 @@
  * connections cannot lock out other clients, and a new connection has time for its first request.
  */
 import type { Socket } from "node:net";
+import { toClientNetwork } from "../../runtime/network/addresses.ts";
+import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 import type { Count } from "../../runtime/ports.ts";
-import { toClientNetwork } from "./fairQueue.ts";
 
 export type ConnectionLimit = {
   /** Adds a new connection. */
@@ -83,7 +84,7 @@ export function createConnectionLimit(
   return {
     add(socket) {
       const name = connectionKey(socket);
-      const address = toClientNetwork(socket.remoteAddress);
+      const address = toClientNetwork(getRemoteAddress(socket));
       connections.set(name, { socket, address, sinceMs: performance.now(), isBusy: () => false });
       socket.once("close", () => connections.delete(name));
       if (connections.size > softLimit) closeIdleConnections();

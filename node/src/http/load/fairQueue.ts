@@ -49,12 +49,3 @@ export function createFairQueue(waitingMax: number): FairQueue {
       if (!isBusy) void drain();
     });
 }
-
-/**
- * The client's network: the address, or for IPv6 its first 64 bits, because one client usually controls a whole /64.
- */
-export function toClientNetwork(address = ""): string {
-  if (!address.includes(":") || address.includes(".")) return address;
-  const [head = ""] = address.split("::");
-  return head.split(":").slice(0, 4).join(":");
-}

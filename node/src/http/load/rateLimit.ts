@@ -5,13 +5,14 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
+import { toClientNetwork } from "../../runtime/network/addresses.ts";
+import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser } from "../credentials/certificate.ts";
 import { verifyToken } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 import { getConnection } from "../streamSocket.ts";
-import { toClientNetwork } from "./fairQueue.ts";
 
 export type RateLimit = {
   /** Returns a promise only if the user has to be looked up. */
@@ -106,7 +107,7 @@ export function createRateLimit(
       };
       return typeof caller === "string" ? decide(caller) : caller.then(decide);
     },
-    async admit({ token, socket, client = socket.remoteAddress, waitsForRateLimit, signal }) {
+    async admit({ token, socket, client = getRemoteAddress(socket), waitsForRateLimit, signal }) {
       const caller = await identifyCaller(token, socket, toClientNetwork(client));
       for (let waitMs = countRequest(caller); waitMs > 0; waitMs = countRequest(caller)) {
         if (!waitsForRateLimit) throw tooManyRequests(waitMs);

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { createFairQueue, toClientNetwork } from "../../../../node/src/http/load/fairQueue.ts";
+import { createFairQueue } from "../../../../node/src/http/load/fairQueue.ts";
+import { toClientNetwork } from "../../../../node/src/runtime/network/addresses.ts";
 
 const { signal } = new AbortController();
 

@@ -1,0 +1,58 @@
+/**
+ * Reports the node's health to dstack's guest agent, which passes it on to the gateway. The gateway then sends the
+ * connections for the app id only to healthy members. Connections for an instance id are not affected.
+ *
+ * The file has two lines: `healthy` or `unhealthy`, and the Unix time in seconds. The agent reads it every five seconds,
+ * and counts a file that is older than a minute as unhealthy.
+ *
+ * @see https://github.com/Dstack-TEE/dstack, docs/app-health-checks.md
+ */
+import { rename, writeFile } from "node:fs/promises";
+import { describe } from "../../errors.ts";
+import { trackRepeatedFailures } from "../lib/repeatedFailures.ts";
+import type { Log } from "../ports.ts";
+
+export type HealthFile = {
+  /** Reports the node as unhealthy, and stops updating the file. */
+  close(): Promise<void>;
+};
+
+export const healthFileEveryMs = 1_000;
+
+/** Resolves once it has replaced what an earlier process reported. A failure is logged, and does not stop the node. */
+export async function openHealthFile(
+  path: string,
+  isHealthy: () => boolean,
+  log: Log,
+): Promise<HealthFile> {
+  const failures = trackRepeatedFailures();
+  let writing: Promise<void> | null = null;
+
+  async function write(status: "healthy" | "unhealthy"): Promise<void> {
+    try {
+      // The agent must never read half a file.
+      await writeFile(`${path}.new`, `${status}\n${Math.floor(Date.now() / 1_000)}\n`);
+      await rename(`${path}.new`, path);
+      failures.reset();
+    } catch (error) {
+      log[failures.chooseLevel("write")](
+        { reason: describe(error) },
+        "cannot write HEALTH_FILE, so the gateway counts this member as unhealthy; expected a path in a writable directory",
+      );
+    }
+  }
+
+  await write("unhealthy");
+  const timer = setInterval(() => {
+    writing ??= write(isHealthy() ? "healthy" : "unhealthy").then(() => {
+      writing = null;
+    });
+  }, healthFileEveryMs).unref();
+  return {
+    async close() {
+      clearInterval(timer);
+      await writing;
+      await write("unhealthy");
+    },
+  };
+}
