@@ -11,6 +11,7 @@ import type { MeasuredEvent } from "./measurement/register.ts";
 import {
   agentVersion,
   collectFault,
+  collectGatewayAppRoute,
   collectGatewayRoute,
   collectInstanceName,
   type Faults,
@@ -61,6 +62,9 @@ type Options = {
   readonly pccsHost: string;
   readonly tcbLevels: IntelModel;
   readonly gatewayRoute: GatewaySettings["routes"];
+  readonly gatewayAppRoute: GatewaySettings["appRoutes"];
+  readonly gatewayProxyProtocol?: true;
+  readonly gatewayHealthMs: number;
   readonly gatewayTotalMs: number;
   readonly gatewayIdleMs: number;
   readonly gatewayConnections: number;
@@ -112,6 +116,9 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
     instanceNames,
     gateway: {
       routes: options.gatewayRoute,
+      appRoutes: options.gatewayAppRoute,
+      sendsProxyHeader: options.gatewayProxyProtocol === true,
+      healthMs: options.gatewayHealthMs,
       totalMs: options.gatewayTotalMs,
       idleMs: options.gatewayIdleMs,
       connectionsMax: options.gatewayConnections,
@@ -247,6 +254,16 @@ function gatewayOptions(): readonly Option[] {
     new Option("--gateway-route <port:target>", "forward a port like dstack's gateway; repeatable")
       .argParser(collectGatewayRoute)
       .default([], "none"),
+    new Option(
+      "--gateway-app-route <port:target[=file]>",
+      "add an instance to the app at this port, with its health file; repeatable",
+    )
+      .argParser(collectGatewayAppRoute)
+      .default([], "none"),
+    new Option("--gateway-proxy-protocol", "begin each forwarded connection with a PROXY header"),
+    new Option("--gateway-health-ms <ms>", "how often the gateway reads the health files")
+      .argParser(parseLimit)
+      .default(gatewayLimits.healthMs, "five seconds"),
     new Option("--gateway-total-ms <ms>", "the gateway's maximum connection lifetime")
       .argParser(parseLimit)
       .default(gatewayLimits.totalMs, "five hours"),
@@ -280,7 +297,7 @@ function checkOptions(command: Command, options: Options, names: readonly string
   }
   if (pccsPort !== null) return;
   const [collateralFault] = faults.collateral;
-  if (names.length === 0 && options.gatewayRoute.length === 0) {
+  if (names.length === 0 && options.gatewayRoute.length + options.gatewayAppRoute.length === 0) {
     command.error(
       "error: --instances 0 has nothing to serve without --pccs-port or --gateway-route",
     );

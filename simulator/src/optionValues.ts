@@ -94,11 +94,24 @@ export function collectGatewayRoute(
   text: string,
   previous: GatewaySettings["routes"],
 ): GatewaySettings["routes"] {
+  return [...previous, parseRoute(text)];
+}
+
+/** Parses one `PORT:TARGET` or `PORT:TARGET=FILE` route, and adds it to the routes parsed so far. */
+export function collectGatewayAppRoute(
+  text: string,
+  previous: GatewaySettings["appRoutes"],
+): GatewaySettings["appRoutes"] {
+  const [, route = text, healthFile = null] = /^([^=]*)=(.+)$/.exec(text) ?? [];
+  return [...previous, { ...parseRoute(route), healthFile }];
+}
+
+function parseRoute(text: string): GatewaySettings["routes"][number] {
   const [, from, to] = /^(\d+):(\d+)$/.exec(text) ?? [];
   if (from === undefined || to === undefined || Number(from) === Number(to)) {
     throw new InvalidArgumentError("Expected two different ports, such as 9081:8081.");
   }
-  return [...previous, { port: port(from), target: port(to) }];
+  return { port: port(from), target: port(to) };
 }
 
 /** The largest accepted value is still a valid timer delay. */

@@ -1,6 +1,9 @@
 /** The gateway's five hours pass on a fake clock. All sockets are real. */
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
+import { join } from "node:path";
+import { buffer, text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseCommandLine } from "../../simulator/src/cli.ts";
 import {
@@ -11,13 +14,15 @@ import {
 } from "../../simulator/src/gateway.ts";
 import { close, listen } from "../../simulator/src/listen.ts";
 import { alice, bob, eventually, startPeer } from "../node/transport/support.ts";
+import { temporaryFolder } from "../support/folders.ts";
 import { listenLocally, portOf } from "../support/servers.ts";
 
-/** @returns the gateway's port for each target */
+/** @returns the gateway's port for each target, and then for the app */
 async function startGateway(targets: readonly number[], limits: Partial<GatewaySettings> = {}) {
   const routes = targets.map((target) => ({ port: 0, target }));
   const ports: number[] = [];
-  for (const { server } of gatewayServers({ ...gatewayLimits, ...limits, routes })) {
+  const settings = { ...gatewayLimits, routes, appRoutes: [], sendsProxyHeader: false, ...limits };
+  for (const { server } of gatewayServers(settings)) {
     await listen(server, { kind: "tcp", host: gatewayHost, port: 0 });
     onTestFinished(() => close(server));
     ports.push(portOf(server));
@@ -80,9 +85,52 @@ test("members reconnect each time the gateway closes their channel", async () =>
   for (const { disconnected } of members) expect(disconnected.length).toBeGreaterThanOrEqual(2);
 });
 
+test("the gateway can name its client in a PROXY header", async () => {
+  const [port = 0] = await startGateway([await startEcho()], { sendsProxyHeader: true });
+  const socket = dial(port);
+  await once(socket, "connect");
+  const ports = [socket.localPort ?? 0, port].map((each) => each.toString(16).padStart(4, "0"));
+  expect((await buffer(socket.end("x"))).toString("hex")).toBe(
+    `0d0a0d0a000d0a515549540a2111000c7f0000017f000001${ports.join("")}78`,
+  );
+});
+
+test("the app's port leads to healthy instances, and an instance's port is always open", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval", "Date"], now: 1_000_000 });
+  onTestFinished(() => void vi.useRealTimers());
+  const folder = temporaryFolder();
+  async function startInstance(name: string) {
+    const server = createServer((socket) => socket.on("error", () => undefined).end(name));
+    return { server, port: 0, target: await listenLocally(server), healthFile: join(folder, name) };
+  }
+  const [a, b] = [await startInstance("a"), await startInstance("b")];
+  const [portOfA, appPort] = await startGateway([a.target], { appRoutes: [a, b] });
+  function reportAndDial(reportOfA: string, reportOfB: string): Promise<string> {
+    writeFileSync(a.healthFile, reportOfA);
+    writeFileSync(b.healthFile, reportOfB);
+    vi.advanceTimersByTime(gatewayLimits.healthMs);
+    return text(dial(appPort));
+  }
+  expect(await reportAndDial("healthy\n1000\n", "unhealthy\n1000\n")).toBe("a");
+  expect(await reportAndDial("healthy\n940\n", "healthy\n1000\n")).toBe("b");
+  expect(await reportAndDial("unhealthy\n1000\n", "healthy\n1000\n")).toBe("b");
+  expect(await text(dial(portOfA))).toBe("a");
+  a.server.close();
+  // A healthy instance that refuses the connection is skipped. If none is healthy, all are tried.
+  expect(await reportAndDial("healthy\n1000\n", "healthy\n1000\n")).toBe("b");
+  expect(await reportAndDial("", "unhealthy\n1000\n")).toBe("b");
+});
+
 test("the command line sets routes and limits", () => {
   const args = ["--instances", "0", "--gateway-route", "9081:8081", "--gateway-idle-ms", "50"];
-  expect(parseCommandLine(args).gateway).toEqual({
+  const app = ["--gateway-app-route", "9080:8081=a=b", "--gateway-app-route", "9080:8082"];
+  expect(parseCommandLine([...args, ...app, "--gateway-proxy-protocol"]).gateway).toEqual({
+    appRoutes: [
+      { port: 9_080, target: 8_081, healthFile: "a=b" },
+      { port: 9_080, target: 8_082, healthFile: null },
+    ],
+    sendsProxyHeader: true,
+    healthMs: 5_000,
     routes: [{ port: 9_081, target: 8_081 }],
     totalMs: 18_000_000,
     idleMs: 50,
