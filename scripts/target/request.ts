@@ -1,6 +1,7 @@
 /** Requests to a single node whose responses are small enough to read whole. */
 import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
 import type { z } from "zod";
 import { readResponseBody } from "../../node/src/runtime/calls/httpResponse.ts";
@@ -8,7 +9,7 @@ import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { describeError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
 import { anyKey, hashKey, pinAdvice, readPeerCertificate, type TlsOptions } from "./tls.ts";
-import { createTransport, type HttpRequest } from "./transport.ts";
+import { createTransport, type HttpRequest, type Transport } from "./transport.ts";
 
 export type TextResponse = {
   readonly status: number;
@@ -43,6 +44,8 @@ export class NotMemberError extends Error {
 
 const responseBytesMax = 8 * 1_048_576;
 const pinnedTimeoutMs = 30_000;
+/** Shorter than the time for which a node keeps an idle connection. */
+const singleConnectionIdleMs = 60_000;
 const unpinned = { pin: anyKey };
 
 /**
@@ -56,16 +59,44 @@ export function get(
   timeoutMs: number,
   tls: TlsOptions = unpinned,
 ): Promise<TextResponse> {
-  return sendAndRead(new URL(url), {}, timeoutMs, tls);
+  return sendAndRead(new URL(url), {}, timeoutMs, createTransport(tls));
+}
+
+/**
+ * Creates a `get` that sends one request at a time over one TLS connection. So all requests reach the same member, even
+ * at an address that leads to any member. The time limit includes the wait for earlier requests.
+ */
+export function createSingleConnectionGet(): (
+  url: URL,
+  timeoutMs: number,
+) => Promise<TextResponse> {
+  const transport = createTransport({
+    ...unpinned,
+    keepAlive: true,
+    idleMs: singleConnectionIdleMs,
+  });
+  let previous: Promise<unknown> = Promise.resolve();
+  return (url, timeoutMs) => {
+    const turn = previous;
+    const response = sendAndRead(url, {}, timeoutMs, {
+      async send(...args) {
+        await turn;
+        return transport.send(...args);
+      },
+    });
+    // The connection returns to the pool a moment after its response has ended.
+    previous = response.catch(() => undefined).then(() => nextTurn());
+    return response;
+  };
 }
 
 /** Like `get`, but sends a body as JSON. */
 export function put(url: URL | string, body: object, timeoutMs: number): Promise<TextResponse> {
-  return sendAndRead(new URL(url), jsonRequest("PUT", body), timeoutMs, unpinned);
+  return sendAndRead(new URL(url), jsonRequest("PUT", body), timeoutMs, createTransport(unpinned));
 }
 
 export function post(url: URL | string, body: object, timeoutMs: number): Promise<TextResponse> {
-  return sendAndRead(new URL(url), jsonRequest("POST", body), timeoutMs, unpinned);
+  return sendAndRead(new URL(url), jsonRequest("POST", body), timeoutMs, createTransport(unpinned));
 }
 
 /**
@@ -85,7 +116,7 @@ export async function postPinned<Body>(
     url,
     jsonRequest("POST", body),
     pinnedTimeoutMs,
-    tls,
+    createTransport(tls),
   ).catch((cause: unknown) => {
     throw new Error(`${url.origin}: ${describeError(cause)}${pinAdvice(cause)}`, { cause });
   });
@@ -110,11 +141,11 @@ async function sendAndRead(
   url: URL,
   request: HttpRequest,
   timeoutMs: number,
-  tls: TlsOptions,
+  transport: Pick<Transport, "send">,
 ): Promise<TextResponse> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
-    const response = await createTransport(tls).send(url, { ...request, signal });
+    const response = await transport.send(url, { ...request, signal });
     const peer = readPeer(response);
     const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
     return { status: response.statusCode ?? 0, text, peer };

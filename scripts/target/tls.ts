@@ -13,8 +13,8 @@ export class PinMismatchError extends Error {
 
 export type TlsOptions = {
   /**
-   * One of: `sha256//` and the hash of the node's public key, as `verify` prints it and curl accepts it; `anyKey`; or
-   * null, which requires a certificate signed by a certificate authority.
+   * One of: `sha256//` and the hash of the node's public key, as `verify` prints it and curl accepts it; several
+   * of these separated by `;`, for an address that leads to any member; `anyKey`; or null, which requires a certificate signed by a certificate authority.
    */
   readonly pin: string | null;
   /** The client's certificate, and the certificate authorities to trust instead of Node.js's defaults. */
@@ -55,7 +55,7 @@ export async function connectTls(
   const certificate = readPeerCertificate(socket);
   const actualPin =
     certificate === undefined ? "missing" : `sha256//${hashKey(certificate).toString("base64")}`;
-  if (actualPin === pin) return socket;
+  if (pin.split(";").includes(actualPin)) return socket;
   socket.destroy();
   throw new PinMismatchError(
     `its TLS key is ${actualPin}, expected ${pin}; run \`dstack-cluster verify\` again to get its current key`,

@@ -14,6 +14,8 @@ export type TransportOptions = TlsOptions & {
    * key again.
    */
   readonly keepAlive?: boolean;
+  /** How long such a connection is kept while it is idle. */
+  readonly idleMs?: number;
 };
 
 export type HttpRequest = {
@@ -45,9 +47,13 @@ type SecureRequestOptions = RequestOptions & {
 const idleTimeoutMs = 4_000;
 const statusesWithoutBody = [204, 205, 304];
 
-export function createTransport({ keepAlive = false, ...tls }: TransportOptions): Transport {
+export function createTransport({
+  keepAlive = false,
+  idleMs = idleTimeoutMs,
+  ...tls
+}: TransportOptions): Transport {
   // Each transport has its own pool, so a connection is never reused for another pin.
-  const agent = new Agent({ keepAlive, timeout: idleTimeoutMs });
+  const agent = new Agent({ keepAlive, timeout: idleMs });
   agent.createConnection = ({ openSocket }: SecureRequestOptions, done) => {
     // The agent ignores the socket argument if it gets an error.
     const fail = done as (error: Error) => void;

@@ -84,7 +84,11 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
   withClusterOptions(store, { rpc: null, contract: null })
     .option("--user <name>", "the user to sign in as")
     .addOption(tokenOption("a login token, in place of --user").conflicts("user"))
-    .option("--pin <key>", "sha256//…, the node's TLS key, as `verify` prints it", parsePin)
+    .option(
+      "--pin <key>",
+      "sha256//…, the node's TLS key as `verify` prints it, or several separated by ;",
+      parsePin,
+    )
     .option("--cacert <file>", "the authority that signed an https URL's certificate")
     .option("--cert <file>", "a client certificate, if the server requires one")
     .option("--key <file>", "the certificate's private key");
@@ -141,6 +145,6 @@ const lossOption = [
 ] as const;
 
 function parsePin(text: string): string {
-  if (/^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(text)) return text;
+  if (text.split(";").every((pin) => /^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(pin))) return text;
   throw new InvalidArgumentError("Expected sha256// and a hash in base64.");
 }

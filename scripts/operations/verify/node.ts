@@ -80,6 +80,8 @@ export type ElectionResponse = z.infer<typeof election>;
 export type StatusResponse = z.infer<typeof statusSchema>;
 export type MembersResponse = z.infer<typeof membersSchema>;
 
+type Get = (url: URL, timeoutMs: number) => Promise<TextResponse>;
+
 /** Sends requests to one node. */
 export type NodeClient = {
   readonly fetchJson: <Schema extends z.ZodType>(
@@ -93,8 +95,9 @@ export type NodeClient = {
 /**
  * @param origin the node's endpoint, http or https
  * @param timeoutMs the timeout for each response; all requests together may take three times as long
+ * @param send by default each request has its own connection
  */
-export function createNodeClient(origin: string, timeoutMs: number): NodeClient {
+export function createNodeClient(origin: string, timeoutMs: number, send: Get = get): NodeClient {
   const deadlineMs = performance.now() + 3 * timeoutMs;
   const peers: (TlsPeer | null)[] = [];
   const base = URL.parse(origin);
@@ -107,7 +110,7 @@ export function createNodeClient(origin: string, timeoutMs: number): NodeClient 
       const url = new URL(path, base.origin);
       try {
         const remainingMs = Math.max(0, Math.round(deadlineMs - performance.now()));
-        const response = await get(url, Math.min(timeoutMs, remainingMs));
+        const response = await send(url, Math.min(timeoutMs, remainingMs));
         peers.push(response.peer);
         return parseResponse(schema, url, response);
       } catch (error) {

@@ -1,6 +1,7 @@
 /** Queries every member that the contract lists, at its registered endpoint. */
 import { randomBytes } from "node:crypto";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
+import { createSingleConnectionGet } from "../../target/request.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import {
   type AttestationResponse,
@@ -51,7 +52,7 @@ export async function queryMembers(
     Promise.all(
       members.map(async (member) => {
         const { endpoint } = member;
-        return { member, endpoint, ...(await queryNode(endpoint, timeoutMs)) };
+        return { member, endpoint, ...(await queryNode(createNodeClient(endpoint, timeoutMs))) };
       }),
     ),
     nodeUrl === null || isListed ? null : queryUnlistedNode(members, nodeUrl, timeoutMs),
@@ -64,7 +65,9 @@ async function queryUnlistedNode(
   endpoint: string,
   timeoutMs: number,
 ): Promise<UnlistedNode> {
-  const responses = await queryNode(endpoint, timeoutMs);
+  // The URL may be the cluster's one address, where each connection can reach another member.
+  const client = createNodeClient(endpoint, timeoutMs, createSingleConnectionGet());
+  const responses = await queryNode(client);
   const { attestation } = responses;
   if (attestation.kind === "none") return { kind: "nobody", reason: attestation.reason };
   const { wallet } = attestation.value;
@@ -75,11 +78,9 @@ async function queryUnlistedNode(
 }
 
 async function queryNode(
-  endpoint: string,
-  timeoutMs: number,
+  client: NodeClient,
 ): Promise<Omit<MemberResponses, "member" | "endpoint">> {
   const nonce = randomBytes(32).toString("hex");
-  const client = createNodeClient(endpoint, timeoutMs);
   const [attestation, status, listed] = await Promise.all([
     client.fetchJson(attestationSchema, `/attestation?nonce=${nonce}`),
     client.fetchJson(statusSchema, "/status"),

@@ -181,13 +181,15 @@ function formatRootHints({ verdict, trust }: Report): readonly string[] {
 }
 
 function formatPinningHint(members: readonly MemberVerdict[]): readonly string[] {
-  const member = members.find(({ pin, passes }) => passes && pin !== null);
+  const pinned = members.filter(({ pin, passes }) => passes && pin !== null);
+  const [member] = pinned;
   if (member === undefined) return [];
   return [
     "To be sure that you connect to a member's enclave, pin its TLS key, which changes at each restart:",
     // Shows only the endpoint's host: the contract allows paths, which may contain shell commands.
     `  curl -k --pinnedpubkey '${member.pin}' ${new URL("/status", member.endpoint)}`,
     "Each member has its own key: `--verbose` shows it as TLS key.",
+    `At an address that leads to any member, pin all: '${pinned.map(({ pin }) => pin).join(";")}'`,
   ];
 }
 

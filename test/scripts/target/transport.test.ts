@@ -39,6 +39,10 @@ test("a pinned transport reuses its connection, and a transport with another pin
   await expect(defaultTransport.fetch(url)).rejects.toThrow("self-signed certificate");
   expect(ports).toEqual([ports[0], ports[0]]);
   expect((await get(url, 30_000, { pin })).peer?.key).toBe(tlsKey);
+  expect((await get(url, 30_000, { pin: `sha256//other;${pin}` })).peer?.key).toBe(tlsKey);
+  await expect(get(url, 30_000, { pin: `sha256//other;${pin}x` })).rejects.toThrow(
+    PinMismatchError,
+  );
 });
 
 test("a signal aborts a TLS handshake that never ends", async () => {

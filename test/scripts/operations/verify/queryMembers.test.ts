@@ -1,7 +1,9 @@
+import { createServer } from "node:https";
 import { expect, test } from "vitest";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
 import { patienceMs } from "../../../support/patience.ts";
-import { serveHttp } from "../../../support/servers.ts";
+import { listenLocally, serveHttp } from "../../../support/servers.ts";
 import { onChain, records } from "../../commands/verify/samples.ts";
 
 test("a member cannot make the verifier request other paths or hosts", async () => {
@@ -24,6 +26,19 @@ test("a member cannot make the verifier request other paths or hosts", async () 
   expect(subjects.map(({ attestation }) => attestation.kind)).toEqual(["none"]);
   expect(requests.sort()).toEqual(["GET /attestation?nonce=", "GET /members", "GET /status"]);
   expect(redirectedRequests).toEqual([]);
+});
+
+test("an address that the contract does not list is queried over one connection", async () => {
+  const { certificate: cert, privateKey } = await createTlsIdentity("127.0.0.1");
+  const key = privateKey.export({ type: "pkcs8", format: "pem" });
+  const ports: (number | undefined)[] = [];
+  const server = createServer({ cert, key }, ({ socket }, response) => {
+    ports.push(socket.remotePort);
+    response.end("{}");
+  });
+  const nodeUrl = `https://127.0.0.1:${await listenLocally(server)}`;
+  await queryMembers({ ...onChain, members: [] }, { nodeUrl, timeoutMs: patienceMs });
+  expect(ports).toEqual(Array(3).fill(ports[0]));
 });
 
 test("a member that responds with a protocol upgrade does not block the verifier", async () => {

@@ -268,6 +268,7 @@ test("the report has one example curl command, which pins the TLS key of a verif
   expect(table.match(/^ {2}curl .*/gm)).toEqual([
     "  curl -k --pinnedpubkey 'sha256//1' http://10.0.0.2:8080/status",
   ]);
+  expect(table).toContain("any member, pin all: 'sha256//1;sha256//5'");
 });
 
 test("the suggested curl command contains nothing of a registered endpoint's path", () => {
