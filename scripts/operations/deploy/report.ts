@@ -85,11 +85,26 @@ export function formatNextSteps(outcome: DeployOutcome): string {
   return [
     "",
     `The cluster's contract, and its app id, is ${contract}; ${clusterHint}.`,
+    ...formatClusterAddress(deployment),
     ...(deployment.jobBook ? [`Rewards for jobs are held by ${contracts.jobBook}.`] : []),
     ...formatGovernanceHint(outcome, membership),
     ...columns(rows).map((row) => `  ${row}`),
     ...(memberWithoutWallet === undefined ? [] : formatStartHint(dir, memberWithoutWallet)),
   ].join("\n");
+}
+
+/** The gateway's address for the app id, which leads to any member; nothing without a gateway. */
+export function formatClusterAddress({
+  contract,
+  gateway,
+  values,
+}: Pick<DeployOutcome["deployment"], "contract" | "gateway" | "values">): readonly string[] {
+  if (gateway === null) return [];
+  const { HEALTH_FILE: healthFile = "" } = values;
+  const url = `https://${contract.slice(2).toLowerCase()}-8080s.${gateway}`;
+  const caveat =
+    healthFile === "" ? " (without HEALTH_FILE, it also leads to unhealthy members)" : "";
+  return [`Clients can use one address for the cluster: ${url}${caveat}`];
 }
 
 const standingLabels = {

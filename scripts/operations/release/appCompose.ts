@@ -14,6 +14,7 @@ import {
 } from "../../../node/src/config/hostVariables.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "./composeHash.ts";
+import { buildGatewaySettings, findGatewayProblems, withHealthMount } from "./gatewaySettings.ts";
 import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
 
 /** Values by the names of a node's variables, and `NODE_MEMORY_LIMIT`. */
@@ -84,6 +85,7 @@ export function findValueProblems(values: ClusterValues): readonly string[] {
   // Warnings count as problems, because all variables here are meant for the node.
   return [
     ...(parsed.ok ? parsed.warnings : parsed.problems),
+    ...(parsed.ok ? findGatewayProblems(parsed.config) : []),
     ...findMemoryLimitProblems(limit, quota),
   ];
 }
@@ -124,8 +126,9 @@ export function renderAppCompose(template: Uint8Array, values: ClusterValues): s
   const text = Object.entries(variables).reduce(withValue, withMemoryLimit(String(before), limit));
   const { DOCKER_SOCKET: socket = "", FRONT_PORTS: fronts = "" } = values;
   const textWithPorts = fronts === "" ? text : withPorts(text, fronts);
-  const docker_compose_file = socket === "" ? textWithPorts : withEngine(textWithPorts);
-  return serialize({ ...content, docker_compose_file });
+  const textWithEngine = socket === "" ? textWithPorts : withEngine(textWithPorts);
+  const docker_compose_file = withHealthMount(textWithEngine, values);
+  return serialize({ ...content, docker_compose_file, ...buildGatewaySettings(values) });
 }
 
 /** The same app-compose.json with a changed compose file. */

@@ -18,6 +18,11 @@ export type HealthFile = {
 };
 
 export const healthFileEveryMs = 1_000;
+/**
+ * Failed checks in a row that a healthy node does not report. When a leader dies, its file still says healthy. If the
+ * others reported their short election, the gateway would send all clients to the dead member.
+ */
+const toleratedFailuresMax = 5;
 
 /** Resolves once it has replaced what an earlier process reported. A failure is logged, and does not stop the node. */
 export async function openHealthFile(
@@ -26,7 +31,8 @@ export async function openHealthFile(
   log: Log,
 ): Promise<HealthFile> {
   const failures = trackRepeatedFailures();
-  let writing: Promise<void> | null = null;
+  let failedChecks = toleratedFailuresMax;
+  let writing = Promise.resolve();
 
   async function write(status: "healthy" | "unhealthy"): Promise<void> {
     try {
@@ -44,9 +50,9 @@ export async function openHealthFile(
 
   await write("unhealthy");
   const timer = setInterval(() => {
-    writing ??= write(isHealthy() ? "healthy" : "unhealthy").then(() => {
-      writing = null;
-    });
+    failedChecks = isHealthy() ? 0 : failedChecks + 1;
+    const status = failedChecks <= toleratedFailuresMax ? "healthy" : "unhealthy";
+    writing = writing.then(() => write(status));
   }, healthFileEveryMs).unref();
   return {
     async close() {

@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { beforeEach, expect, test, vi } from "vitest";
 import {
   healthFileEveryMs,
@@ -37,6 +38,22 @@ test("the health file follows the node's health, and is unhealthy before and aft
   await waitForStatus(path, "healthy");
   await file.close();
   expect(readFileSync(path, "utf8")).toMatch(/^unhealthy\n\d{10}\n$/);
+});
+
+test.each([
+  ["healthy during a short election", [true, false, false, false, false, false], "healthy"],
+  ["unhealthy after six failed checks", [true, ...Array(6).fill(false)], "unhealthy"],
+  ["unhealthy until its first passed check", [false], "unhealthy"],
+])("a node is reported as %s", async (_, checks, status) => {
+  const path = join(temporaryFolder(), "status");
+  const remaining = [...checks];
+  await openHealthFile(path, () => remaining.shift(), recordingLog().log);
+  for (const nth of checks.keys()) {
+    vi.advanceTimersByTime(healthFileEveryMs);
+    // `vi.waitFor` would advance the clock, and cause further checks.
+    while (!readFileSync(path, "utf8").endsWith(`\n${1_800_000_001 + nth}\n`)) await pause(1);
+  }
+  expect(readFileSync(path, "utf8").split("\n")[0]).toBe(status);
 });
 
 test("a health file that cannot be written causes one warning, and is tried again", async () => {

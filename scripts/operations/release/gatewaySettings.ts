@@ -1,0 +1,58 @@
+/**
+ * The parts of app-compose.json that ask dstack's gateway for PROXY headers and for health checks. They follow from the
+ * node's variables, so that node and gateway cannot disagree.
+ *
+ * Both are off by default, because older versions of dstack fail with them. Before 0.5.9, guests and gateways ignore
+ * `port_policy`, so the node would wait for headers that never come. Before 0.6, hosts and guests refuse manifest
+ * version 3, which `requirements` needs.
+ *
+ * @see https://github.com/Dstack-TEE/dstack, docs/app-health-checks.md and `PortPolicy` in dstack-types
+ */
+import type { Config } from "../../../node/src/config/config.ts";
+import { createNetworkMatcher } from "../../../node/src/runtime/network/addresses.ts";
+
+type Values = Readonly<Record<string, string>>;
+
+/** The compose file mounts its directory at the same path, so that the guest agent can read it. */
+const healthFile = "/run/health/status";
+/** The client port and the member port, as the compose file publishes them. */
+export const proxiedPorts = [8080, 8181];
+/** Programs inside a CVM connect from the loopback, or from one of Docker's default networks. */
+const localAddresses = [
+  "127.0.0.1",
+  ...Array.from({ length: 15 }, (_, nth) => `172.${17 + nth}.0.1`),
+  ...Array.from({ length: 16 }, (_, nth) => `192.168.${16 * nth}.1`),
+];
+
+/** The fields to add to app-compose.json; none unless the values ask for them. */
+export function buildGatewaySettings(values: Values): Readonly<Record<string, unknown>> {
+  const { PROXY_PROTOCOL_FROM: proxies = "", HEALTH_FILE: file = "" } = values;
+  const ports = proxiedPorts.map((port) => ({ port, pp: true }));
+  const requirements = { health_check: true, health_status_file: file };
+  return {
+    ...(proxies === "" ? {} : { port_policy: { ports, restrict_mode: false } }),
+    ...(file === "" ? {} : { manifest_version: "3", requirements }),
+  };
+}
+
+/** Uncomments the mount of the health file's directory, if the values name that file. */
+export function withHealthMount(composeFile: string, { HEALTH_FILE: file = "" }: Values): string {
+  return file === "" ? composeFile : composeFile.replace(/^( +)# (- \/run\/health:)/m, "$1$2");
+}
+
+/** Lists the values that a node accepts, but that are wrong inside a CVM; one sentence each. */
+export function findGatewayProblems(
+  config: Pick<Config, "healthFile" | "proxyProtocolFrom">,
+): readonly string[] {
+  const problems: string[] = [];
+  if (config.healthFile !== null && config.healthFile !== healthFile) {
+    problems.push(`HEALTH_FILE: expected ${healthFile}, where the guest agent can read it`);
+  }
+  const local = localAddresses.find(createNetworkMatcher(config.proxyProtocolFrom));
+  if (local !== undefined) {
+    problems.push(
+      `PROXY_PROTOCOL_FROM: includes ${local}, so programs in the CVM could name any client; expected only the gateway's network, such as 10.0.0.0/8`,
+    );
+  }
+  return problems;
+}
