@@ -7,6 +7,7 @@
  */
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
+import { proxiedPorts } from "../release/gatewaySettings.ts";
 import { type Address, type Deployment, fileNames } from "./deployment.ts";
 import { chooseMachineSize, choosePhalaInstanceType } from "./machineSize.ts";
 
@@ -33,12 +34,33 @@ export function hostFiles(
   const kms = phalaKms[deployment.chainId];
   const content = parseAppCompose(Buffer.from(appCompose));
   if (kms === undefined) return [["vmm.sh", vmmScript(deployment, content)]];
-  const { docker_compose_file: compose } = content;
+  const { docker_compose_file: compose, port_policy } = content;
   return [
     ["vmm.sh", vmmScript(deployment, content)],
     ["phala.sh", phalaScript(deployment, content, kms)],
     ["docker-compose.yaml", String(compose)],
+    ...(port_policy === undefined ? [] : [["phala.toml", phalaPortPolicy] as const]),
   ];
+}
+
+/** Phala Cloud writes its own app-compose.json, and takes the port policy from `phala.toml`. */
+const phalaPortPolicy = `[port_policy]
+restrict_mode = false
+ports = [${proxiedPorts.map((port) => `{ port = ${port}, pp = true }`).join(", ")}]
+`;
+
+/** Shell code. A node is unreachable unless it and the gateway agree on whether to use PROXY headers. */
+function portPolicyCheck(needsHeaders: boolean): string {
+  const [condition, problem] = needsHeaders
+    ? [
+        "! phala --help | grep -q port-policy",
+        "this phala ignores port policies, which PROXY_PROTOCOL_FROM needs; upgrade it",
+      ]
+    : [
+        `grep -qsE 'port = (${proxiedPorts.join("|")}), pp = true' phala.toml`,
+        "phala.toml asks for PROXY headers, but PROXY_PROTOCOL_FROM is not set; delete its port policy",
+      ];
+  return `if ${condition}; then\n  echo "error: ${problem}" >&2\n  exit 2\nfi`;
 }
 
 /**
@@ -119,7 +141,11 @@ function chooseVmmNetwork(
 /**
  * Phala Cloud generates its own app-compose.json, so the contract must allow the compose hash that Phala Cloud prints.
  */
-function phalaScript(deployment: Deployed, { public_logs }: AppCompose, chain: string): string {
+function phalaScript(
+  deployment: Deployed,
+  { public_logs, port_policy }: AppCompose,
+  chain: string,
+): string {
   const { memory, disk } = chooseMachineSize(deployment.values);
   const logsOption = public_logs === true ? "--public-logs" : "--no-public-logs";
   return `#!/bin/sh
@@ -135,6 +161,7 @@ version="$(phala --version)"
 case "\${version#v}" in
   0.* | 1.[01].*) echo "error: phala is $version: expected 1.2.0 or newer" >&2; exit 2 ;;
 esac
+${portPolicyCheck(port_policy !== undefined)}
 phala deploy --name "$member" --custom-app-id ${deployment.contract} \\
   --kms ${chain} --kms-contract ${deployment.kms} -c docker-compose.yaml -e "$member.env" \\
   --instance-type "\${CVM_TYPE:-${choosePhalaInstanceType(memory)}}" --disk-size "\${CVM_DISK:-${disk}G}" \\

@@ -52,7 +52,11 @@ async function captureToolCalls(
   for (const tool of ["vmm-cli.py", "phala"]) {
     const path = join(folder, tool);
     const version = `[ "$1" != --version ] || { echo ${phala}; exit; }`;
-    await writeFile(path, `#!/bin/sh\n${version}\necho "$(basename "$0")" "$@"\nexit $STATUS\n`);
+    const help = `[ "$1" != --help ] || { echo "$HELP"; exit; }`;
+    await writeFile(
+      path,
+      `#!/bin/sh\n${version}\n${help}\necho "$(basename "$0")" "$@"\nexit $STATUS\n`,
+    );
     await chmod(path, 0o700);
   }
   const { PATH } = process.env;
@@ -209,6 +213,19 @@ test("phala.sh asks for a CVM that holds the limits, keeps logs private, and pas
   ).toMatch(/ --instance-type tdx.xlarge .* --public-logs --secure-time$/);
 });
 
+const withPortPolicy = { settings: { port_policy: {} } };
+
+test("phala.sh starts a CVM only if its port policy will match PROXY_PROTOCOL_FROM", async () => {
+  const folder = await writeDeploymentFiles(8_453, withPortPolicy);
+  expect(await readFile(join(folder, "phala.toml"), "utf8")).toBe(
+    "[port_policy]\nrestrict_mode = false\nports = [{ port = 8080, pp = true }, { port = 8181, pp = true }]\n",
+  );
+  await expect(captureToolCalls(folder, "phala.sh")).rejects.toThrow("ignores port policies");
+  expect(await captureToolCalls(folder, "phala.sh", { HELP: "port-policy" })).toHaveLength(2);
+  await writeDeploymentFiles(8_453, {}, folder);
+  await expect(captureToolCalls(folder, "phala.sh")).rejects.toThrow("delete its port policy");
+});
+
 const withoutGateway = { gateway: null, settings: { gateway_enabled: false } };
 
 test("vmm.sh maps both ports if there is no gateway, and refuses addresses that name one", async () => {
@@ -225,7 +242,7 @@ test("vmm.sh maps both ports if there is no gateway, and refuses addresses that 
 });
 
 async function checkScripts(program: string, ...args: readonly string[]): Promise<void> {
-  for (const change of [{}, withoutGateway]) {
+  for (const change of [{}, withoutGateway, withPortPolicy]) {
     const folder = await writeDeploymentFiles(8_453, change);
     for (const script of ["vmm.sh", "phala.sh"]) {
       const result = spawnSync(program, [...args, join(folder, script)], { encoding: "utf8" });
