@@ -15,6 +15,7 @@ import {Configuration} from "./interfaces/MembershipTypes.sol";
 import {MembershipViews} from "./MembershipViews.sol";
 import {RegistrationPolicy} from "./RegistrationPolicy.sol";
 import {RosterState} from "./RosterState.sol";
+import {TokenRenderer} from "./TokenRenderer.sol";
 
 /// @title The membership of one cluster
 /// @notice The only authority on who is a member and who leads each mandate. dstack's KMS also asks
@@ -47,6 +48,7 @@ contract DstackMembershipNFT is AppAuthorization, ColdStarts {
     bytes4 private constant ERC4906_INTERFACE_ID = 0x49064906;
 
     address private immutable VIEWS = address(new MembershipViews());
+    TokenRenderer private immutable RENDERER = new TokenRenderer();
 
     constructor(Configuration memory configuration)
         ERC721(configuration.name, configuration.symbol)
@@ -65,6 +67,11 @@ contract DstackMembershipNFT is AppAuthorization, ColdStarts {
             : address(this).staticcall(input);
         if (!success) LowLevelCall.bubbleRevert(output);
         return output;
+    }
+
+    /// @notice The token's name, standing and picture, as JSON in a `data:` URI.
+    function tokenURI(uint256 tokenId) public view override returns (string memory) {
+        return RENDERER.tokenURI(tokenId);
     }
 
     /// @inheritdoc IERC165

@@ -4,6 +4,7 @@ pragma solidity 0.8.37;
 import {IERC721Errors} from "@openzeppelin/contracts/interfaces/draft-IERC6093.sol";
 import {IERC5192} from "./interfaces/IERC5192.sol";
 import {IMembershipViews} from "./interfaces/IMembershipViews.sol";
+import {INodeAccess} from "./interfaces/INodeAccess.sol";
 import {
     ClusterView,
     Member,
@@ -91,6 +92,15 @@ contract MembershipViews is MembershipStorage, IMembershipViews {
         else token.standing = TokenStanding.Active;
     }
 
+    /// @inheritdoc IMembershipViews
+    function tokenFor(address wallet) external view returns (uint256 tokenId) {
+        Wallet storage known = _wallets[wallet];
+        tokenId = known.tokenId;
+        if (known.seat != 0 || _serves(tokenId, wallet)) return tokenId;
+        tokenId = _lastTokenId;
+        while (tokenId != 0 && !_serves(tokenId, wallet)) --tokenId;
+    }
+
     /// @inheritdoc IERC5192
     function locked(uint256 tokenId) external view returns (bool) {
         return _requireToken(tokenId).seat != 0;
@@ -134,6 +144,12 @@ contract MembershipViews is MembershipStorage, IMembershipViews {
             instanceIds[i] = _seats[slots.lowest()].instanceId;
             slots = slots.withoutLowest();
         }
+    }
+
+    function _serves(uint256 tokenId, address wallet) private view returns (bool) {
+        Token storage token = _tokens[tokenId];
+        if (tokenId == 0 || token.revoked || token.seat != 0) return false;
+        return INodeAccess(address(this)).nodeWalletOf(tokenId) == wallet;
     }
 
     /// @dev Ids are counted from 1, and tokens cannot be burnt.

@@ -37,15 +37,6 @@ abstract contract NodeAccess is MembershipStorage, ERC721, Ownable2Step, IERC490
     }
 
     /// @inheritdoc INodeAccess
-    function tokenFor(address wallet) external view returns (uint256 tokenId) {
-        Wallet storage known = _wallets[wallet];
-        tokenId = known.tokenId;
-        if (known.seat != 0 || _serves(tokenId, wallet)) return tokenId;
-        tokenId = _lastTokenId;
-        while (tokenId != 0 && !_serves(tokenId, wallet)) --tokenId;
-    }
-
-    /// @inheritdoc INodeAccess
     function nodeWalletOf(uint256 tokenId) public view returns (address) {
         address holder = _requireOwned(tokenId);
         address assigned = _tokens[tokenId].nodeWallet;
@@ -76,11 +67,6 @@ abstract contract NodeAccess is MembershipStorage, ERC721, Ownable2Step, IERC490
         emit IERC5192.Unlocked(tokenId);
 
         _safeMint(to, tokenId);
-    }
-
-    function _serves(uint256 tokenId, address wallet) private view returns (bool) {
-        Token storage token = _tokens[tokenId];
-        return tokenId != 0 && !token.revoked && token.seat == 0 && nodeWalletOf(tokenId) == wallet;
     }
 
     function _requireIdleAndHeld(uint256 tokenId) private view {

@@ -54,6 +54,15 @@ contract BootTest is ClusterTest {
         nft.announceBoot(BOOT_KEY, QUOTE_HASH);
     }
 
+    function test_reregisterAndAnnounceBoot_refuseTheKeyOfExcusedMembers() public {
+        mintAndRegister(0);
+        vm.startPrank(wallets(0));
+        vm.expectRevert(IRoster.ReservedBootKey.selector);
+        nft.reregister(EXCUSED, QUOTE_HASH);
+        vm.expectRevert(IRoster.ReservedBootKey.selector);
+        nft.announceBoot(EXCUSED, QUOTE_HASH);
+    }
+
     function test_announceBoot_refusesZero() public {
         mintAndRegister(0);
         vm.prank(wallets(0));

@@ -87,6 +87,29 @@ contract ColdStartTest is ClusterTest {
         nft.coldStart(1, bootKeys(3), 0);
     }
 
+    function test_refusesMoreThan256InARowAndThenAllowsOneEveryTenMinutes() public {
+        // Idle time does not raise the allowance above 256.
+        vm.warp(2_000_000_000);
+        bytes32[] memory keys = bootKeys(3);
+        vm.startPrank(wallets(0));
+        for (uint64 mandate = 1; mandate <= 256; ++mandate) {
+            nft.coldStart(mandate, keys, 0);
+        }
+        vm.warp(2_000_000_599);
+        vm.expectRevert(
+            abi.encodeWithSelector(IColdStarts.TooManyColdStarts.selector, 2_000_000_600)
+        );
+        nft.coldStart(257, keys, 0);
+
+        vm.warp(2_000_000_600);
+        nft.coldStart(257, keys, 0);
+        vm.expectRevert(
+            abi.encodeWithSelector(IColdStarts.TooManyColdStarts.selector, 2_000_001_200)
+        );
+        nft.coldStart(258, keys, 0);
+        assertEq(nft.cluster().beginnings.length, 258);
+    }
+
     function test_replacesTheBootKeysUnderTheSameLeader() public {
         bytes32 genesis = newestBeginning();
         vm.expectEmit(address(nft));

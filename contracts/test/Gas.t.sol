@@ -12,10 +12,12 @@ import {ClusterTest} from "./support/ClusterTest.sol";
 /// transaction, so that each measured call finds all storage cold.
 abstract contract GasTest is ClusterTest {
     uint64 private constant DEADLINE = type(uint64).max;
-    /// The same for every size: these must not grow with the cluster.
-    uint256 private constant CAST_VOTE_GAS_MAX = 37_000;
-    uint256 private constant HAND_OVER_GAS_MAX = 17_000;
-    uint256 private constant REGISTER_GAS_MAX = 320_000;
+    /// The same for every size: these must not grow with the cluster. Failover and registration
+    /// must not cost more than in release 0.2.0, whose figures these and those of each size are.
+    uint256 private constant CAST_VOTE_GAS_MAX = 35_371;
+    uint256 private constant DECIDING_VOTE_GAS_MAX = 23_246;
+    uint256 private constant HAND_OVER_GAS_MAX = 15_838;
+    uint256 private constant REGISTER_GAS_MAX = 291_332;
 
     uint16 private immutable SIZE;
     uint256 private immutable NO_CONFIDENCE_GAS_MAX;
@@ -70,32 +72,32 @@ abstract contract GasTest is ClusterTest {
 
     function test_submitNoConfidence() public {
         nft.submitNoConfidence(1, 1, DEADLINE, signerBitmap, noConfidence);
-        assertLt(measured("submitNoConfidence"), NO_CONFIDENCE_GAS_MAX);
+        assertLe(measured("submitNoConfidence"), NO_CONFIDENCE_GAS_MAX);
     }
 
     function test_castVote() public {
         vm.prank(wallets(SIZE - 1));
         nft.castVote(1, 1, true);
-        assertLt(measured("castVote"), CAST_VOTE_GAS_MAX);
+        assertLe(measured("castVote"), CAST_VOTE_GAS_MAX);
     }
 
     function test_castVote_deciding() public {
         vm.prank(wallets(0));
         votedOut.castVote(1, 1, true);
-        assertLt(measured("castVote (deciding)"), CAST_VOTE_GAS_MAX);
+        assertLe(measured("castVote (deciding)"), DECIDING_VOTE_GAS_MAX);
         assertEq(votedOut.mandate(), 2);
     }
 
     function test_handOver() public {
         vm.prank(wallets(0));
         nft.handOver(1, 1);
-        assertLt(measured("handOver"), HAND_OVER_GAS_MAX);
+        assertLe(measured("handOver"), HAND_OVER_GAS_MAX);
     }
 
     function test_register() public {
         vm.prank(wallets(SIZE + 1));
         nft.register(newTokenId, recordOf(SIZE + 1), proof);
-        assertLt(measured("register"), REGISTER_GAS_MAX);
+        assertLe(measured("register"), REGISTER_GAS_MAX);
     }
 
     function test_admit() public {
@@ -158,10 +160,10 @@ abstract contract GasTest is ClusterTest {
     }
 }
 
-contract GasOf3Test is GasTest(3, 35_000) {}
+contract GasOf3Test is GasTest(3, 27_767) {}
 
-contract GasOf7Test is GasTest(7, 55_000) {}
+contract GasOf7Test is GasTest(7, 40_239) {}
 
-contract GasOf21Test is GasTest(21, 110_000) {}
+contract GasOf21Test is GasTest(21, 83_904) {}
 
-contract GasOf100Test is GasTest(100, 420_000) {}
+contract GasOf100Test is GasTest(100, 333_370) {}

@@ -100,6 +100,15 @@ contract IsAppAllowedTest is ClusterTest {
         assertRefused(bootInfo(), "OS image is not allowed");
     }
 
+    function test_keepsTheLastOsImageBecauseAnEmptyListAllowsAll() public {
+        vm.startPrank(OWNER);
+        nft.addOsImageHash(OS_IMAGE_HASH);
+        vm.expectRevert(
+            abi.encodeWithSelector(IAppAuthorization.LastOsImage.selector, OS_IMAGE_HASH)
+        );
+        nft.removeOsImageHash(OS_IMAGE_HASH);
+    }
+
     function test_theListsAreForTheOwner() public {
         bytes[8] memory calls = [
             abi.encodeCall(nft.addComposeHash, (COMPOSE_HASH)),

@@ -48,6 +48,15 @@ contract MintTest is ClusterTest {
         nft.mint(refuser);
     }
 
+    /// @notice This is the only call that the contract makes to itself without a static call.
+    function test_refusesToMintToTheContractItself() public {
+        vm.prank(OWNER);
+        vm.expectRevert(
+            abi.encodeWithSelector(IERC721Errors.ERC721InvalidReceiver.selector, address(nft))
+        );
+        nft.mint(address(nft));
+    }
+
     function test_staysConsistentWithAnOwnerThatMintsAgainMeanwhile() public {
         Configuration memory settings = configuration(1, 1);
         ReenteringOwner owner = new ReenteringOwner();
@@ -72,6 +81,7 @@ contract MintTest is ClusterTest {
         assertEq(mintTo(STRANGER), 1);
         assertEq(mintTo(OWNER), 2);
         assertEq(nft.totalMinted(), 2);
+        assertEq(nft.totalSupply(), 2);
         assertEq(nft.ownerOf(2), OWNER);
     }
 
@@ -84,14 +94,10 @@ contract MintTest is ClusterTest {
         assertEq(nft.mintNodeAccess(STRANGER, "eu-1"), 1);
     }
 
-    function test_hasNoMetadataElsewhere() public {
+    function test_hasTheConfiguredNameAndSymbol() public view {
         IERC721Metadata metadata = IERC721Metadata(address(nft));
-        mintTo(STRANGER);
         assertEq(metadata.name(), "Test Nodes");
         assertEq(metadata.symbol(), "NODE");
-        assertEq(metadata.tokenURI(1), "");
-        vm.expectRevert(abi.encodeWithSelector(IERC721Errors.ERC721NonexistentToken.selector, 2));
-        metadata.tokenURI(2);
     }
 
     function test_aStrangerGetsNoTokenThatCouldCostAnOperatorItsSeat() public {

@@ -135,6 +135,13 @@ contract RegisterTest is ClusterTest {
         expectRefusal(0, tokenId, record, abi.encodeWithSelector(IRoster.ZeroBootKey.selector));
     }
 
+    function test_refusesTheBootKeyOfExcusedMembers() public {
+        uint256 tokenId = mintTo(wallets(0));
+        NodeRecord memory record = recordOf(0);
+        record.bootKey = EXCUSED;
+        expectRefusal(0, tokenId, record, abi.encodeWithSelector(IRoster.ReservedBootKey.selector));
+    }
+
     function test_refusesABadEndpoint() public {
         uint256 tokenId = mintTo(wallets(0));
         NodeRecord memory record = recordOf(0);

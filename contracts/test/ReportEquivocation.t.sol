@@ -52,6 +52,38 @@ contract ReportEquivocationTest is ClusterTest {
         expectRefusal(1, 1, abi.encodeWithSelector(ICheckpoints.NotEquivocation.selector));
     }
 
+    function test_refusesTwoLogsOfABeginningThatTheContractNeverRecorded() public {
+        bytes32 genesis = newestBeginning();
+        coldStart("boots");
+        bytes32 madeUp = keccak256("a made-up genesis");
+        bytes32[4] memory names = [
+            madeUp,
+            sha256(abi.encode(newestBeginning(), madeUp)),
+            sha256(abi.encode(madeUp, genesis)),
+            sha256(abi.encode(genesis, newestBeginning()))
+        ];
+        for (uint256 i = 0; i < names.length; ++i) {
+            (a.beginning, b.beginning) = (names[i], names[i]);
+            expectRefusal(1, 1, abi.encodeWithSelector(ICheckpoints.UnknownLog.selector, names[i]));
+        }
+    }
+
+    function test_refusesAFormerMemberWhoseTokenHasANewHolder() public {
+        removeNode(1);
+        vm.prank(wallets(1));
+        nft.transferFrom(wallets(1), STRANGER, 2);
+        expectRefusal(1, 1, abi.encodeWithSelector(ICheckpoints.TokenPassedOn.selector, 2));
+    }
+
+    /// @notice The key of a retired wallet may leak, for example with a replaced KMS root.
+    function test_refusesAFormerMemberWhoseTokenHasAnotherNode() public {
+        removeNode(1);
+        vm.prank(wallets(1));
+        nft.assign(2, wallets(7));
+        register(7, 2);
+        expectRefusal(1, 1, abi.encodeWithSelector(ICheckpoints.TokenPassedOn.selector, 2));
+    }
+
     /// @notice To a contract of version 1, members name the newest beginning alone: that is worth nothing
     /// here, even if an endpoint told them that this is one.
     function test_refusesSignaturesForAnotherVersion() public {
@@ -103,6 +135,31 @@ contract ReportEquivocationTest is ClusterTest {
         assertTrue(nft.isRevoked(2));
         assertTrue(nft.cluster().members[1].revoked);
         assertMandate(1, 0);
+    }
+
+    function test_acceptsLogsFromBeforeLaterColdStarts() public {
+        coldStart("came to nothing");
+        bytes32 pair = sha256(abi.encode(newestBeginning(), a.beginning));
+        coldStart("boots");
+        report(1);
+        (a.beginning, b.beginning) = (pair, pair);
+        report(2);
+        assertStanding(1, NodeStanding.Revoked);
+        assertStanding(2, NodeStanding.Revoked);
+    }
+
+    function test_revokesTheLastTokenOfAMemberThatHasLeft() public {
+        removeNode(1);
+        vm.startPrank(wallets(1));
+        nft.transferFrom(wallets(1), wallets(1), 2);
+        nft.assign(2, wallets(7));
+        vm.stopPrank();
+
+        vm.expectEmit(address(nft));
+        emit ICheckpoints.EquivocationProved(2, 1, a.beginning, 9, wallets(1));
+        report(1);
+        assertTrue(nft.isRevoked(2));
+        assertStanding(1, NodeStanding.Revoked);
     }
 
     function test_dropsAPendingNodeThatSignedTwoRootsAsAMemberBefore() public {

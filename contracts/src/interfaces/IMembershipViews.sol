@@ -37,6 +37,13 @@ interface IMembershipViews is IERC5192 {
     /// @notice A token's name, standing and slot. Reverts if the token does not exist.
     function tokenOf(uint256 tokenId) external view returns (TokenView memory);
 
+    /// @notice Finds a wallet's token: the one that it is registered with; else its last one, if it
+    /// may use that again; else the newest one that it may use; else 0.
+    /// @dev This may search all tokens. Any holder can assign its token to a wallet that never
+    /// registered, and later retire that node. So if untrusted accounts hold tokens, configure each
+    /// node's token instead.
+    function tokenFor(address wallet) external view returns (uint256 tokenId);
+
     /// @notice Whether the token was revoked.
     function isRevoked(uint256 tokenId) external view returns (bool);
 

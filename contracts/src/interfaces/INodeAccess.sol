@@ -42,11 +42,4 @@ interface INodeAccess {
 
     /// @notice The wallet that may register with the token: the assigned one, else the holder.
     function nodeWalletOf(uint256 tokenId) external view returns (address);
-
-    /// @notice Finds a wallet's token: the one that it is registered with; else its last one, if it
-    /// may use that again; else the newest one that it may use; else 0.
-    /// @dev This may search all tokens. Any holder can assign its token to a wallet that never
-    /// registered, and later retire that node. So if untrusted accounts hold tokens, configure each
-    /// node's token instead.
-    function tokenFor(address wallet) external view returns (uint256 tokenId);
 }

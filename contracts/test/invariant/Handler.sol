@@ -161,6 +161,21 @@ contract Handler is ClusterTest {
         attempt(leader(), abi.encodeCall(nft.coldStart, (cluster.mandate, bootKeys, former)));
     }
 
+    function doColdStartWithPermit(uint256 seed, uint256 permitted, uint256 excused) external {
+        ClusterView memory cluster = nft.cluster();
+        uint256 count = cluster.members.length;
+        uint256 absentSlots = uint256(1) << cluster.members[permitted % count].slot;
+        attempt(OWNER, abi.encodeCall(nft.permitColdStart, (absentSlots)));
+        if (seed % 2 == 0) return;
+
+        bytes32[] memory bootKeys = coldBootKeys(vm.toString(seed), count);
+        bootKeys[excused % count] = EXCUSED;
+        bytes32 former = newestBeginning();
+        attempt(
+            leader(), abi.encodeCall(nft.coldStartWithPermit, (cluster.mandate, bootKeys, former))
+        );
+    }
+
     function doAnchor(uint256 signers, uint64 index) external {
         Checkpoint memory checkpoint = Checkpoint({
             beginning: newestBeginning(),
@@ -177,8 +192,8 @@ contract Handler is ClusterTest {
     function doReport(uint256 i, uint256 chance) external {
         if (chance % 8 != 3) return;
         i = node(i);
-        Checkpoint memory a = Checkpoint(0, 1, bytes32(uint256(1)), 0);
-        Checkpoint memory b = Checkpoint(0, 1, bytes32(uint256(2)), 0);
+        Checkpoint memory a = Checkpoint(newestBeginning(), 1, bytes32(uint256(1)), 0);
+        Checkpoint memory b = Checkpoint(newestBeginning(), 1, bytes32(uint256(2)), 0);
         bytes memory signatureA = sign(i, checkpointDigest(a));
         bytes memory signatureB = sign(i, checkpointDigest(b));
         attempt(STRANGER, abi.encodeCall(nft.reportEquivocation, (a, signatureA, b, signatureB)));

@@ -46,6 +46,7 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         nobodyDepartsButByItsOwnItsHoldersOrAQuorumsWord();
         noMemberIsRemovedThatIsNeitherDepartingNorRevoked();
         anchorsGrow();
+        permitListsOnlyMembers(members);
         tokenInUseStaysWithItsHolder();
     }
 
@@ -127,6 +128,10 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         assertFalse(handler.removedWithoutLeaving());
     }
 
+    function permitListsOnlyMembers(Member[] memory members) private view {
+        assertEq(nft.coldStartPermit() & ~bitmapOf(members), 0);
+    }
+
     function anchorsGrow() private view {
         assertFalse(handler.anchorFell());
     }
@@ -142,6 +147,7 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         assertEq(node.tokenId, member.tokenId);
         assertEq(nft.tokenFor(member.wallet), member.tokenId);
         assertEq(nft.isRevoked(member.tokenId), member.revoked);
+        assertTrue(nft.locked(member.tokenId));
     }
 
     function bitmapOf(Member[] memory members) private pure returns (uint256 bitmap) {

@@ -21,6 +21,7 @@ import {Dstack} from "./Dstack.sol";
 abstract contract ClusterTest is TestBase, StdAssertions, StdUtils {
     uint256 internal constant KMS_KEY = uint256(keccak256("kms root"));
     uint256 internal constant APP_KEY = uint256(keccak256("app"));
+    bytes32 internal constant EXCUSED = bytes32(type(uint256).max);
     bytes32 private constant DOMAIN_TYPEHASH = keccak256(
         "EIP712Domain(string name,string version,uint256 chainId,address verifyingContract)"
     );
