@@ -92,7 +92,12 @@ test("the overview shows each member's name, token and wallet, and that its quot
     expect(await row.locator('[data-name="Token"]').textContent()).toBe(`#${tokenId}`);
     expect(await row.locator('[data-name="Wallet"]').textContent()).toContain(wallet);
     await row.getByText("simulated", { exact: true }).waitFor();
+    const picture = row.getByRole("img", { name: `Picture of token ${tokenId}` });
+    const svg = await (await fetch((await picture.getAttribute("src")) ?? "")).text();
+    expect(svg).toMatch(new RegExp(`>${name}<.*>Active<`));
   }
+  // This rejects if the browser blocked a picture, or could not parse it.
+  await page.evaluate("Promise.all([...document.images].map((image) => image.decode()))");
   await page.getByText("simulated TEE").waitFor();
   const misleading = page.getByText(/verified|slot \d/i).filter({ visible: true });
   expect(await misleading.allTextContents()).toEqual([]);

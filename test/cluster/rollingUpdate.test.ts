@@ -3,10 +3,8 @@
  * starts it, so its contracts, guest agents and data are the released ones too. The sources come from git's history.
  */
 
-import { execFileSync, spawnSync } from "node:child_process";
 import { hash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { mkdir, symlink } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -35,15 +33,14 @@ import {
 } from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { readManifest } from "../support/manifests.ts";
+import { hasCommit, unpackRelease } from "../support/releasedSources.ts";
 
 /** The versions that the releases report, by their commits. */
 const releases = { e48c7c7e: "0.1.0", "4838b3b4": "0.2.0" } as const;
 type Release = keyof typeof releases;
 type Build = Release | "current";
 const [olderRelease, lastRelease] = ["e48c7c7e", "4838b3b4"] as const;
-const hasHistory = [olderRelease, lastRelease].every(
-  (commit) => spawnSync("git", ["cat-file", "-e", commit]).status === 0,
-);
+const hasHistory = [olderRelease, lastRelease].every(hasCommit);
 /** Members of both versions compare their states at each checkpoint, and a restarted one needs a snapshot. */
 const nodeEnvironment = { CHECKPOINT_EVERY: "50", SNAPSHOT_EVERY: "100" };
 
@@ -158,17 +155,6 @@ test("nodes of the last release are replaced one by one under load, and nothing 
 }, 600_000);
 
 /** Unpacks a release into a folder of its own, where it runs with today's packages. @returns that folder */
-async function unpackRelease(commit: Release, parent: string): Promise<string> {
-  const root = join(parent, commit);
-  const archive = `${root}.tar`;
-  const parts = ["package.json", "node", "scripts", "simulator"];
-  await mkdir(root);
-  execFileSync("git", ["archive", "--output", archive, commit, ...parts]);
-  execFileSync("tar", ["-xf", archive, "-C", root]);
-  await symlink(resolve("node_modules"), join(root, "node_modules"));
-  return root;
-}
-
 /** Loaded by Node.js itself, as it was when it was released, and not by Vitest. */
 function loadLauncher(root: string): typeof startCluster {
   const launcher = createRequire(import.meta.url)(join(root, "scripts/testbed/cluster/launch.ts"));

@@ -4,6 +4,7 @@ import { entriesBehind, isHealthy, isReachable } from "./clusterState.js";
 import { h, setAttribute, setText, shortHash, syncList } from "./dom.js";
 import { ago, count, hostOf, webUrl } from "./format.js";
 import { memberName } from "./names.js";
+import { tokenPicture } from "./tokenPicture.js";
 
 /** @import { Measurements, Member, Report, Reports } from "../../browser/responses.ts" */
 /** @import { Verdict } from "./attestation.js" */
@@ -69,6 +70,9 @@ function memberRow({ member: { wallet } }) {
   const link = h("a", { rel: "noreferrer" });
   const name = h("strong");
   const head = h("th", { scope: "row", role: "rowheader" }, name, " ", link);
+  const tokenId = h("span");
+  const picture = tokenPicture();
+  token.append(h("span", { class: "token-cell" }, picture.element, tokenId));
   const slot = h("p", { class: "quiet" });
   walletCell.append(shortHash(wallet, "", slot));
   const badge = h("span", { class: "badge" });
@@ -78,14 +82,16 @@ function memberRow({ member: { wallet } }) {
     element: h("tr", { role: "row" }, head, ...cells),
     update({ member, contract: listed, own: report, verdict }) {
       setText(name, member.name);
-      setText(token, `#${member.tokenId}`);
+      const standing = contractStatus(member, listed);
+      setText(tokenId, `#${member.tokenId}`);
+      void picture.update({ tokenId: member.tokenId, standing });
       setText(slot, member.role === "pending" ? "" : `Slot ${member.slot} on the contract`);
       setAttribute(link, "href", webUrl(member.endpoint));
       setText(link, hostOf(member.endpoint));
       const [text, tone] = roleBadge(member);
       setText(badge, text);
       setAttribute(badge, "data-tone", tone);
-      setText(contract, contractStatus(member, listed));
+      setText(contract, standing);
       setText(own, describeReportedLeader(report));
       setText(lastHeardCell, describeLastHeard(member));
       setText(lag, member.lagEntries === null ? "–" : count(entriesBehind(member)));

@@ -1,5 +1,5 @@
 /**
- * Finds the names of tokens. The contract does not store them: a name is only in the event of the token's mint, which
+ * Finds the names of tokens. Contracts before revision 1 have a name only in the event of the token's mint, which
  * may be millions of blocks old. The search uses the cheapest way that the endpoint allows:
  *
  * 1. One request for the logs of all blocks. 2. If the endpoint limits the range, the newest blocks, because a token is

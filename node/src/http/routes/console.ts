@@ -55,6 +55,7 @@ const files = {
   "stream.js": new URL("../../console/stream.js", import.meta.url),
   "style.css": new URL("../../console/style.css", import.meta.url),
   "table.js": new URL("../../console/table.js", import.meta.url),
+  "tokenPicture.js": new URL("../../console/tokenPicture.js", import.meta.url),
   "wallet.js": new URL("../../console/wallet.js", import.meta.url),
   "workers.js": new URL("../../console/workers.js", import.meta.url),
 };

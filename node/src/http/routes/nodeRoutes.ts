@@ -66,6 +66,12 @@ export const nodeRoutes: readonly Endpoint[] = [
   },
   {
     method: "GET",
+    path: "/tokens/{id}",
+    about: "the picture of a member's token as a data: URI, or null if the contract draws none",
+    handle: token,
+  },
+  {
+    method: "GET",
     path: "/peers",
     about: "latency and traffic between this node and each other member",
     handle: peers,
@@ -199,6 +205,13 @@ async function status({ service, services }: AppOptions, context: Context): Prom
 
 function members({ service }: AppOptions): HttpResponse {
   return jsonResponse(service.members());
+}
+
+async function token(
+  { getTokenPicture }: RouteDependencies,
+  context: Context,
+): Promise<HttpResponse> {
+  return jsonResponse({ image: await getTokenPicture(context.req.param("id") ?? "") });
 }
 
 function peers({ service }: AppOptions): HttpResponse {

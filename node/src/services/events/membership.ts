@@ -8,6 +8,7 @@ export const membershipEvents: readonly string[] = [
   "event BaseDomainAdded(string domain)",
   "event BaseDomainRemoved(string domain)",
   "event BootAnnounced(uint64 indexed mandate, uint8 indexed slot, address indexed wallet, bytes32 bootKey, bytes32 quoteHash)",
+  "event ColdStartPermitted(uint256 absentSlots, uint64 expiry)",
   "event ColdStarted(uint64 indexed mandate, bytes32[] bootKeys, bytes32 former)",
   "event ComposeHashAdded(bytes32 composeHash)",
   "event ComposeHashRemoved(bytes32 composeHash)",

@@ -2,7 +2,11 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
-import { contractVersion, identifyContract } from "../../../../node/src/chain/contract/version.ts";
+import {
+  contractRevision,
+  contractVersion,
+  identifyContract,
+} from "../../../../node/src/chain/contract/version.ts";
 import {
   createRpcEndpoint,
   type Endpoint,
@@ -13,21 +17,24 @@ import { readRoster } from "../../../../scripts/operations/receipts/roster.ts";
 import { catchFault } from "../../../support/faults.ts";
 import { deployMembership } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
+import type { Release } from "../../../support/releasedMembership.ts";
 import { startWorld, type World } from "../nodes.ts";
 
 let world: World;
 let rpc: Endpoint;
 let earlier: string;
 let released: string;
+let revisionZero: string;
 
 beforeAll(async () => {
   world = await startWorld({ nodes: 1, genesisSize: 1 });
   rpc = createRpcEndpoint(world.anvil.url, 0, patienceMs);
   const deployment = { kmsRoot: `0x${"11".repeat(20)}`, appId: "22".repeat(20), genesisSize: 3 };
-  const deployRelease = async (release: "d8055840" | "e48c7c7e") =>
+  const deployRelease = async (release: Release) =>
     (await deployMembership(world.anvil, { ...deployment, release })).contract;
   earlier = await deployRelease("d8055840");
   released = await deployRelease("e48c7c7e");
+  revisionZero = await deployRelease("4838b3b4");
 });
 afterAll(() => world?.stop());
 
@@ -55,6 +62,13 @@ test("the current contract reports version 2", async () => {
   const { contract } = world.membership;
   expect(await contractVersion(rpc, contract)).toBe(2);
   expect(await readRoster(rpc, contract)).toMatchObject({ format: 2, contractVersion: 2 });
+});
+
+test("the current contract has revision 1, and the contracts of 0.1.0 and 0.2.0 have revision 0", async () => {
+  expect(await contractRevision(rpc, world.membership.contract)).toBe(1);
+  expect(await contractRevision(rpc, released)).toBe(0);
+  expect(await contractRevision(rpc, revisionZero)).toBe(0);
+  expect(await contractVersion(rpc, revisionZero)).toBe(2);
 });
 
 /** An endpoint that responds like a contract of this version, or (null) like one without a VERSION function. */

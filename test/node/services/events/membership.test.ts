@@ -3,9 +3,12 @@ import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts"
 import { createLogDecoder, eventsByTopic } from "../../../../node/src/services/events/abi.ts";
 import { membershipEvents } from "../../../../node/src/services/events/membership.ts";
 
-test("the followed events are the contract's current events plus six that only version 1 had", () => {
+test("the followed events are the contract's current events, except those for wallets, plus six that only version 1 had", () => {
   const followed = eventsByTopic(membershipEvents);
-  const current = eventsByTopic(membershipAbi);
+  const forWallets = ["BatchMetadataUpdate", "Locked", "MetadataUpdate", "Unlocked"];
+  const current = eventsByTopic(
+    membershipAbi.filter((item) => item.type === "event" && !forWallets.includes(item.name)),
+  );
   expect(followed).toMatchObject(current);
   const others = Object.keys(followed).filter((topic) => !(topic in current));
   const names = others.map((topic) => followed[topic]?.match(/^event (\w+)/)?.[1]);

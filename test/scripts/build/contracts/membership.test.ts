@@ -15,7 +15,7 @@ import {
 } from "viem";
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
 import { foundry } from "viem/chains";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import {
   createSubtreeLookup,
@@ -29,6 +29,7 @@ import { noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
 import { sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
+import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { membershipBytecode } from "../../../../scripts/contracts/membership.bytecode.ts";
 import {
   receiptVerifierAbi,
@@ -130,8 +131,13 @@ test("two of three members end the mandate with signatures that anyone can submi
   expect(await contract.read.cluster()).toMatchObject({ mandate: 2n, leader: 2 });
 });
 
-test("the receipt verifier accepts entries and keys under a checkpoint that a quorum signed", async () => {
-  const verifier = await deployVerifier();
+test.each([
+  ["this release", receiptVerifierBytecode],
+  ["0.2.0", releasedBuilds()[1]?.bytecode.receiptVerifier ?? "0x"],
+] as const)("the receipt verifier of %s accepts entries and keys under a checkpoint that a quorum signed", async (_release, bytecode) => {
+  const id = await chain.snapshot();
+  onTestFinished(() => chain.revert({ id }));
+  const verifier = await deployVerifier(bytecode);
   const entries = buildLog(["first", "second", "third", "fourth", "fifth"]);
   const hashes = entries.map((entry) => entry.hash);
   const logRoot = rootOf(extend(emptyFrontier, hashes, sha256Tree), sha256Tree);
@@ -193,10 +199,10 @@ function toStatePath({ revision, compacted, path }: Proof) {
   return { revision, compacted, siblings: path };
 }
 
-async function deployVerifier() {
+async function deployVerifier(bytecode: Hex) {
   const hash = await chain.deployContract({
     abi: receiptVerifierAbi,
-    bytecode: receiptVerifierBytecode,
+    bytecode,
     args: [contract.address],
     account: owner,
   });
