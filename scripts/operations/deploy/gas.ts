@@ -13,7 +13,7 @@ import type { Step } from "./planTypes.ts";
 
 /** Gas limits of whole transactions, before `adjustGas`. Tests compare them with the actual use. */
 export const gasLimits = {
-  creation: 6_800_000n,
+  creation: 9_500_000n,
   registerApp: 50_000n,
   setKmsRoot: 35_000n,
   listing: 75_000n,

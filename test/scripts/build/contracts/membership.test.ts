@@ -134,59 +134,64 @@ test("two of three members end the mandate with signatures that anyone can submi
 test.each([
   ["this release", receiptVerifierBytecode],
   ["0.2.0", releasedBuilds()[1]?.bytecode.receiptVerifier ?? "0x"],
-] as const)("the receipt verifier of %s accepts entries and keys under a checkpoint that a quorum signed", async (_release, bytecode) => {
-  const id = await chain.snapshot();
-  onTestFinished(() => chain.revert({ id }));
-  const verifier = await deployVerifier(bytecode);
-  const entries = buildLog(["first", "second", "third", "fourth", "fifth"]);
-  const hashes = entries.map((entry) => entry.hash);
-  const logRoot = rootOf(extend(emptyFrontier, hashes, sha256Tree), sha256Tree);
-  const [value, absence] = [await stateProofOf(counterKey), await stateProofOf("none")];
-  const { stateHash } = value.checkpoint;
-  const [beginning] = (await contract.read.cluster()).beginnings as readonly [Hex];
-  const checkpoint = { beginning, index: 5n, logRoot: `0x${logRoot}`, stateHash } as const;
-  const typedData = {
-    domain: domain(),
-    types: signedTypes,
-    primaryType: "Checkpoint",
-    message: checkpoint,
-  } as const;
-  const signatures = await Promise.all(
-    nodes.slice(0, 2).map((node) => node.signTypedData(typedData)),
-  );
-  const certificate = [0b011n, concatHex(signatures)] as const;
-
-  const hashAt = (index: number) => hashes[index - 1] ?? noHash;
-  const subtrees = createSubtreeLookup(emptyFrontier, hashAt, sha256Tree);
-  for (const [at, entry] of entries.entries()) {
-    const path = inclusionPath({ index: entry.index, size: 5 }, subtrees, sha256Tree);
-    const previous = hashes[at - 1] ?? noHash;
-    const receipt = [
-      BigInt(entry.index),
-      `0x${previous}`,
-      toHex(entry.bytes),
-      path.map((sibling) => `0x${sibling}` as const),
-    ] as const;
-    expect(await verifier.read.verifyReceipt([...receipt, checkpoint, ...certificate])).toBe(true);
-    const elsewhere = [BigInt(5 - at), receipt[1], receipt[2], receipt[3]] as const;
-    expect(await verifier.read.verifyReceipt([...elsewhere, checkpoint, ...certificate])).toBe(
-      5 - at === entry.index,
+] as const)(
+  "the receipt verifier of %s accepts entries and keys under a checkpoint that a quorum signed",
+  async (_release, bytecode) => {
+    const id = await chain.snapshot();
+    onTestFinished(() => chain.revert({ id }));
+    const verifier = await deployVerifier(bytecode);
+    const entries = buildLog(["first", "second", "third", "fourth", "fifth"]);
+    const hashes = entries.map((entry) => entry.hash);
+    const logRoot = rootOf(extend(emptyFrontier, hashes, sha256Tree), sha256Tree);
+    const [value, absence] = [await stateProofOf(counterKey), await stateProofOf("none")];
+    const { stateHash } = value.checkpoint;
+    const [beginning] = (await contract.read.cluster()).beginnings as readonly [Hex];
+    const checkpoint = { beginning, index: 5n, logRoot: `0x${logRoot}`, stateHash } as const;
+    const typedData = {
+      domain: domain(),
+      types: signedTypes,
+      primaryType: "Checkpoint",
+      message: checkpoint,
+    } as const;
+    const signatures = await Promise.all(
+      nodes.slice(0, 2).map((node) => node.signTypedData(typedData)),
     );
-  }
-  await expectSuccess(contract.write.anchor([checkpoint, ...certificate], { account: owner }));
-  expect(await contract.read.latestAnchor()).toMatchObject(checkpoint);
+    const certificate = [0b011n, concatHex(signatures)] as const;
 
-  const held = toContractValue(value);
-  const valueArgs = [toHex(counterKey), held, toStatePath(value)] as const;
-  expect(await verifier.read.verifyValue(valueArgs)).toBe(true);
-  expect(await verifier.read.verifyValue([...valueArgs, checkpoint, ...certificate])).toBe(true);
-  const tamperedArgs = [valueArgs[0], { ...held, value: "0x36" }, valueArgs[2]] as const;
-  expect(await verifier.read.verifyValue(tamperedArgs)).toBe(false);
-  const neighbour = absence.neighbour ?? { keyHash: `0x${noHash}`, recordHash: `0x${noHash}` };
-  const none = [toHex("none"), neighbour, toStatePath(absence)] as const;
-  expect(await verifier.read.verifyAbsence(none)).toBe(true);
-  expect(await verifier.read.verifyAbsence([valueArgs[0], neighbour, none[2]])).toBe(false);
-});
+    const hashAt = (index: number) => hashes[index - 1] ?? noHash;
+    const subtrees = createSubtreeLookup(emptyFrontier, hashAt, sha256Tree);
+    for (const [at, entry] of entries.entries()) {
+      const path = inclusionPath({ index: entry.index, size: 5 }, subtrees, sha256Tree);
+      const previous = hashes[at - 1] ?? noHash;
+      const receipt = [
+        BigInt(entry.index),
+        `0x${previous}`,
+        toHex(entry.bytes),
+        path.map((sibling) => `0x${sibling}` as const),
+      ] as const;
+      expect(await verifier.read.verifyReceipt([...receipt, checkpoint, ...certificate])).toBe(
+        true,
+      );
+      const elsewhere = [BigInt(5 - at), receipt[1], receipt[2], receipt[3]] as const;
+      expect(await verifier.read.verifyReceipt([...elsewhere, checkpoint, ...certificate])).toBe(
+        5 - at === entry.index,
+      );
+    }
+    await expectSuccess(contract.write.anchor([checkpoint, ...certificate], { account: owner }));
+    expect(await contract.read.latestAnchor()).toMatchObject(checkpoint);
+
+    const held = toContractValue(value);
+    const valueArgs = [toHex(counterKey), held, toStatePath(value)] as const;
+    expect(await verifier.read.verifyValue(valueArgs)).toBe(true);
+    expect(await verifier.read.verifyValue([...valueArgs, checkpoint, ...certificate])).toBe(true);
+    const tamperedArgs = [valueArgs[0], { ...held, value: "0x36" }, valueArgs[2]] as const;
+    expect(await verifier.read.verifyValue(tamperedArgs)).toBe(false);
+    const neighbour = absence.neighbour ?? { keyHash: `0x${noHash}`, recordHash: `0x${noHash}` };
+    const none = [toHex("none"), neighbour, toStatePath(absence)] as const;
+    expect(await verifier.read.verifyAbsence(none)).toBe(true);
+    expect(await verifier.read.verifyAbsence([valueArgs[0], neighbour, none[2]])).toBe(false);
+  },
+);
 
 /** The response to GET /proof in the contract's format. */
 function toContractValue({ held }: Proof) {
