@@ -40,6 +40,7 @@ services:
       PCCS_CERTIFICATE: ""
       COLLATERAL_GRACE_MS: "259200000"
       TCB_POLICY: "UpToDate,SWHardeningNeeded"
+      TCB_GRACE_MS: "1296000000"
       REATTEST_EVERY_MS: "300000"
       QUOTE_AGE_MS_MAX: "600000"
       HEARTBEAT_MS: "100"

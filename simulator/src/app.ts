@@ -13,6 +13,7 @@ import {
 } from "./keys/kms.ts";
 import type { OsImage } from "./measurement/osImage.ts";
 import { createPki, type Pki } from "./pki/pki.ts";
+import type { BodyType } from "./quote/layout.ts";
 import { quoteSigner, type SignQuote } from "./quote/signer.ts";
 
 export type AppSettings = {
@@ -29,6 +30,8 @@ export type AppSettings = {
   readonly device: string;
   /** 16 bytes: the versions of the TDX module and of its loader, as they appear in quotes. */
   readonly tdxSvn: Uint8Array;
+  /** If set, quotes have version 5, with a body of this type. */
+  readonly quoteBody?: BodyType | undefined;
   readonly faults: readonly QuoteFault[];
   /** `full` keeps the digests that real agents leave out of a quote's event log. */
   readonly eventLog: "real" | "full";

@@ -17,6 +17,7 @@ import {
   type Faults,
   noFaults,
   parseAppId,
+  parseBodyType,
   parseInstanceCount,
   parseLimit,
   parseMode,
@@ -31,6 +32,7 @@ import {
 } from "./optionValues.ts";
 import { defaultModel, type IntelModel, intelModels } from "./pccs/intelLevels.ts";
 import { teeTcbSvn } from "./pki/device.ts";
+import type { BodyType } from "./quote/layout.ts";
 import { type SimulatorSettings, socketPaths } from "./simulator.ts";
 
 export type CommandLine = SimulatorSettings & {
@@ -53,6 +55,7 @@ type Options = {
   readonly eventLog: "real" | "full";
   readonly device: string;
   readonly tdxSvn: Uint8Array;
+  readonly quoteBody?: BodyType;
   readonly osImage: string;
   readonly mrtd: Uint8Array | null;
   readonly osImageHash: Uint8Array | null;
@@ -215,6 +218,10 @@ function machineOptions(): readonly Option[] {
     )
       .argParser(parseTdxSvn)
       .default(teeTcbSvn, "050102"),
+    new Option(
+      "--quote-body <type>",
+      "make quotes of version 5, with body type 2, 3 or 4 (default: version 4)",
+    ).argParser(parseBodyType),
     new Option(
       "--os-image <text>",
       "the OS image's name, which determines MRTD, registers 0 to 2 and its hash",

@@ -4,13 +4,14 @@
  */
 import type { QuoteFault } from "./faults.ts";
 import { type Evidence, type Instance, tdReport } from "./instance.ts";
-import type { MeasuredEvent } from "./measurement/register.ts";
+import { type MeasuredEvent, registerBytes } from "./measurement/register.ts";
 import {
   debuggable,
   encodeQuote,
   encodeSignedRegion,
   quotingEnclaveId,
-  signatureOffset,
+  toVersion5,
+  type Version5Body,
 } from "./quote/layout.ts";
 
 /**
@@ -39,13 +40,30 @@ function signedQuote(
 ): Uint8Array {
   const quotedData = faults.includes("wrong-report-data") ? complement(reportData) : reportData;
   const report = tdReport(instance, quotedData);
-  const region = encodeSignedRegion(
+  const version4 = encodeSignedRegion(
     faults.includes("debug") ? debuggable(report) : report,
     quotingEnclaveId,
   );
+  const body = selectVersion5Body(instance);
+  const region = body === null ? version4 : toVersion5(version4, body);
   const quote = encodeQuote(region, instance.app.signQuote(region));
-  if (faults.includes("bad-signature")) flipBit(quote, signatureOffset);
+  // The signature follows the length of the authentication data.
+  if (faults.includes("bad-signature")) flipBit(quote, region.length + 4);
   return quote;
+}
+
+/** Like Intel's quoting enclave, chooses version 5 if version 4 cannot describe the machine. Null means version 4. */
+function selectVersion5Body({ app, tdxModuleUpdates }: Instance): Version5Body | null {
+  const { quoteBody = null, tdxSvn, faults } = app.settings;
+  const hasServiceTd = faults.includes("service-td");
+  const needsTdx15 = hasServiceTd || tdxModuleUpdates.length > 0;
+  const type = needsTdx15 && quoteBody !== 4 ? 3 : quoteBody;
+  if (type === null) return null;
+  return {
+    type,
+    teeTcbSvn2: tdxModuleUpdates.at(-1) ?? tdxSvn,
+    mrServiceTd: new Uint8Array(registerBytes).fill(hasServiceTd ? 0x57 : 0),
+  };
 }
 
 /** Changes an event that no other check reads, so that only a replay of the log detects the change. */

@@ -12,6 +12,7 @@
 const quoteFaults = {
   "wrong-report-data": "quotes hold the complement of the report data that was asked for",
   debug: "quotes come from a trust domain that its host may debug",
+  "service-td": "quotes come from a trust domain that is bound to a service TD",
   "replayed-quote": "each instance returns its first quote for every request",
   "wrong-event-log": "a quote's log reports a false mr-kms, so its replay fails",
   "foreign-root": "quotes are signed under the root of another seed",

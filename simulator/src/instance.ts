@@ -19,6 +19,8 @@ export type Instance = {
   readonly events: MeasuredEvent[];
   /** The first evidence that the instance produced; empty until then. The `replayed-quote` fault returns it again. */
   readonly firstEvidence: Evidence[];
+  /** The versions of the TDX modules that the host has installed since the launch, 16 bytes each. */
+  readonly tdxModuleUpdates: Uint8Array[];
   /**
    * A client certificate that Info returns. It is created at start-up, because clients give Info only 500 ms to
    * respond.
@@ -48,6 +50,7 @@ export async function createInstance(app: App, name: string): Promise<Instance> 
     instanceId,
     events: [...bootLog(facts)],
     firstEvidence: [],
+    tdxModuleUpdates: [],
     demoCertificate: await issueLeaf(app.authority, { subject: "demo", clientAuth: true }),
   };
 }

@@ -17,6 +17,7 @@ import {
 import type { GatewaySettings } from "./gateway.ts";
 import { parseBootLog } from "./measurement/osImage.ts";
 import { type MeasuredEvent, registerBytes } from "./measurement/register.ts";
+import type { BodyType } from "./quote/layout.ts";
 
 const instanceCountMax = 256;
 export const portMax = 65_535;
@@ -67,6 +68,12 @@ export function parseTdxSvn(text: string): Uint8Array {
     return hexToBytes(digits.padEnd(2 * tdxSvnBytes, "0"));
   }
   throw new InvalidArgumentError(`Expected 3 to ${tdxSvnBytes} bytes of hex, such as 050102.`);
+}
+
+export function parseBodyType(text: string): BodyType {
+  const type = ([2, 3, 4] as const).find((known) => `${known}` === text);
+  if (type !== undefined) return type;
+  throw new InvalidArgumentError("Expected 2, 3 or 4.");
 }
 
 export function parseMrtd(text: string): Uint8Array {

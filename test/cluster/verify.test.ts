@@ -3,11 +3,12 @@
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { attestationRoot } from "../../scripts/target/layout.ts";
+import { attestationRoot, guestSocket } from "../../scripts/target/layout.ts";
 import { findBasePort, getPccsPort } from "../../scripts/target/ports.ts";
 import { readRecord } from "../../scripts/target/record.ts";
 import { startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
 import { type Document, type Finding, type Member, run } from "../scripts/commands/verify/run.ts";
+import { call } from "../simulator/support.ts";
 import { increment } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { runCli } from "../support/commandLine.ts";
@@ -248,6 +249,16 @@ test("verify fails without a result if the RPC endpoints disagree", async () => 
   } finally {
     await liar.stop();
   }
+});
+
+test("a running member is verified after its host has updated the TDX module", async () => {
+  const record = readRecord(cluster.layout.record);
+  const socket = guestSocket(record?.socketDir ?? "", "node2");
+  await call(socket, "/host/UpdateTdxModule", { tdx_svn: "060102" });
+  const document = await verify(url(0));
+  expect(document.verified).toBe(true);
+  // Only quotes of version 5 have this check.
+  expect(getFinding(memberAt(document, url(1)), "service TDs").result).toBe("ok");
 });
 
 test("a restarted member is verified by the log entry that names its new boot", async () => {

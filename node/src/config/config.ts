@@ -70,6 +70,8 @@ export type Config = {
   /** A TLS certificate (PEM) that is accepted from the PCCS, in addition to certificates signed by a public CA. */
   readonly pccsCertificate: string | null;
   readonly tcbStatusesAllowed: readonly TcbStatus[];
+  /** How long a platform is still accepted after Intel has raised the TCB level. */
+  readonly tcbGraceMs: number;
   /**
    * Path of a file with the measurements of accepted OS images; undefined to accept any image for which dstack's KMS
    * has released keys.
@@ -249,6 +251,7 @@ function toConfig(variables: Variables): Config {
     pccsUrl: variables.PCCS_URL,
     pccsCertificate: variables.PCCS_CERTIFICATE ?? null,
     tcbStatusesAllowed: variables.TCB_POLICY,
+    tcbGraceMs: variables.TCB_GRACE_MS,
     osMeasurements: variables.OS_MEASUREMENTS,
     reattestEveryMs: variables.REATTEST_EVERY_MS,
     collateralGraceMs: variables.COLLATERAL_GRACE_MS,

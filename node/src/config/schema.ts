@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type TcbStatus, tcbStatuses } from "../runtime/attestation.ts";
+import { type TcbStatus, tcbGrace, tcbStatuses } from "../runtime/attestation.ts";
 import { readDomain, withPlaceholders } from "./placeholders.ts";
 import { readRpcKeys, rpcUrls } from "./rpcUrls.ts";
 import {
@@ -89,6 +89,9 @@ export const schema = z.object({
   ).optional(),
   TCB_POLICY: text(`some of ${tcbStatuses.join(", ")}, separated by commas`, readTcbPolicy).default(
     ["UpToDate", "SWHardeningNeeded"],
+  ),
+  TCB_GRACE_MS: wholeNumber(0, tcbGrace.daysMax * tcbGrace.dayMs).default(
+    tcbGrace.daysDefault * tcbGrace.dayMs,
   ),
   OS_MEASUREMENTS: text("a file's path", (value) => value).optional(),
   REATTEST_EVERY_MS: wholeNumber(1_000, 86_400_000).default(300_000),

@@ -44,7 +44,8 @@ export function summarizeAttestation(wallet, report, reports) {
     return { tone: "warn", text: "simulated", reason: `${simulatedNote} ${accepted}`, attested };
   }
   if (verified.some(({ attestationRoot }) => attestationRoot === "intel")) {
-    return { tone: "good", text: `verified, ${attested.tcbStatus}`, reason: accepted, attested };
+    const tone = attested.tcbStatus.startsWith("OutOfDate") ? "warn" : "good";
+    return { tone, text: `verified, ${attested.tcbStatus}`, reason: accepted, attested };
   }
   const reason = `${accepted} Their release does not report which root certificate it trusts.`;
   return { tone: null, text: "accepted, root unknown", reason, attested };

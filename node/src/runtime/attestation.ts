@@ -117,6 +117,8 @@ export type Appraisal = {
   /** Intel's status for the platform's security updates. */
   readonly tcbStatus: string;
   readonly advisoryIds: readonly string[];
+  /** Present if the platform lacks updates, and is accepted only until this time, in milliseconds since the Unix epoch. */
+  readonly tcbGraceEndsMs?: number;
 };
 
 /** The contract's decisions about one quote. Hex is lower-case without 0x. */
@@ -200,3 +202,6 @@ export const tcbStatuses = [
   "OutOfDateConfigurationNeeded",
 ] as const;
 export type TcbStatus = (typeof tcbStatuses)[number];
+
+/** The grace period after Intel raises a TCB level. Nodes and commands share the default, so that they agree. */
+export const tcbGrace = { daysDefault: 15, daysMax: 90, dayMs: 86_400_000 } as const;

@@ -20,13 +20,13 @@ export function startAttestation(
   chain: ClusterChain,
   member: Member,
 ): NodeAttestation {
-  const { tcbStatusesAllowed } = config;
+  const { tcbStatusesAllowed, tcbGraceMs } = config;
   const endOwnAttestation = member.peerEvents.attesting(enclave.wallet.address);
   const attestation = openAttestation({
     ...config,
     settings: {
       root: files.attestationRoot,
-      policy: { tcbStatusesAllowed, osMeasurements: files.osMeasurements },
+      policy: { tcbStatusesAllowed, tcbGraceMs, osMeasurements: files.osMeasurements },
     },
     enclave,
     bootKey: identity.bootKey,

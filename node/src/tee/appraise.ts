@@ -18,6 +18,8 @@ import { tdAttributeChecks } from "./quote/tdAttributes.ts";
 export type Policy = {
   /** The accepted TCB statuses, by Intel's names. */
   readonly tcbStatusesAllowed: readonly string[];
+  /** How long a platform is still accepted after Intel has raised the TCB level; 0 for no grace period. */
+  readonly tcbGraceMs: number;
   /** If empty, any image is accepted for which dstack's KMS has released keys. */
   readonly osMeasurements: readonly OsMeasurements[];
 };
@@ -42,6 +44,8 @@ export type Reference = {
   readonly admission: Admission;
   readonly record: MemberOnRecord;
   readonly policy: Policy;
+  /** Milliseconds since the Unix epoch. */
+  readonly nowMs: number;
   /** The kind of key from which the wallet was derived; a node's by default. */
   readonly kind?: KeyKind;
 };
@@ -57,6 +61,8 @@ export function platformChecks({ quote, log }: Pick<Evidence, "quote" | "log">):
     // All zeros means that Intel signed the module. A module from any other signer is a development build.
     check("TDX module's signer", zeros(48), quote.mrSignerSeam),
     ...tdAttributeChecks(quote.tdAttributes),
+    // A service TD, such as the one for migration, can export the machine's memory.
+    ...(quote.mrServiceTd === null ? [] : [check("service TDs", zeros(48), quote.mrServiceTd)]),
     digestCheck(log),
     ...log.rtmrs.map((replayed, register) =>
       // The register is signed, so in case of a difference the event log is wrong.
@@ -91,17 +97,12 @@ export function admissionChecks(
 /** Like `admissionChecks`, for a quote that does not prove any keys. */
 export function machineChecks(
   { quote, pck, log }: Pick<Evidence, "quote" | "pck" | "log">,
-  { trust, admission, record, policy }: Reference,
+  reference: Reference,
 ): readonly Check[] {
+  const { trust, admission, record, policy } = reference;
   const { composeHash, appId, instanceId, osImageHash } = log.facts;
-  const statuses = policy.tcbStatusesAllowed;
   return [
-    ruleCheck(
-      "TCB status",
-      trust.tcbStatus,
-      statuses.join(" or "),
-      statuses.includes(trust.tcbStatus),
-    ),
+    tcbStatusCheck(reference),
     ruleCheck(
       "TCB status by contract",
       trust.tcbStatus,
@@ -127,9 +128,31 @@ export function machineChecks(
   ];
 }
 
+function tcbStatusCheck(reference: Reference): Check {
+  const { tcbStatus } = reference.trust;
+  const statuses = reference.policy.tcbStatusesAllowed;
+  const expected = statuses.join(" or ");
+  const graceEndsMs = findTcbGraceEndMs(reference);
+  if (graceEndsMs === null) {
+    return ruleCheck("TCB status", tcbStatus, expected, statuses.includes(tcbStatus));
+  }
+  const isInGrace = reference.nowMs < graceEndsMs;
+  const grace = `the grace period ${isInGrace ? "ends" : "ended"} at ${new Date(graceEndsMs).toISOString()}`;
+  return ruleCheck("TCB status", `${tcbStatus} (${grace})`, expected, isInGrace);
+}
+
+/** @returns null if the platform needs no grace period, or gets none */
+function findTcbGraceEndMs({ trust, policy }: Reference): number | null {
+  const { tcbStatusesAllowed: statuses, tcbGraceMs } = policy;
+  const { tcbStatus, missedUpdate } = trust;
+  if (statuses.includes(tcbStatus) || missedUpdate === undefined || tcbGraceMs === 0) return null;
+  if (!statuses.includes(missedUpdate.statusIfUpdated)) return null;
+  return missedUpdate.requiredFromMs + tcbGraceMs;
+}
+
 export function toAppraisal(
   { log, pck }: Pick<Evidence, "log" | "pck">,
-  trust: TcbState,
+  reference: Reference,
 ): Appraisal {
   const { composeHash, appId, instanceId, osImageHash } = log.facts;
   if (composeHash === null || appId === null || instanceId === null) {
@@ -139,7 +162,18 @@ export function toAppraisal(
     );
   }
   const { deviceId } = pck;
-  return { composeHash, appId, instanceId, osImageHash, deviceId, ...trust };
+  const { tcbStatus, advisoryIds } = reference.trust;
+  const appraisal = {
+    composeHash,
+    appId,
+    instanceId,
+    osImageHash,
+    deviceId,
+    tcbStatus,
+    advisoryIds,
+  };
+  const tcbGraceEndsMs = findTcbGraceEndMs(reference);
+  return tcbGraceEndsMs === null ? appraisal : { ...appraisal, tcbGraceEndsMs };
 }
 
 const intelVendorId = "939a7233f79c4ca9940a0db3957f0607";

@@ -30,7 +30,7 @@ export type EvidenceVerifier = {
 export async function verifyEvidence(
   { freshness, root, collateral, verifySignatures, policy }: EvidenceVerifier,
   evidence: Evidence<Presented & { readonly quote: string }>,
-  toReference: (admission: Admission) => Omit<Reference, "trust" | "policy">,
+  toReference: (admission: Admission) => Omit<Reference, "trust" | "policy" | "nowMs">,
 ): Promise<Appraisal> {
   const { proof, pck, log } = evidence;
   requireAllPassed(platformChecks(evidence));
@@ -42,7 +42,9 @@ export async function verifyEvidence(
   const { composeHash, osImageHash } = log.facts;
   const { deviceId } = pck;
   const request = { composeHash: composeHash ?? "", deviceId, osImageHash };
-  const reference = toReference(await freshness.admission(request));
-  requireAllPassed(admissionChecks(evidence, { ...reference, trust, policy }));
-  return toAppraisal(evidence, trust);
+  const admission = await freshness.admission(request);
+  // Not the time of the collateral, which stands still once the collateral has expired.
+  const reference = { ...toReference(admission), trust, policy, nowMs: freshness.timeMs() };
+  requireAllPassed(admissionChecks(evidence, reference));
+  return toAppraisal(evidence, reference);
 }

@@ -1,6 +1,6 @@
 /** The options of commands that verify a cluster: which cluster to verify, and which quotes to accept. */
 import { Command, InvalidArgumentError } from "commander";
-import { type TcbStatus, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
+import { type TcbStatus, tcbGrace, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
 import { httpUrl, isHttpUrl } from "../../lib/arguments.ts";
 import type { AttestationPolicy, VerifyOptions } from "../../operations/verify/options.ts";
 import {
@@ -74,6 +74,12 @@ export function withAttestationOptions(command: Command): Command {
       "UpToDate",
       "SWHardeningNeeded",
     ])
+    .option(
+      "--tcb-grace-days <days>",
+      "how long to accept a machine after Intel has raised the TCB level",
+      parseGraceDays,
+      tcbGrace.daysDefault,
+    )
     .option("--measurements <file>", "OS images to accept, as OS_MEASUREMENTS lists them")
     .option(
       "--compose-hash <hex>",
@@ -125,6 +131,11 @@ function parseTcbPolicy(text: string): readonly TcbStatus[] {
       `Expected one or more of ${tcbStatuses.join(", ")}, separated by commas.`,
     );
   });
+}
+
+function parseGraceDays(text: string): number {
+  if (/^[0-9]+$/.test(text) && Number(text) <= tcbGrace.daysMax) return Number(text);
+  throw new InvalidArgumentError(`Expected a whole number of days from 0 to ${tcbGrace.daysMax}.`);
 }
 
 function parseSeconds(text: string): number {

@@ -172,7 +172,7 @@ async function checkAdmission(
   { log, pck }: Pick<Evidence, "log" | "pck">,
   trust: TcbState | null,
   member: PresentedEvidence["member"],
-  { readAdmission, policy, composeHashes }: QuotePolicy,
+  { readAdmission, policy, composeHashes, nowMs }: QuotePolicy,
   buildChecks: (reference: Reference) => readonly Check[],
 ): Promise<readonly Finding[]> {
   const { composeHash, osImageHash } = log.facts;
@@ -185,6 +185,7 @@ async function checkAdmission(
     admission: await readAdmission(request),
     record: { instanceId: member.instanceId },
     policy,
+    nowMs,
   });
   const expected = composeHashes.join(" or ");
   const isExpected = composeHashes.length === 0 || composeHashes.includes(composeHash ?? "");
@@ -208,6 +209,7 @@ const groupsByCheck: Readonly<Record<string, Group>> = {
   "TDX module's signer": trustGroup,
   "debug attribute": trustGroup,
   "TD attributes": trustGroup,
+  "service TDs": trustGroup,
   "TCB status": trustGroup,
   "TCB status by contract": trustGroup,
   device: trustGroup,

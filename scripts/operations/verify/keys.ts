@@ -3,9 +3,11 @@
  *
  * Safety assumes: the RPC endpoint reports the contract honestly. Whoever delivered the key is not trusted.
  */
+
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { recoverTextSigner } from "../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../node/src/framework/memberWord.ts";
+import { tcbGrace } from "../../../node/src/runtime/attestation.ts";
 import {
   type KeyStatement,
   keyStatementText,
@@ -75,7 +77,11 @@ export function checkKeysBy({
       collateralFor,
       readAdmission: contract.readAdmission,
       composeHashes: [],
-      policy: { tcbStatusesAllowed: ["UpToDate", "SWHardeningNeeded"], osMeasurements: [] },
+      policy: {
+        tcbStatusesAllowed: ["UpToDate", "SWHardeningNeeded"],
+        tcbGraceMs: tcbGrace.daysDefault * tcbGrace.dayMs,
+        osMeasurements: [],
+      },
       nowMs: Math.max(Date.now(), block.timestampMs),
     } as const;
     const quoted = { member: listedMember, quote, eventLog };

@@ -19,6 +19,7 @@ export type VerifyOptions = LocalOptions & {
   /** The URL of a PCCS. If absent, the newest collateral that any member serves is checked and used. */
   readonly pccs?: string;
   readonly tcbPolicy: readonly TcbStatus[];
+  readonly tcbGraceDays: number;
   readonly measurements?: string;
   /** Lower-case hex without 0x. */
   readonly composeHash: readonly string[];

@@ -1,6 +1,8 @@
 /** Queries and examines the members, and retries while a failure may be due to a concurrent change. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { ChainError } from "../../../node/src/chain/errors.ts";
+import { tcbGrace } from "../../../node/src/runtime/attestation.ts";
 import { createCollateralSource } from "./collateral.ts";
 import { type ClusterOnChain, type Contract, openContract } from "./contract.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
@@ -118,14 +120,18 @@ function buildAttestationPolicy(
   const served = allResponses.flatMap(({ attestation }) =>
     attestation.kind === "answer" ? (attestation.value.collateral ?? []) : [],
   );
-  const { tcbPolicy, composeHash, maxAgeMs } = options;
+  const { tcbPolicy, tcbGraceDays, composeHash, maxAgeMs } = options;
   return {
     cluster: { chainId: cluster.chainId, contract: cluster.contract },
     head: cluster.block,
     blockAt: contract.blockAt,
     readAdmission: contract.readAdmission,
     root: trust.root,
-    policy: { tcbStatusesAllowed: tcbPolicy, osMeasurements: trust.osMeasurements },
+    policy: {
+      tcbStatusesAllowed: tcbPolicy,
+      tcbGraceMs: tcbGraceDays * tcbGrace.dayMs,
+      osMeasurements: trust.osMeasurements,
+    },
     composeHashes: composeHash,
     maxAgeMs,
     // Nodes do the same, so that turning the clock back cannot make expired certificates or collateral valid again.

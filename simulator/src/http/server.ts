@@ -4,6 +4,7 @@ import type { Duplex } from "node:stream";
 import type { Logger } from "pino";
 import type { Instance } from "../instance.ts";
 import { guestMethod } from "../methods/guest.ts";
+import { updateTdxModule } from "../methods/host.ts";
 import type { Method } from "../methods/method.ts";
 import { tappdMethod } from "../methods/tappd.ts";
 import { RefusedRequest } from "../refusal.ts";
@@ -84,6 +85,7 @@ function route(
   path: string,
 ): Method | null {
   if (verb !== "GET" && verb !== "POST") return null;
+  if (path === "/host/UpdateTdxModule") return updateTdxModule;
   const guestName = /^\/([^/]+)$/.exec(path)?.[1];
   const tappdName = /^\/prpc\/([^/]+)$/.exec(path)?.[1];
   if (guestName !== undefined && services.includes("guest")) {

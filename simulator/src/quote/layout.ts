@@ -1,6 +1,5 @@
 /**
- * The bytes of a TDX quote, version 4. All numbers are little-endian; every offset below is from
- * the start of the quote.
+ * The bytes of a TDX quote, version 4 or 5. All numbers are little-endian.
  *
  * @see Intel TDX DCAP: Quote Generation Library and Quote Verification Library, appendix 3
  */
@@ -24,20 +23,30 @@ export type TdReport = {
   readonly reportData: Uint8Array;
 };
 
+/** The report of TDX 1.0, of TDX 1.5, or the extended report of TDX 1.5. */
+export type BodyType = 2 | 3 | 4;
+export type Version5Body = {
+  readonly type: BodyType;
+  /** 16 bytes: the TDX module's current versions. Type 2 lacks this field and the next. */
+  readonly teeTcbSvn2: Uint8Array;
+  /** 48 bytes. */
+  readonly mrServiceTd: Uint8Array;
+};
+
 export const reportDataBytes = 64;
-export const signedRegionBytes = 632;
-/** Offset of the attestation key's signature: right after the length of the authentication data. */
-export const signatureOffset = signedRegionBytes + 4;
 /** 16 bytes of the header's user data. The value is easy to recognise. */
 export const quotingEnclaveId = utf8ToBytes("dstack-simulator");
 
+const headerBytes = 48;
+const reportBytesByBodyType = { 2: 584, 3: 648, 4: 885 };
+const signedRegionBytes = 632;
 const quoteVersion = 4;
 const ecdsaP256KeyType = 2;
 const tdxTeeType = 0x81;
 const intelVendorId = hexToBytes("939a7233f79c4ca9940a0db3957f0607");
 
 /**
- * Header and TD report: the 632 bytes that the attestation key signs.
+ * Header and TD report of version 4: the 632 bytes that the attestation key signs.
  *
  * @param quotingEnclaveId 16 bytes
  */
@@ -61,6 +70,25 @@ export function encodeSignedRegion(report: TdReport, quotingEnclaveId: Uint8Arra
   region.set(concatBytes(...report.rtmrs), 376);
   region.set(report.reportData, 568);
   return new Uint8Array(region);
+}
+
+/**
+ * The signed region of a version 5 quote: the header, the body's type and size, and the TD report.
+ *
+ * @param region of version 4, from `encodeSignedRegion`
+ */
+export function toVersion5(region: Uint8Array, body: Version5Body): Uint8Array {
+  const report = Buffer.alloc(reportBytesByBodyType[body.type]);
+  report.set(region.subarray(headerBytes));
+  if (body.type !== 2) {
+    report.set(concatBytes(body.teeTcbSvn2, body.mrServiceTd), reportBytesByBodyType[2]);
+  }
+  const head = Buffer.alloc(headerBytes + 6);
+  head.set(region.subarray(0, headerBytes));
+  head.writeUInt16LE(5, 0);
+  head.writeUInt16LE(body.type, headerBytes);
+  head.writeUInt32LE(report.length, headerBytes + 2);
+  return concatBytes(head, report);
 }
 
 /**

@@ -14,7 +14,7 @@ import { p256PublicKey, signP256 } from "../keys/p256.ts";
 import { cpuSvn } from "../pki/device.ts";
 import type { Pki } from "../pki/pki.ts";
 
-/** Takes the 632 signed bytes of a quote, and returns the authentication data, without its length prefix. */
+/** Takes the signed bytes of a quote, and returns the authentication data, without its length prefix. */
 export type SignQuote = (signedRegion: Uint8Array) => Uint8Array;
 
 /** Verifiers compare these values with the published identity of the enclave that signs quotes. */

@@ -18,6 +18,7 @@ const ranges = {
   HTTP_PORT: ["httpPort", 1, 65_535],
   PEER_PORT: ["peerPort", 1, 65_535],
   REATTEST_EVERY_MS: ["reattestEveryMs", 1_000, 86_400_000],
+  TCB_GRACE_MS: ["tcbGraceMs", 0, 7_776_000_000],
   COLLATERAL_GRACE_MS: ["collateralGraceMs", 0, 2_592_000_000],
   HEARTBEAT_MS: ["heartbeatMs", 10, 60_000],
   SUSPECT_AFTER_MS: ["suspectAfterMs", 30, 600_000],

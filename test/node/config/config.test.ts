@@ -27,6 +27,7 @@ test("only the required variables are needed, and the others have defaults", () 
     osMeasurements: undefined,
     reattestEveryMs: 300_000,
     collateralGraceMs: 259_200_000,
+    tcbGraceMs: 1_296_000_000,
     tcbStatusesAllowed: ["UpToDate", "SWHardeningNeeded"],
     tokenId: null,
     heartbeatMs: 100,

@@ -89,6 +89,15 @@ test.each([
   },
 );
 
+test("a member that lacks security updates is shown with a warning", () => {
+  const report = reportOf("FLF", { attestationRoot: "intel" });
+  const outOfDate = JSON.parse(JSON.stringify(report).replaceAll("UpToDate", "OutOfDate"));
+  expect(summarizeAttestation(walletOf(2), outOfDate, new Map())).toMatchObject({
+    tone: "warn",
+    text: "verified, OutOfDate",
+  });
+});
+
 test("a worker that was verified by a simulated quote is labelled as simulated", () => {
   const workload = { kind: "device", verified: true, verifiedBy: "app/hash" };
   expect(describeVerifier(workload)).toBe("quote");

@@ -44,6 +44,7 @@ export function createKeyProof(
 }
 
 const quote: Quote = {
+  bodyType: 2,
   qeVendorId: "939a7233f79c4ca9940a0db3957f0607",
   teeTcbSvn: `0501${zeros(14)}`,
   mrSeam: "5e".repeat(48),
@@ -61,6 +62,8 @@ const quote: Quote = {
     string,
   ],
   reportData: zeros(64),
+  teeTcbSvn2: null,
+  mrServiceTd: null,
   signedBytes: new Uint8Array(),
   authData: new Uint8Array(),
 };
@@ -110,5 +113,10 @@ export const goodReference: Reference = {
     tcbUpToDateRequired: true,
   },
   record: { instanceId },
-  policy: { tcbStatusesAllowed: ["UpToDate", "SWHardeningNeeded"], osMeasurements: [] },
+  policy: {
+    tcbStatusesAllowed: ["UpToDate", "SWHardeningNeeded"],
+    tcbGraceMs: 15 * 86_400_000,
+    osMeasurements: [],
+  },
+  nowMs: Date.parse("2026-01-01"),
 };

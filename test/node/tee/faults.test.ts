@@ -9,10 +9,13 @@ import { getWalletDerivation, proveKey } from "../../../node/src/tee/keyProof.ts
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { createWallet } from "../../../node/src/tee/own/wallet.ts";
+import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
+import { call } from "../../simulator/support.ts";
 import { catchFault } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { type Simulator, type SimulatorOptions, startSimulator } from "../../support/simulator.ts";
+import { createTestPki, startPccs, withIntelTcbLevels } from "./simulatedPccs.ts";
 import {
   createTestChain,
   createTestProver,
@@ -64,11 +67,66 @@ test("a valid proof is accepted", async () => {
   expect(await reverify(proof)).toMatchObject({ deviceId: simulator.deviceId });
 });
 
+test("a member is accepted after its host has updated the TDX module under it", async () => {
+  const own = await startSimulator({ instances: 1 });
+  onTestFinished(own.stop);
+  const [socket = ""] = own.sockets;
+  const member = await openEnclave({ endpoint: socket, log: recordingLog().log });
+  const testChain = chain();
+  const { verify } = createTestVerification(simulator, testChain, member);
+  const before = await createTestProver(member, testChain)();
+  await call(socket, "/host/UpdateTdxModule", { tdx_svn: "060102" });
+  const after = await createTestProver(member, testChain)();
+
+  expect([before, after].map(({ quote }) => quote.slice(0, 4))).toEqual(["0400", "0500"]);
+  expect(parseQuote(Buffer.from(after.quote, "hex"))).toMatchObject({
+    teeTcbSvn: "050102".padEnd(32, "0"),
+    teeTcbSvn2: "060102".padEnd(32, "0"),
+  });
+  expect(await verify(after)).toMatchObject({ tcbStatus: "UpToDate" });
+});
+
+test("a member with the extended report of TDX 1.5 is accepted", async () => {
+  const own = await startSimulator({ instances: 1, args: ["--quote-body", "4"] });
+  onTestFinished(own.stop);
+  const member = await openEnclave({ endpoint: own.sockets[0], log: recordingLog().log });
+  const testChain = chain();
+  const proof = await createTestProver(member, testChain)();
+
+  expect(parseQuote(Buffer.from(proof.quote, "hex")).signedBytes).toHaveLength(54 + 885);
+  const { verify } = createTestVerification(simulator, testChain, member);
+  expect(await verify(proof)).toMatchObject({ tcbStatus: "UpToDate" });
+});
+
+test("an unpatched member is accepted until the grace period ends, even if the PCCS has nothing newer", async () => {
+  // In Intel's levels for this model, the module with SVN 5 lacks the update of 13 November 2024.
+  const own = await startSimulator({ instances: 1, args: ["--tdx-svn", "050103"] });
+  onTestFinished(own.stop);
+  const pki = await createTestPki("dstack-cluster");
+  const pccs = await startPccs(pki, withIntelTcbLevels(pki, "90C06F000000"));
+  pccs.state.now = new Date("2025-10-25");
+  const member = await openEnclave({ endpoint: own.sockets[0], log: recordingLog().log });
+  const proof = await createTestProver(member, chain())();
+  let now = "2025-11-27";
+  const { reverify } = createTestVerification({ ...own, pccs: pccs.url }, chain(), member, {
+    dateMs: () => Date.parse(now),
+    collateralGraceMs: 30 * 86_400_000,
+  });
+
+  expect(await reverify(proof)).toMatchObject({ tcbGraceEndsMs: Date.parse("2025-11-28") });
+  now = "2025-11-29";
+  expect(await catchFault(reverify(proof))).toMatchObject({
+    check: "TCB status",
+    actual: "OutOfDate (the grace period ended at 2025-11-28T00:00:00.000Z)",
+  });
+});
+
 const rejectedFor = (check: string) => ({ code: "quote.rejected", check });
 test.each([
   ["wrong-report-data", { code: "quote.reportDataMismatch" }],
   ["replayed-quote", { code: "quote.reportDataMismatch" }],
   ["debug", rejectedFor("debug attribute")],
+  ["service-td", rejectedFor("service TDs")],
   ["wrong-event-log", rejectedFor("event log, RTMR3")],
   ["foreign-root", rejectedFor("chain of trust")],
   ["bad-signature", rejectedFor("chain of trust")],

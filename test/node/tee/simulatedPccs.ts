@@ -10,7 +10,12 @@ import {
 import type { IntelModel } from "../../../simulator/src/pccs/intelLevels.ts";
 import { teeTcbSvn } from "../../../simulator/src/pki/device.ts";
 import { createPki, type Pki } from "../../../simulator/src/pki/pki.ts";
-import { encodeQuote, encodeSignedRegion } from "../../../simulator/src/quote/layout.ts";
+import {
+  encodeQuote,
+  encodeSignedRegion,
+  toVersion5,
+  type Version5Body,
+} from "../../../simulator/src/quote/layout.ts";
 import { quoteSigner } from "../../../simulator/src/quote/signer.ts";
 import { listenLocally } from "../../support/servers.ts";
 
@@ -24,10 +29,11 @@ export async function createTestPki(seed = "test"): Promise<Pki> {
 export function createRawQuote(
   pki: Pki,
   change: { readonly teeTcbSvn?: Uint8Array } = {},
+  version5?: Version5Body,
 ): Uint8Array {
   const empty = (bytes: number) => new Uint8Array(bytes);
   const register = empty(48);
-  const region = encodeSignedRegion(
+  const version4 = encodeSignedRegion(
     {
       teeTcbSvn,
       mrSeam: register,
@@ -45,6 +51,7 @@ export function createRawQuote(
     },
     empty(16),
   );
+  const region = version5 === undefined ? version4 : toVersion5(version4, version5);
   return encodeQuote(region, quoteSigner(pki)(region));
 }
 

@@ -1,6 +1,6 @@
 /** A node verifies its own proof as the other members do, so that its operator learns why they refuse it. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { ProveBoot, QuoteFault, VerifyBoot } from "../../runtime/attestation.ts";
+import type { Appraisal, ProveBoot, QuoteFault, VerifyBoot } from "../../runtime/attestation.ts";
 import type { Log } from "../../runtime/ports.ts";
 import { QuoteError } from "../quote/quote.ts";
 
@@ -21,25 +21,38 @@ export type OwnProofOptions = {
 export async function watchOwnProof(options: OwnProofOptions): Promise<void> {
   const { log, everyMs, signal } = options;
   let lastReason: string | null = "";
+  let lastGraceEndsMs: number | undefined;
   while (!signal.aborted) {
-    const { problem, fault } = await verifyOwnProof(options);
+    const { problem, fault, appraisal } = await verifyOwnProof(options);
     // A shutdown interrupts the verification, so its result says nothing about the proof.
     if (signal.aborted) return;
     options.onResult(problem);
     if (problem === null && lastReason !== null) log.info({}, "this boot's own proof is accepted");
     if (problem !== null && problem !== lastReason) log.error({ fault }, `own proof ${problem}`);
     lastReason = problem;
+    if (appraisal !== undefined && appraisal.tcbGraceEndsMs !== lastGraceEndsMs) {
+      lastGraceEndsMs = appraisal.tcbGraceEndsMs;
+      warnOfGracePeriod(log, appraisal);
+    }
     await pause(everyMs, undefined, { signal }).catch(() => undefined);
   }
+}
+
+function warnOfGracePeriod(log: Log, { tcbStatus, advisoryIds, tcbGraceEndsMs }: Appraisal): void {
+  if (tcbGraceEndsMs === undefined) return;
+  log.warn(
+    { tcbStatus, advisoryIds, refusedFrom: new Date(tcbGraceEndsMs).toISOString() },
+    "this machine lacks Intel's security updates, and will be refused after the grace period; have its host install them, then restart it",
+  );
 }
 
 async function verifyOwnProof({ prove, verify }: OwnProofOptions): Promise<{
   readonly problem: string | null;
   readonly fault: unknown;
+  readonly appraisal?: Appraisal;
 }> {
   try {
-    await verify(await prove());
-    return { problem: null, fault: null };
+    return { problem: null, fault: null, appraisal: await verify(await prove()) };
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
     if (!(error instanceof QuoteError))

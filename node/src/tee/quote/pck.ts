@@ -6,7 +6,7 @@
  * and assumes the Processor CA for every platform.
  *
  * @see Intel SGX PCK Certificate and CRL Profile Specification, 1.3.5
- * @see Intel TDX DCAP quoting library, "Quote Format", version 4
+ * @see Intel TDX DCAP quoting library, "Quote Format", versions 4 and 5
  */
 import { sha256 } from "@noble/hashes/sha2";
 import { bytesToHex } from "@noble/hashes/utils";

@@ -13,8 +13,14 @@ import { tcbStatuses } from "../../runtime/attestation.ts";
 import type { TcbInfo, VersionLevel } from "../collateral/collateral.ts";
 import type { Pck } from "./pck.ts";
 import { type Quote, rejected } from "./quote.ts";
+import { findMissedUpdate, type MissedUpdate, type TcbLevel } from "./tcbGrace.ts";
 
-export type TcbState = { readonly tcbStatus: string; readonly advisoryIds: readonly string[] };
+export type TcbState = {
+  readonly tcbStatus: string;
+  readonly advisoryIds: readonly string[];
+  /** Present if a grace period can apply. */
+  readonly missedUpdate?: MissedUpdate;
+};
 
 /**
  * The platform's state is that of the first TCB level whose minimum versions it meets in every component.
@@ -35,7 +41,7 @@ export function platformState(
       meetsMinimums(tcb.components, minimums.sgxtcbcomponents) &&
       meetsMinimums(tdx.slice(comparedFrom), minimums.tdxtcbcomponents.slice(comparedFrom)),
   );
-  if (level !== undefined) return toTcbState(level);
+  if (level !== undefined) return toTcbState(level, tcbLevels);
   throw rejected("TCB level", {
     expected: "one that Intel lists for this model",
     actual: `below all of them: processor ${tcb.components}, PCE ${tcb.pceSvn}, TDX ${tdx}`,
@@ -61,7 +67,7 @@ export function versionState(
   levels: readonly VersionLevel[],
 ): TcbState {
   const level = levels.find(({ tcb }) => isvSvn >= tcb.isvsvn);
-  if (level !== undefined) return toTcbState(level);
+  if (level !== undefined) return toTcbState(level, levels);
   const minimumSvn = Math.min(...levels.map(({ tcb }) => tcb.isvsvn));
   throw rejected(`${componentName}'s version`, {
     expected: `at least ${minimumSvn}`,
@@ -69,8 +75,10 @@ export function versionState(
   });
 }
 
-function toTcbState(level: Pick<VersionLevel, "tcbStatus" | "advisoryIDs">): TcbState {
-  return { tcbStatus: level.tcbStatus, advisoryIds: level.advisoryIDs ?? [] };
+function toTcbState(level: TcbLevel, levels: readonly TcbLevel[]): TcbState {
+  const state = { tcbStatus: level.tcbStatus, advisoryIds: level.advisoryIDs ?? [] };
+  const missedUpdate = findMissedUpdate(level, levels);
+  return missedUpdate === null ? state : { ...state, missedUpdate };
 }
 
 /** From best to worst. Any other status is worse than all of these. */
@@ -82,12 +90,26 @@ const severities: readonly string[] = [...tcbStatuses, "Revoked"];
  */
 export function combineTcbStates(platform: TcbState, part: TcbState): TcbState {
   const advisoryIds = [...new Set([...platform.advisoryIds, ...part.advisoryIds])];
-  const needsConfiguration = platform.tcbStatus.startsWith("Configuration");
-  if (part.tcbStatus === "OutOfDate" && needsConfiguration) {
-    return { tcbStatus: "OutOfDateConfigurationNeeded", advisoryIds };
+  const state = { tcbStatus: combineStatuses(platform.tcbStatus, part.tcbStatus), advisoryIds };
+  const missedUpdates = [platform, part].flatMap(({ missedUpdate }) => missedUpdate ?? []);
+  if (missedUpdates.length === 0) return state;
+  const missedUpdate = {
+    requiredFromMs: Math.min(...missedUpdates.map(({ requiredFromMs }) => requiredFromMs)),
+    // A part without a grace period keeps its status, so the other part's grace period does not cover it.
+    statusIfUpdated: combineStatuses(
+      platform.missedUpdate?.statusIfUpdated ?? platform.tcbStatus,
+      part.missedUpdate?.statusIfUpdated ?? part.tcbStatus,
+    ),
+  };
+  return { ...state, missedUpdate };
+}
+
+function combineStatuses(first: string, second: string): string {
+  const both = [first, second];
+  if (both.includes("OutOfDate") && both.some((status) => status.startsWith("Configuration"))) {
+    return "OutOfDateConfigurationNeeded";
   }
-  const [first, second] = [platform.tcbStatus, part.tcbStatus];
-  return { tcbStatus: getSeverity(second) > getSeverity(first) ? second : first, advisoryIds };
+  return getSeverity(second) > getSeverity(first) ? second : first;
 }
 
 function getSeverity(status: string): number {

@@ -8,13 +8,15 @@ import { goodEvidence } from "../evidence.ts";
 const refusal = rejected("compose hash", { expected: "a listed one", actual: "c5" });
 
 /** Runs one verification for each outcome, and then stops. */
-async function watch(...outcomes: readonly (Error | null)[]) {
+async function watch(...outcomes: readonly (Error | Partial<Appraisal> | null)[]) {
   const controller = new AbortController();
   const { log, lines } = recordingLog();
   const told: (string | null)[] = [];
   const verify = vi.fn((_proof: BootProof): Promise<Appraisal> => {
     const outcome = outcomes[verify.mock.calls.length - 1] ?? null;
-    return outcome === null ? Promise.resolve({} as Appraisal) : Promise.reject(outcome);
+    return outcome instanceof Error
+      ? Promise.reject(outcome)
+      : Promise.resolve({ ...outcome } as Appraisal);
   });
   await watchOwnProof({
     prove: () => Promise.resolve(goodEvidence.proof),
@@ -38,6 +40,14 @@ test("a node whose attestation the other members would reject logs the reason on
     { level: "error", sentence: `own proof ${problem}`, fields: { fault: refusal.fault } },
     { level: "info", sentence: "this boot's own proof is accepted", fields: {} },
   ]);
+});
+
+test("a node in the TCB grace period warns once, with the date from which it will be refused", async () => {
+  const refusedFrom = "2026-08-28T00:00:00.000Z";
+  const inGrace = { tcbStatus: "OutOfDate", tcbGraceEndsMs: Date.parse(refusedFrom) };
+  const { told, lines } = await watch(null, inGrace, inGrace);
+  expect(told).toEqual([null, null, null]);
+  expect(lines).toMatchObject([{ level: "info" }, { level: "warn", fields: { refusedFrom } }]);
 });
 
 test("a proof that cannot be verified at the moment is distinguished from a rejected proof", async () => {

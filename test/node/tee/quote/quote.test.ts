@@ -17,6 +17,17 @@ function quoteBytes(change: { authLength?: number; auth?: number; padding?: numb
   return bytes;
 }
 
+/** The same for version 5, whose TD report starts six bytes later. */
+function version5Bytes(bodyType: number, bodySize: number) {
+  const bytes = Uint8Array.from({ length: 54 + bodySize + 4 + 584 }, (_, at) => at % 251);
+  bytes.set([5, 0, 2, 0, 0x81, 0, 0, 0]);
+  const view = new DataView(bytes.buffer);
+  view.setUint16(48, bodyType, true);
+  view.setUint32(50, bodySize, true);
+  view.setUint32(54 + bodySize, 584, true);
+  return bytes;
+}
+
 function hexAt(bytes: Uint8Array, at: number, size: number): string {
   return Buffer.from(bytes.subarray(at, at + size)).toString("hex");
 }
@@ -36,6 +47,31 @@ test("every field is read from where Intel's layout puts it", () => {
   expect(quote.authData).toEqual(bytes.slice(signedLength + 4));
 });
 
+test.each([
+  [2, 584],
+  [3, 648],
+  [4, 885],
+])("a version 5 quote with body type %i has a TD report of %i bytes", (bodyType, bodySize) => {
+  const bytes = version5Bytes(bodyType, bodySize);
+  expect(parseQuote(bytes)).toMatchObject({
+    qeVendorId: hexAt(bytes, 12, 16),
+    teeTcbSvn: hexAt(bytes, 54, 16),
+    tdAttributes: hexAt(bytes, 174, 8),
+    rtmrs: [382, 430, 478, 526].map((at) => hexAt(bytes, at, 48)),
+    reportData: hexAt(bytes, 574, 64),
+    teeTcbSvn2: bodyType === 2 ? null : hexAt(bytes, 638, 16),
+    mrServiceTd: bodyType === 2 ? null : hexAt(bytes, 654, 48),
+    signedBytes: bytes.slice(0, 54 + bodySize),
+    authData: bytes.slice(-584),
+  });
+});
+
+test("a version 5 quote is refused if its body has an unknown type or the wrong size", () => {
+  expect(() => parseQuote(version5Bytes(1, 384))).toThrow("its body type is 1, 2, 3 or 4 expected");
+  expect(() => parseQuote(version5Bytes(5, 885))).toThrow("its body type is 5");
+  expect(() => parseQuote(version5Bytes(2, 648))).toThrow("its body size is 648, 584 expected");
+});
+
 test("zeros after the end of a quote are tolerated, and any other bytes are refused", () => {
   const padded = quoteBytes({ padding: 64 });
   expect(parseQuote(padded).authData).toHaveLength(584);
@@ -44,10 +80,10 @@ test("zeros after the end of a quote are tolerated, and any other bytes are refu
   expect(() => parseQuote(padded)).toThrow("bytes other than zero follow its signature");
 });
 
-test("a quote that is not TDX version 4 is refused, and the error names the field", () => {
+test("a quote that is not TDX version 4 or 5 is refused, and the error names the field", () => {
   const withByte = (at: number, value: number) => quoteBytes().with(at, value);
 
-  expect(() => parseQuote(withByte(0, 5))).toThrow("its version is 5, 4 expected");
+  expect(() => parseQuote(withByte(0, 6))).toThrow("its version is 6, 4 or 5 expected");
   expect(() => parseQuote(withByte(2, 3))).toThrow("its attestation key type is 3, 2 expected");
   expect(() => parseQuote(withByte(4, 0))).toThrow("its TEE type is 0, 129 expected");
   expect(() => parseQuote(new Uint8Array(20_481))).toThrow("at most 20480 expected");
@@ -57,9 +93,10 @@ test("a quote that is not TDX version 4 is refused, and the error names the fiel
 });
 
 test("a truncated quote is refused, never misread", () => {
-  const bytes = quoteBytes();
-  for (let length = 0; length < bytes.length; length += 1) {
-    expect(() => parseQuote(bytes.slice(0, length))).toThrow(QuoteError);
+  for (const bytes of [quoteBytes(), version5Bytes(4, 885)]) {
+    for (let length = 0; length < bytes.length; length += 1) {
+      expect(() => parseQuote(bytes.slice(0, length))).toThrow(QuoteError);
+    }
   }
 });
 

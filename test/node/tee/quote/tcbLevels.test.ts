@@ -42,8 +42,8 @@ test("a TDX module from before modules were numbered is compared with the platfo
 test("old microcode or an old PCE lowers the platform's TCB level, whatever TDX module runs on it", () => {
   const advisoryIds = expect.arrayContaining(["INTEL-SA-01079"]);
   const lowered = { tcbStatus: "OutOfDate", advisoryIds };
-  expect(tcbState("90C06F000000", { tdx: [3, 3, 2] })).toEqual(lowered);
-  expect(tcbState("90C06F000000", { tdx: [3, 3, 3], pce: 12 })).toEqual(lowered);
+  expect(tcbState("90C06F000000", { tdx: [3, 3, 2] })).toMatchObject(lowered);
+  expect(tcbState("90C06F000000", { tdx: [3, 3, 3], pce: 12 })).toMatchObject(lowered);
   expect(() => tcbState("90C06F000000", { tdx: [3, 3, 1] })).toThrow("below all of them");
   expect(() => tcbState("90C06F000000", { tdx: [3, 3, 3], pce: 4 })).toThrow("below all of them");
 });

@@ -70,7 +70,7 @@ export async function createAttestationPolicy(
     blockAt,
     readAdmission: async () => ({ ...state.admission, ...admission }),
     root,
-    policy: { tcbStatusesAllowed: ["UpToDate"], osMeasurements: [] },
+    policy: { tcbStatusesAllowed: ["UpToDate"], tcbGraceMs: 0, osMeasurements: [] },
     composeHashes: [],
     maxAgeMs: 600_000,
     nowMs: Date.now(),

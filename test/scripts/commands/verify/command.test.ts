@@ -52,6 +52,7 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
     /Expected one or more of UpToDate, SWHardening/,
   ],
   [() => [contract, "--tcb-policy", "Revoked"], /Expected one or more of UpToDate, /],
+  [() => [contract, "--tcb-grace-days", "91"], /Expected a whole number of days from 0 to 90/],
   [() => [contract, "--max-age", "0"], /Expected a whole number of seconds from 1/],
   [() => [contract, "--timeout", "1.5"], /Expected a whole number of seconds from 1/],
   [() => [contract, "--root", "dev", "--data-dir", directory], /--root dev is a local cluster's/],

@@ -142,7 +142,9 @@ const policyCases: readonly (readonly [string, () => Partial<AttestationPolicy>,
   ],
   [
     "a TCB status that the caller does not accept",
-    () => ({ policy: { tcbStatusesAllowed: ["SWHardeningNeeded"], osMeasurements: [] } }),
+    () => ({
+      policy: { tcbStatusesAllowed: ["SWHardeningNeeded"], tcbGraceMs: 0, osMeasurements: [] },
+    }),
     "chain of trust: TCB status",
   ],
   ["another chain", () => ({ cluster: { ...cluster, chainId: 1 } }), "roster: report data"],
@@ -172,7 +174,7 @@ test("OS images are compared with the caller's measurements", async () => {
     rtmr1: "00".repeat(48),
     rtmr2: "00".repeat(48),
   };
-  const policy = { tcbStatusesAllowed: ["UpToDate"], osMeasurements: [image] };
+  const policy = { tcbStatusesAllowed: ["UpToDate"], tcbGraceMs: 0, osMeasurements: [image] };
   expect(toCheckNames(await listFailures({}, { policy }))).toEqual([
     "measurements: OS measurements",
   ]);

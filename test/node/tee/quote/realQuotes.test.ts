@@ -1,0 +1,174 @@
+/**
+ * Quotes from real TDX machines. They are not part of the project, so these tests run only if DSTACK_QUOTES names a
+ * folder with unchanged copies of them:
+ *
+ * - `dcap-qvl/`: from `sample/` of Phala-Network/dcap-qvl
+ * - `near-mpc/`: from `crates/test-utils/assets/` of near/mpc
+ * - `dstack/`: from `dstack/verifier/fixtures/` of Dstack-TEE/dstack
+ * - `go-tdx-guest/`: from `testing/testdata/` of google/go-tdx-guest
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Quote as LibraryQuote } from "@phala/dcap-qvl";
+import { describe, expect, test } from "vitest";
+import { machineChecks, platformChecks } from "../../../../node/src/tee/appraise.ts";
+import {
+  type Collateral,
+  checkCollateral,
+  collateralSchema,
+} from "../../../../node/src/tee/collateral/collateral.ts";
+import { readEventLog } from "../../../../node/src/tee/eventLog.ts";
+import {
+  expectPck,
+  readRoot,
+  verifyChainOfTrust,
+} from "../../../../node/src/tee/quote/chainOfTrust.ts";
+import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
+import { readPck } from "../../../../node/src/tee/quote/pck.ts";
+import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
+import { verifySignatures } from "../../../../node/src/tee/quote/quoteSignatures.ts";
+import { platformState } from "../../../../node/src/tee/quote/tcbLevels.ts";
+import { catchFault } from "../../../support/faults.ts";
+import { goodEvidence, goodReference } from "../evidence.ts";
+
+const { DSTACK_QUOTES: folder = "" } = process.env;
+const root = readRoot(Buffer.from(intelRoot));
+const readJson = (file: string) => JSON.parse(readFileSync(join(folder, file), "utf8"));
+const toHex = (bytes: Uint8Array | undefined) => bytes && Buffer.from(bytes).toString("hex");
+
+/** The files hold raw bytes, a JSON array of bytes, or the response to GetQuote. */
+function readQuote(file: string): Buffer {
+  if (!file.endsWith(".json")) return readFileSync(join(folder, file));
+  const json = readJson(file);
+  return Array.isArray(json) ? Buffer.from(json) : Buffer.from(json.quote, "hex");
+}
+
+function readCollateral(file: string): Collateral {
+  const json = readJson(file);
+  const toSnakeCase = (name: string) => name.replace(/[A-Z]/g, "_$&").toLowerCase();
+  const fields = Object.keys(collateralSchema.shape).map((name) => [name, json[toSnakeCase(name)]]);
+  return collateralSchema.parse(Object.fromEntries(fields));
+}
+
+function verify(quoteFile: string, collateralFile: string, at: string) {
+  return verifyChainOfTrust({
+    quote: readQuote(quoteFile).toString("hex"),
+    collateral: readCollateral(collateralFile),
+    root: intelRoot,
+    atMs: Date.parse(at),
+  });
+}
+
+function listFailedPlatformChecks(quoteFile: string, eventLog: string): readonly string[] {
+  const evidence = { quote: parseQuote(readQuote(quoteFile)), log: readEventLog(eventLog) };
+  return platformChecks(evidence).flatMap(({ name, ok }) => (ok ? [] : name));
+}
+
+describe.skipIf(folder === "")("a quote from a real machine", () => {
+  test.each([
+    "dcap-qvl/tdx_quote",
+    "dcap-qvl/tdx_quote_outdated",
+    "near-mpc/quote.json",
+    "dstack/tdx-lite-getquote.json",
+    "dstack/quote-report.json",
+    "go-tdx-guest/quote_v5_sample.dat",
+  ])("%s has the fields that dcap-qvl reads, and chains to Intel's root", (file) => {
+    const bytes = readQuote(file);
+    const quote = parseQuote(bytes);
+    const { report } = LibraryQuote.parse(bytes);
+    const [basic, extended] = [report.asTd10(), report.asTd15()];
+
+    expect(quote).toMatchObject({
+      teeTcbSvn: toHex(basic?.teeTcbSvn),
+      mrSeam: toHex(basic?.mrSeam),
+      tdAttributes: toHex(basic?.tdAttributes),
+      mrTd: toHex(basic?.mrTd),
+      mrConfigId: toHex(basic?.mrConfigId),
+      rtmrs: [basic?.rtMr0, basic?.rtMr1, basic?.rtMr2, basic?.rtMr3].map(toHex),
+      reportData: toHex(basic?.reportData),
+      teeTcbSvn2: toHex(extended?.teeTcbSvn2) ?? null,
+      mrServiceTd: toHex(extended?.mrServiceTd) ?? null,
+    });
+    expect(() => expectPck(readPck(quote), root)).not.toThrow();
+  });
+
+  test.each([
+    ["dcap-qvl/tdx_quote", "dcap-qvl/tdx_quote_collateral.json", "2025-06-19T11:32:27Z"],
+    ["near-mpc/quote.json", "near-mpc/collateral.json", "2026-08-13T11:45:38Z"],
+  ])(
+    "%s is up to date, from its date to the last moment of its collateral",
+    async (quote, collateral, at) => {
+      const { validToMs } = checkCollateral(readCollateral(collateral), root);
+      // A node verifies at that moment while the PCCS is unreachable.
+      for (const time of [at, new Date(validToMs).toISOString()]) {
+        expect(await verify(quote, collateral, time)).toEqual({
+          tcbStatus: "UpToDate",
+          advisoryIds: [],
+        });
+      }
+    },
+  );
+
+  test.each([
+    ["dcap-qvl/tdx_quote_outdated", 7, 13],
+    ["go-tdx-guest/quote_v5_sample.dat", 11, 13],
+  ])("%s names the TDX module's SVN at launch, %i, and now, %i", (file, atLaunch, current) => {
+    const { teeTcbSvn, teeTcbSvn2, mrServiceTd } = parseQuote(readQuote(file));
+    const svns = [teeTcbSvn, teeTcbSvn2].map((svn) => Buffer.from(svn ?? "", "hex")[0]);
+    expect(svns).toEqual([atLaunch, current]);
+    expect(mrServiceTd).toBe("00".repeat(48));
+  });
+
+  test("a version 5 quote of an unpatched machine is refused for its TCB level", async () => {
+    const file = "dcap-qvl/tdx_quote_outdated";
+    const verifying = verify(file, `${file}_collateral.json`, "2026-02-18T11:58:51Z");
+    expect(await catchFault(verifying)).toMatchObject({
+      code: "quote.rejected",
+      check: "TCB level",
+    });
+  });
+
+  test("the signature of a version 5 quote covers the fields that TDX 1.5 added", async () => {
+    const bytes = readQuote("dcap-qvl/tdx_quote_outdated");
+    const request = {
+      bodyType: 3,
+      root: root.x509.raw.toString("hex"),
+      atSeconds: Date.parse("2026-02-18T11:58:51Z") / 1_000,
+      collateral: readJson("dcap-qvl/tdx_quote_outdated_collateral.json"),
+    };
+    const check = () => verifySignatures({ ...request, quote: bytes.toString("hex") });
+    expect(await check()).toEqual({ kind: "accepted" });
+    const teeTcbSvn2Offset = 638;
+    bytes[teeTcbSvn2Offset] = 14;
+    expect(await check()).toMatchObject({ kind: "refused" });
+  });
+
+  test.each(["dstack/tdx-lite-getquote.json", "dstack/quote-report.json"])(
+    "%s passes all checks of the platform and the event log",
+    (file) => {
+      expect(listFailedPlatformChecks(file, readJson(file).event_log)).toEqual([]);
+    },
+  );
+
+  test("a machine without an instance id fails only that check", () => {
+    const eventLog = JSON.stringify(readJson("near-mpc/tcb_info.json").event_log);
+    expect(listFailedPlatformChecks("near-mpc/quote.json", eventLog)).toEqual([
+      "instance id event",
+    ]);
+  });
+
+  test("a machine that Intel's collateral of 13 August 2026 made out of date is accepted until 28 August", () => {
+    const quote = parseQuote(readQuote("near-mpc/quote.json"));
+    const { tcbInfo } = checkCollateral(readCollateral("near-mpc/collateral.json"), root);
+    const withOlderMicrocode = { ...quote, teeTcbSvn: "0b0103".padEnd(32, "0") };
+    const trust = platformState(withOlderMicrocode, readPck(quote), tcbInfo);
+    const checkAt = (now: string) =>
+      machineChecks(goodEvidence, { ...goodReference, trust, nowMs: Date.parse(now) })[0];
+
+    expect(checkAt("2026-08-27")).toMatchObject({
+      ok: true,
+      actual: "OutOfDate (the grace period ends at 2026-08-28T00:00:00.000Z)",
+    });
+    expect(checkAt("2026-08-28")).toMatchObject({ name: "TCB status", ok: false });
+  });
+});
