@@ -42,7 +42,7 @@ library DisplayText {
         else if (lead >= 0xe0) (length, least) = (3, 0x800);
         if (position + length > text.length) return 0;
 
-        uint256 code = lead & (0x7f >> length);
+        uint256 code = lead & (uint256(0x7f) >> length);
         for (uint256 i = 1; i < length; ++i) {
             uint256 next = uint8(text[position + i]);
             if (next >> 6 != 2) return 0;
