@@ -4,14 +4,21 @@ pragma solidity 0.8.37;
 import {INodeAccess} from "./interfaces/INodeAccess.sol";
 import {IRegistrationPolicy} from "./interfaces/IRegistrationPolicy.sol";
 import {Endpoints} from "./libraries/Endpoints.sol";
+import {KmsSignatureChain} from "./libraries/KmsSignatureChain.sol";
 import {RosterState} from "./RosterState.sol";
 
-/// @title The KMS root and app id that registrations must prove, and the format of endpoints
+/// @title The KMS roots and app id that registrations must prove, and the format of endpoints
 abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
+    uint256 private constant KMS_ROOTS_MAX = 8;
+
     /// @inheritdoc IRegistrationPolicy
+    /// @dev A copy of the first of `_kmsRoots`, so that a registration reads only one slot.
     address public kmsRoot;
+    uint64 private _kmsGeneration;
     /// @inheritdoc IRegistrationPolicy
     address public appId;
+    /// @dev Oldest first. Never empty, and without zero or repeats.
+    address[] private _kmsRoots;
 
     constructor(address kmsRoot_) {
         _setKmsRoot(kmsRoot_);
@@ -24,8 +31,52 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
     }
 
     /// @inheritdoc IRegistrationPolicy
+    function addKmsRoot(address root) external onlyOwner {
+        require(root != address(0), INodeAccess.ZeroAddress());
+        uint256 count = _kmsRoots.length;
+        require(_findKmsRoot(root) == count, KmsRootAlreadyAllowed(root));
+        require(count < KMS_ROOTS_MAX, TooManyKmsRoots(KMS_ROOTS_MAX));
+
+        _kmsRoots.push(root);
+        emit KmsRootAdded(root);
+    }
+
+    /// @inheritdoc IRegistrationPolicy
+    function removeKmsRoot(address root) external onlyOwner {
+        uint256 position = _findKmsRoot(root);
+        uint256 count = _kmsRoots.length;
+        require(position < count, KmsRootNotAllowed(root));
+        require(count > 1, LastKmsRoot());
+
+        // Unchecked: positions are below KMS_ROOTS_MAX, and there will never be 2^64 generations.
+        unchecked {
+            for (uint256 i = position + 1; i < count; ++i) {
+                _kmsRoots[i - 1] = _kmsRoots[i];
+            }
+            if (position == 0 && _cluster.mandate != 0) ++_kmsGeneration;
+        }
+        _kmsRoots.pop();
+        emit KmsRootRemoved(root);
+        if (position == 0) _useOldestKmsRoot();
+    }
+
+    /// @inheritdoc IRegistrationPolicy
     function setAppId(address newAppId) external onlyOwner {
         _setAppId(newAppId);
+    }
+
+    /// @inheritdoc IRegistrationPolicy
+    function kmsRoots() external view returns (address[] memory roots, uint64 generation) {
+        return (_kmsRoots, _kmsGeneration);
+    }
+
+    /// @param signer The root that signed a key proof; zero if the signature is malformed.
+    function _requireKmsRoot(address signer) internal view {
+        if (signer == kmsRoot) return;
+        require(
+            _findKmsRoot(signer) < _kmsRoots.length,
+            KmsSignatureChain.InvalidKmsSignature(signer, kmsRoot)
+        );
     }
 
     /// @dev For the URL that clients use.
@@ -43,8 +94,22 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
         _requireNotStarted();
         require(newKmsRoot != address(0), INodeAccess.ZeroAddress());
 
-        kmsRoot = newKmsRoot;
-        emit KmsRootSet(newKmsRoot);
+        delete _kmsRoots;
+        _kmsRoots.push(newKmsRoot);
+        _useOldestKmsRoot();
+    }
+
+    function _useOldestKmsRoot() private {
+        address root = _kmsRoots[0];
+        kmsRoot = root;
+        emit KmsRootSet(root);
+    }
+
+    /// @return position The number of roots if `root` is not among them.
+    function _findKmsRoot(address root) private view returns (uint256 position) {
+        for (; position < _kmsRoots.length; ++position) {
+            if (_kmsRoots[position] == root) break;
+        }
     }
 
     function _setAppId(address newAppId) private {
@@ -55,8 +120,8 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
         emit AppIdSet(newAppId);
     }
 
-    /// @dev Members accept only keys of the root and app that the contract names. So a later change
-    /// would exclude all of them.
+    /// @dev Members accept only keys of the roots and app that the contract names. So replacing them
+    /// later would exclude all of them.
     function _requireNotStarted() private view {
         require(_cluster.mandate == 0, AlreadyStarted());
     }

@@ -23,7 +23,9 @@ abstract contract Roster is RegistrationPolicy {
         _requireBootKey(record.bootKey);
         _requireEndpoint(record.endpoint);
         _requirePeerEndpoint(record.peerEndpoint);
-        KmsSignatureChain.requireValid(proof, msg.sender, record.instanceId, appId, kmsRoot);
+        _requireKmsRoot(
+            KmsSignatureChain.recoverKmsRoot(proof, msg.sender, record.instanceId, appId)
+        );
 
         uint8 slot = _takeSeat(tokenId, record);
         emit NodeRegistered(_cluster.mandate, slot, tokenId, msg.sender, record);

@@ -208,7 +208,7 @@ contract KeyProofTest is ClusterTest {
         address appId,
         address kmsRoot
     ) external pure {
-        KmsSignatureChain.requireValid(given, caller, instanceId, appId, kmsRoot);
+        assertEq(KmsSignatureChain.recoverKmsRoot(given, caller, instanceId, appId), kmsRoot);
     }
 
     function purpose() private pure returns (string memory) {

@@ -25,14 +25,15 @@ library KmsSignatureChain {
     error InvalidKmsSignature(address signer, address expected);
 
     /// @notice Reverts unless the proof shows that `caller`'s key was derived for this instance of
-    /// the app, under this KMS root.
-    function requireValid(
+    /// the app.
+    /// @return kmsRoot The root that signed the app key; zero if that signature is malformed. The
+    /// proof is worthless unless the caller checks this root.
+    function recoverKmsRoot(
         KeyProof calldata proof,
         address caller,
         bytes20 instanceId,
-        address appId,
-        address kmsRoot
-    ) internal pure {
+        address appId
+    ) internal pure returns (address kmsRoot) {
         address key = _addressOf(proof.derivedPublicKey);
         require(key == caller, KeyNotCallers(key, caller));
 
@@ -44,10 +45,9 @@ library KmsSignatureChain {
         );
         require(appSigner == appKey, InvalidAppSignature(appSigner, appKey));
 
-        address kmsSigner = Signatures.signerOf(
+        kmsRoot = Signatures.signerOf(
             kmsMessageHash(proof.appPublicKey, appId), proof.kmsSignature, Signatures.DSTACK_V
         );
-        require(kmsSigner == kmsRoot, InvalidKmsSignature(kmsSigner, kmsRoot));
     }
 
     /// @notice The hash that the app key signs for a node key.

@@ -19,10 +19,41 @@ contract DevelopmentKms is IAppAuth {
 
     KmsInfo public kmsInfo;
     mapping(address appId => bool registered) public registeredApps;
-    mapping(bytes32 osImageHash => bool allowed) public allowedOsImages;
+    mapping(uint256 epoch => mapping(bytes32 osImageHash => bool allowed)) public
+        allowedOsImagesAtEpoch;
+    bytes[] private _rootKeys;
+    uint256 private _epoch;
 
     constructor(bytes memory rootKey) {
         kmsInfo.k256Pubkey = rootKey;
+        _rootKeys.push(rootKey);
+    }
+
+    /// @notice Announces the next root. It is not used until it is activated.
+    function registerRootEpoch(bytes calldata, bytes calldata k256Pubkey, string calldata)
+        external
+    {
+        _rootKeys.push(k256Pubkey);
+    }
+
+    function activateRootEpoch(uint256 epoch, bytes32) external {
+        require(epoch == _epoch + 1, "Not the next epoch");
+
+        _epoch = epoch;
+        kmsInfo.k256Pubkey = _rootKeys[epoch];
+    }
+
+    function rootEpochCount() external view returns (uint256) {
+        return _rootKeys.length;
+    }
+
+    function currentRootEpoch() external view returns (uint256 epoch, bytes32 chainHash) {
+        return (_epoch, 0);
+    }
+
+    /// @notice As in the real contract, this shows only the images of epoch 0.
+    function allowedOsImages(bytes32 osImageHash) external view returns (bool) {
+        return allowedOsImagesAtEpoch[0][osImageHash];
     }
 
     function registerApp(address appId) external {
@@ -32,8 +63,9 @@ contract DevelopmentKms is IAppAuth {
         emit AppRegistered(appId);
     }
 
+    /// @notice Allows an image in the current epoch. Each epoch starts without images.
     function addOsImageHash(bytes32 osImageHash) external {
-        allowedOsImages[osImageHash] = true;
+        allowedOsImagesAtEpoch[_epoch][osImageHash] = true;
     }
 
     /// @inheritdoc IAppAuth
@@ -43,7 +75,9 @@ contract DevelopmentKms is IAppAuth {
         returns (bool isAllowed, string memory reason)
     {
         if (!registeredApps[bootInfo.appId]) return (false, "App not registered");
-        if (!allowedOsImages[bootInfo.osImageHash]) return (false, "OS image is not allowed");
+        if (!allowedOsImagesAtEpoch[_epoch][bootInfo.osImageHash]) {
+            return (false, "OS image is not allowed");
+        }
         if (bootInfo.appId.code.length == 0) {
             return (false, "App not deployed or invalid address");
         }

@@ -19,6 +19,8 @@ export const membershipEvents: readonly string[] = [
   "event EquivocationProved(uint64 indexed mandate, uint8 indexed slot, bytes32 beginning, uint64 index, address wallet)",
   "event GateInstancesSet(bool gateInstances)",
   "event InstanceAssigned(uint256 indexed tokenId, bytes20 indexed instanceId)",
+  "event KmsRootAdded(address indexed kmsRoot)",
+  "event KmsRootRemoved(address indexed kmsRoot)",
   "event KmsRootSet(address indexed kmsRoot)",
   "event MandateStarted(uint64 indexed mandate, uint8 indexed leader, uint8 reason)",
   "event MemberAdmitted(uint64 indexed mandate, uint8 indexed slot, uint256 indexed tokenId)",
