@@ -7,6 +7,7 @@ import type { ClientTls, FilePaths } from "./config/config.ts";
 import type { ServerTls } from "./http/tls.ts";
 import type { Log } from "./runtime/ports.ts";
 import { type OsMeasurements, readOsMeasurements } from "./tee/osMeasurements.ts";
+import { readSavedKeys, type SavedKeys, savedKeysPath } from "./tee/own/savedKeys.ts";
 import { readWalletSecret } from "./tee/own/walletSecret.ts";
 import type { Certificate } from "./tee/quote/certificates.ts";
 import { readRoot } from "./tee/quote/chainOfTrust.ts";
@@ -19,6 +20,8 @@ export type Files = {
   readonly osMeasurements: readonly OsMeasurements[];
   /** null: every instance of the app can derive this node's wallet. */
   readonly walletSecret: string | null;
+  /** null if the node has not saved any keys. */
+  readonly savedKeys: SavedKeys | null;
   /** The TLS certificate and key; null if they are not configured as files. */
   readonly certificate: ServerTls | null;
 };
@@ -56,13 +59,19 @@ export function readFiles(paths: FilePaths, log: Log): ReadFilesResult {
     secret === undefined
       ? null
       : tryRead("WALLET_SECRET", secret, (file) => readWalletSecret(file, log));
+  const savedKeys =
+    secret === undefined ? null : tryRead("WALLET_SECRET", savedKeysPath(secret), readSavedKeys);
   const certificate = readCertificate(paths.tls, tryRead);
   return attestationRoot === undefined ||
     osMeasurements === undefined ||
     walletSecret === undefined ||
+    savedKeys === undefined ||
     certificate === undefined
     ? { ok: false, problems }
-    : { ok: true, files: { attestationRoot, osMeasurements, walletSecret, certificate } };
+    : {
+        ok: true,
+        files: { attestationRoot, osMeasurements, walletSecret, savedKeys, certificate },
+      };
 }
 
 /** Reads an ordinary certificate and its key, both PEM. Returns undefined if either cannot be used. */

@@ -13,6 +13,7 @@ import { newNodeState } from "./runtime/nodeState.ts";
 import { createElectionLog } from "./runtime/report/electionLog.ts";
 import { openHealthFile } from "./runtime/report/healthFile.ts";
 import { getHealth } from "./runtime/report/report.ts";
+import { createAppSecretReader } from "./runtime/secrets/appSecrets.ts";
 import { startAttestation } from "./startup/attestation.ts";
 import { findContract, register, watchContract } from "./startup/chain.ts";
 import { type Clients, serveClients } from "./startup/clients.ts";
@@ -28,6 +29,7 @@ import { createMemberDirectory } from "./startup/memberDirectory.ts";
 import type { NodeContext, NodeOptions } from "./startup/nodeContext.ts";
 import { connectToPeers, monitorEndpoints } from "./startup/peers.ts";
 import { findQuotas } from "./startup/quotas.ts";
+import { openSecrets } from "./startup/secrets.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
 import { isIntelRoot } from "./tee/quote/intelRoot.ts";
@@ -92,6 +94,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     },
     attestation: null,
     callContract: null,
+    readAppSecret: null,
     watch: null,
   };
   const isHealthy = () => getHealth(nodeState, performance.now()).ok;
@@ -126,12 +129,15 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   nodeState.chain = { id, contract, disagreeingEndpoints, funds, hasPermits };
   context.callContract = chain.callContract;
 
-  const member = await createMember(context, enclave, chain);
+  const secrets = await openSecrets(context, enclave, chain);
+  context.readAppSecret = createAppSecretReader(secrets.shared, enclave.secret);
+  const member = await createMember(context, enclave, chain, secrets);
   const reportStartFinished = member.peerEvents.attesting(enclave.wallet.address);
-  const memberServices = connectServices(context, enclave, chain, member, clients);
+  const memberServices = connectServices(context, enclave, chain, member, secrets, clients);
   nodeState.memberServices = memberServices;
 
-  const attestation = startAttestation(context, enclave, chain, member);
+  const { readAdmission } = secrets;
+  const attestation = startAttestation(context, enclave, { ...chain, readAdmission }, member);
   context.attestation = attestation;
   nodeState.verdicts = attestation.verdicts;
 

@@ -1,6 +1,7 @@
 /** Reads the identities of future members from their guest agents, with the same key derivation as the node. */
 import type { Log } from "../../node/src/runtime/ports.ts";
 import { type Enclave, openEnclave } from "../../node/src/tee/own/enclave.ts";
+import type { SavedWallet } from "../../node/src/tee/own/savedKeys.ts";
 import { describeError } from "../lib/failure.ts";
 
 export type AgentAddress = {
@@ -54,6 +55,7 @@ export async function openCandidateEnclave(candidate: {
   readonly endpoint: string;
   readonly timeoutMs: number;
   readonly walletSecret?: string | null;
+  readonly savedWallet?: SavedWallet | undefined;
 }): Promise<Enclave> {
   const signal = AbortSignal.timeout(candidate.timeoutMs);
   let waitedFor = "its response";

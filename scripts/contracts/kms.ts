@@ -17,16 +17,20 @@ const seed = "dstack-cluster";
 const miningTimeoutMs = 10_000;
 const addOsImageGas = 100_000n;
 
+/** The compressed public key of the simulator's KMS root in an epoch. */
+export function developmentRootKey(epoch: number): `0x${string}` {
+  return `0x${bytesToHex(compressedPublicKey(developmentKms(seed, epoch).rootKey))}`;
+}
+
 /** @returns the contract's address, in lower case */
 export async function deployDevelopmentKms(
   rpc: Endpoint,
   osImages: readonly `0x${string}`[],
 ): Promise<`0x${string}`> {
   const outbox = await openOutbox(rpc);
-  const rootKey = `0x${bytesToHex(compressedPublicKey(developmentKms(seed).rootKey))}` as const;
   const data = AbiConstructor.encode(AbiConstructor.fromAbi(developmentKmsAbi), {
     bytecode: developmentKmsBytecode,
-    args: [rootKey],
+    args: [developmentRootKey(0)],
   });
   const nonce = BigInt(await outbox.send("deploy the KMS contract", { data }));
   const address = ContractAddress.fromCreate({ from: outbox.from, nonce });

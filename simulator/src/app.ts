@@ -19,6 +19,8 @@ import { quoteSigner, type SignQuote } from "./quote/signer.ts";
 export type AppSettings = {
   /** All secrets are derived from this text, so the same seed gives the same keys. */
   readonly seed: string;
+  /** How often the KMS had rotated its root when the instances booted. It changes their keys, but not their ids. */
+  readonly rootEpoch: number;
   /** 20 bytes. If `null`, the id is the start of the compose hash, as in dstack by default. */
   readonly appId: Uint8Array | null;
   /** The compose file as deployed, byte for byte: its hash is the compose hash. */
@@ -59,7 +61,7 @@ const appIdBytes = 20;
 /** @throws Error if the compose file is not a JSON object in UTF-8 */
 export async function createApp(settings: AppSettings): Promise<App> {
   const compose = parseCompose(settings.appCompose);
-  const kms = developmentKms(settings.seed);
+  const kms = developmentKms(settings.seed, settings.rootEpoch);
   const composeHash = sha256(settings.appCompose);
   const appId = settings.appId ?? composeHash.slice(0, appIdBytes);
   const keys = issueAppKeys(kms, appId);

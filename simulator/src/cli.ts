@@ -24,6 +24,7 @@ import {
   parseMrtd,
   parseName,
   parseOsImageHash,
+  parseRootEpoch,
   parseTdxSvn,
   port,
   portMax,
@@ -49,6 +50,7 @@ type Options = {
   readonly tcpPort: number | null;
   readonly tcpHost: string;
   readonly seed: string;
+  readonly rootEpoch: number;
   readonly appId: Uint8Array | null;
   readonly appCompose: Uint8Array;
   readonly agentVersion: AgentVersion;
@@ -83,7 +85,7 @@ Each instance has dstack.sock and, for older clients, tappd.sock; a TCP port ser
 find it by DSTACK_SIMULATOR_ENDPOINT. All instances share the app's key.
 
 Once all listen, one line of JSON has "event":"ready" and the output of --print-identity. Hex has
-no 0x, except kmsRoot: the account that a contract must accept. That depends only on the seed, so
+no 0x, except kmsRoot: the account that a contract must accept. That depends on seed and epoch, so
 deploy the contract first and pass it as --app-id, which changes derived keys and instance ids.
 deviceId is the SHA-256 of the PPID in the device's certificate.
 
@@ -189,6 +191,12 @@ function appOptions(): readonly Option[] {
     new Option("--seed <text>", "the seed from which all keys and ids are derived").default(
       "dstack-cluster",
     ),
+    new Option(
+      "--root-epoch <count>",
+      "how often the KMS has rotated its root, which changes all keys",
+    )
+      .argParser(parseRootEpoch)
+      .default(0),
     new Option("--app-id <hex>", "20 bytes, such as the address of the app's contract")
       .argParser(parseAppId)
       .default(null, "the start of the compose hash"),

@@ -31,6 +31,10 @@ export function parseInstanceCount(text: string): number {
   return wholeNumber(text, 0, instanceCountMax);
 }
 
+export function parseRootEpoch(text: string): number {
+  return wholeNumber(text, 0, 1_000);
+}
+
 export function port(text: string): number {
   return wholeNumber(text, 1, portMax);
 }

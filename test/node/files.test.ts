@@ -41,7 +41,12 @@ test("by default, Intel's attestation root is trusted and any OS image is accept
   expect(attestationRoot.x509.fingerprint256.replaceAll(":", "")).toBe(
     "44A0196B2B99F889B8E149E95B807A350E7424964399E885A7CBB8CCFAB674D3",
   );
-  expect(others).toEqual({ osMeasurements: [], walletSecret: null, certificate: null });
+  expect(others).toEqual({
+    osMeasurements: [],
+    walletSecret: null,
+    savedKeys: null,
+    certificate: null,
+  });
 });
 
 test("an attestation root certificate is read as PEM and as DER", async () => {

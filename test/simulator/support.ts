@@ -34,6 +34,7 @@ export function agentVersion(text: string): AgentVersion {
 export function settings(overrides: Partial<SimulatorSettings> = {}): SimulatorSettings {
   return {
     seed,
+    rootEpoch: 0,
     appId,
     appCompose: defaultAppCompose,
     agentVersion: agentVersion("0.5.8"),

@@ -26,6 +26,7 @@ import { storeOptions } from "./storeCommands.ts";
 
 /** The manifest in test/node/released is sealed with this key. */
 const sealKey = Buffer.alloc(32, 3);
+const sealKeys = { current: () => sealKey, accepted: () => [sealKey] };
 
 export async function openDiskMember(
   directory: string,
@@ -33,7 +34,7 @@ export async function openDiskMember(
 ) {
   const { journal, lines, counted } = await openTestJournal(directory, { segmentBytesMax: 65_536 });
   const { snapshot, entries } = journal.recovered;
-  const files = journal.openStoreFiles({ sealKey, inMemoryKeys: [], fetchValues: async () => {} });
+  const files = journal.openStoreFiles({ sealKeys, inMemoryKeys: [], fetchValues: async () => {} });
   const machine = createStateMachine({ ...options, values: files.values });
   const capturer = createCapturer(machine, files);
   let last = snapshot?.at ?? origin;

@@ -4,7 +4,8 @@ import { promisify } from "node:util";
 import * as AbiFunction from "ox/AbiFunction";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { developmentKmsAbi } from "../../scripts/contracts/developmentKms.ts";
-import { deployDevelopmentKms } from "../../scripts/contracts/kms.ts";
+import { deployDevelopmentKms, developmentRootKey } from "../../scripts/contracts/kms.ts";
+import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import type { Identity } from "../../simulator/src/simulator.ts";
 import type { Anvil } from "./anvil.ts";
 import { patienceMs } from "./patience.ts";
@@ -16,6 +17,10 @@ export type Kms = {
   readonly osImageHash: string;
   /** Why a machine that asks for an app's keys is refused; "" if it may boot. */
   refusalOf(app: { readonly contract: string; readonly composeHash: string }): Promise<string>;
+  /** Registers the root that the simulator has with `--root-epoch`. */
+  announceRoot(epoch: number): Promise<void>;
+  /** Makes an announced root current, with these OS images. */
+  activateRoot(epoch: number, osImages: readonly string[]): Promise<void>;
 };
 
 const abi = developmentKmsAbi;
@@ -27,8 +32,22 @@ export async function deployKms(anvil: Anvil): Promise<Kms> {
   const osImageHash = `0x${measurements.osImageHash}` as const;
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const address = await deployDevelopmentKms(rpc, [osImageHash]);
+  async function send(data: `0x${string}`): Promise<void> {
+    const outbox = await openOutbox(rpc);
+    await outbox.send("call the KMS contract", { to: address, data });
+    await outbox.waitUntilMined(patienceMs);
+  }
   return {
     address,
+    announceRoot: (epoch) =>
+      send(AbiFunction.encodeData(abi, "registerRootEpoch", ["0x", developmentRootKey(epoch), ""])),
+    async activateRoot(epoch, osImages) {
+      await send(
+        AbiFunction.encodeData(abi, "activateRootEpoch", [BigInt(epoch), `0x${"00".repeat(32)}`]),
+      );
+      for (const image of osImages)
+        await send(AbiFunction.encodeData(abi, "addOsImageHash", [image as `0x${string}`]));
+    },
     osImageHash,
     deviceId: `0x${deviceId}`,
     async refusalOf({ contract, composeHash }) {

@@ -2,8 +2,8 @@
  * The format in which members exchange a service's commands, and how the leader executes them.
  *
  * A command is JSON: `["call", route, params, query, body]`, `["timer", id]`, `["effect", id, result]`, `["report",
- * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain]` for a transaction that an
- * effect is about to send.
+ * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation]` for a
+ * transaction that an effect is about to send.
  *
  * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
  * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
@@ -49,7 +49,14 @@ export type Command =
   | readonly ["call", route: string, params: CallInputs["params"], query: unknown, body?: unknown]
   | readonly ["timer", id: string]
   | readonly ["report", name: string, input: unknown]
-  | readonly ["sent", id: string, nth: number, signed: SignedVersions, chain?: ChainId]
+  | readonly [
+      "sent",
+      id: string,
+      nth: number,
+      signed: SignedVersions,
+      chain?: ChainId,
+      generation?: number,
+    ]
   | readonly ["effect", id: string, result: unknown];
 
 /** The leader's node as commands see it: its inputs and callbacks. */
@@ -250,9 +257,9 @@ function executeCommand(
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);
   if (kind === "sent") {
     if (duty === null) return refuse(410, "effect.done");
-    const [, , nth, signed, chain = null] = command;
+    const [, , nth, signed, chain = null, generation] = command;
     return encodeResult(
-      recordTransaction(draft, service.name, { id, nth, signed, chain }),
+      recordTransaction(draft, service.name, { id, nth, signed, chain, generation }),
       service.name,
     );
   }

@@ -17,8 +17,10 @@ export type ChainId = number | null;
 
 const signedVersionsKey = (id: string, nth: number, chain: ChainId) =>
   toBytes(`service/sent/${id}/${nth}${chainSuffix(chain)}`);
-const nonceKey = (service: string, chain: ChainId) =>
-  toBytes(`service/nonce/${service}${chainSuffix(chain)}`);
+const nonceKey = (service: string, chain: ChainId, generation = 0) =>
+  toBytes(
+    `service/nonce/${service}${chainSuffix(chain)}${generation === 0 ? "" : `@${generation}`}`,
+  );
 const chainSuffix = (chain: ChainId) => (chain === null ? "" : `/${chain}`);
 
 export type PendingTransaction = {
@@ -26,13 +28,15 @@ export type PendingTransaction = {
   readonly nth: number;
   readonly signed: SignedVersions;
   readonly chain: ChainId;
+  /** How many wallets the service has had before the one that signs. Each wallet has its own nonces. */
+  readonly generation?: number | undefined;
 };
 
 /** @returns the recorded transaction, which can differ from `signed` if two attempts ran concurrently */
 export function recordTransaction(
   draft: Draft,
   service: string,
-  { id, nth, signed, chain }: PendingTransaction,
+  { id, nth, signed, chain, generation }: PendingTransaction,
 ): SignedVersions {
   const stored = draft.get("system", signedVersionsKey(id, nth, chain))?.value ?? null;
   const recorded = stored === null ? null : (JSON.parse(fromUtf8(stored) ?? "") as SignedVersions);
@@ -42,10 +46,11 @@ export function recordTransaction(
     const isReplacement = signed.length > recorded.length && first.nonce === recorded[0]?.nonce;
     if (!isReplacement) return recorded;
   } else {
-    const lastNonce = draft.get("system", nonceKey(service, chain))?.value ?? "-1";
+    const key = nonceKey(service, chain, generation);
+    const lastNonce = draft.get("system", key)?.value ?? "-1";
     if (first.nonce <= Number(lastNonce))
       refuse(409, "nonce.taken", { next: Number(lastNonce) + 1 });
-    draft.put("system", nonceKey(service, chain), toBytes(String(first.nonce)));
+    draft.put("system", key, toBytes(String(first.nonce)));
   }
   draft.put("system", signedVersionsKey(id, nth, chain), toBytes(toUtf8(JSON.stringify(signed))));
   return signed;
@@ -60,7 +65,13 @@ export function deleteTransactions(draft: Draft, id: string): void {
 export function nextNonce(
   system: Keyspace,
   revision: number,
-  { service, chain }: { readonly service: string; readonly chain: ChainId },
+  {
+    service,
+    chain,
+    generation,
+  }: { readonly service: string } & Pick<PendingTransaction, "chain" | "generation">,
 ): number {
-  return Number(versionAt(system, nonceKey(service, chain), revision)?.value ?? "-1") + 1;
+  return (
+    Number(versionAt(system, nonceKey(service, chain, generation), revision)?.value ?? "-1") + 1
+  );
 }

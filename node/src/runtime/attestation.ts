@@ -125,7 +125,12 @@ export type Appraisal = {
 export type Admission = {
   /** 20 bytes. */
   readonly appId: string;
+  /** The oldest KMS root that is allowed. The members' shared secrets come from it. */
   readonly kmsRoot: MemberId;
+  /** The other allowed roots, oldest first. */
+  readonly laterKmsRoots: readonly MemberId[];
+  /** How often `kmsRoot` has been replaced since the cluster started. */
+  readonly kmsGeneration: number;
   readonly composeHashAllowed: boolean;
   /** The device is listed, or any device is allowed. */
   readonly deviceAllowed: boolean;

@@ -120,7 +120,7 @@ export function createPeerEvents(
           handleFileRequest(request.payload, { files: options.files, data }),
         );
       }
-      return toServiceResponse(options.handleMemberRequest(request.service, request.payload));
+      return toServiceResponse(options.handleMemberRequest(request.service, request.payload, from));
     },
   };
 }

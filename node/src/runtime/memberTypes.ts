@@ -1,4 +1,4 @@
-import type { BootKey, MemberId } from "../consensus/state/ids.ts";
+import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import type { Setup } from "../consensus/state/replica.ts";
 import type { Alias } from "../framework/alias.ts";
 import type { AnyService } from "../framework/service.ts";
@@ -12,7 +12,6 @@ import type { LeaderLoss } from "./calls/leaderLoss.ts";
 import type { ClusterClock } from "./clock/clusterClock.ts";
 import type { ContractStatus } from "./contract/contractStatus.ts";
 import type { MemberNames } from "./contract/memberNames.ts";
-import type { MemberServices } from "./hosting/memberServices.ts";
 import type { OpenSharedWallet } from "./hosting/sharedWallet.ts";
 import type { ProgressCallback } from "./lib/runInTurns.ts";
 import type {
@@ -34,10 +33,11 @@ import type { Receipts } from "./proofs/receipts.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
 import type { UnrecordedLog, UnrecordedLogOptions } from "./report/unrecordedLog.ts";
 import type { Runner } from "./runner.ts";
+import type { SharedSecrets } from "./secrets/sharedSecrets.ts";
 import type { Execute } from "./state/leaseCalls.ts";
 import type { LeaseClock } from "./state/leaseClock.ts";
 import type { Replicated, ReplicatedOptions } from "./state/replicated.ts";
-import type { StoreFiles } from "./state/storeFiles.ts";
+import type { SealKeys, StoreFiles } from "./state/storeFiles.ts";
 
 export type MemberOptions = {
   readonly setup: Setup;
@@ -58,11 +58,15 @@ export type MemberOptions = {
   readonly aliases: readonly Alias[];
   readonly findLegacyRecord?: ReplicatedOptions["findLegacyRecord"];
   /** Handles a service's request from another member. */
-  readonly handleMemberRequest: MemberServices["handleRequest"];
+  readonly handleMemberRequest: (
+    service: string,
+    payload: Uint8Array,
+    from: Boot,
+  ) => Promise<Uint8Array>;
   /** This node's own URL. */
   readonly url: string;
-  /** 32 bytes as hex, the same on every member. */
-  readonly deriveSecret: (path: string) => Promise<string>;
+  readonly secrets: SharedSecrets;
+  readonly sealKeys: SealKeys;
   readonly shareWallet: OpenSharedWallet;
   /** Maximum memory for the store. */
   readonly quotaBytes: number;

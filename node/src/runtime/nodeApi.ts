@@ -337,6 +337,8 @@ export type NodeApi = {
    * Rejects with CallError command.denied and the reason.
    */
   admit: VerifyWorkload;
+  /** A password of `connect --secret`. Rejects with CallError command.denied, node.unavailable. */
+  appSecret: (name: string, ticket: string) => Promise<string>;
   metrics(): Promise<string>;
 };
 

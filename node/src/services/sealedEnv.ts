@@ -78,6 +78,22 @@ type Member = Pick<At<never>, "secret" | "sign" | "chain">;
 export const deriveEnvKey = (context: Pick<Member, "secret">): Promise<string> =>
   context.secret("env");
 
+/**
+ * Opens variables with the current key, or else with the key of a former KMS root.
+ * @returns null if they were sealed to another key or owner
+ */
+export async function tryOpenEnv(
+  context: Pick<At<never>, "secret" | "formerSecrets">,
+  sealed: string,
+  owner: Owner,
+): Promise<Env | null> {
+  const tryKey = (key: string) => openEnv(sealed, key, owner).catch(() => null);
+  let env = await tryKey(await deriveEnvKey(context));
+  if (env !== null) return env;
+  for (const key of await context.formerSecrets("env")) env ??= await tryKey(key);
+  return env;
+}
+
 /** The key that owners need for sealing, with a member's signature for it. */
 export async function serveEnvKey(context: Member, service: Service): Promise<Response> {
   const publicKey = bytesToHex(await derivePublicKey(hexToBytes(await deriveEnvKey(context))));

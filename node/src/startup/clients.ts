@@ -8,6 +8,7 @@ import { withCallLogging } from "../telemetry/debugLog.ts";
 import { certifyClient } from "../transport/certificate.ts";
 import { admitWorkload, getAttestation } from "./attestation.ts";
 import type { NodeContext } from "./nodeContext.ts";
+import { readAppSecret } from "./secrets.ts";
 
 const drainMs = 1_500;
 /** Streams use up the gateway's connections to a CVM too, so clients get only half of those connections. */
@@ -28,6 +29,7 @@ export async function serveClients(context: NodeContext, tls: ServerTls | null):
     chainLagMsMax: config.maxChainLagMs,
     attest: (nonce) => getAttestation(context, nonce),
     admit: (...args) => admitWorkload(context, ...args),
+    appSecret: (...args) => readAppSecret(context, ...args),
     metrics: async () => metrics.render(),
     count,
     loopDelayMs: metrics.loopDelayMs,

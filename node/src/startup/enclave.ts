@@ -20,6 +20,7 @@ export async function connectToGuestAgent({
   const enclave = await openEnclave({
     endpoint: config.dstackEndpoint,
     walletSecret: files.walletSecret,
+    savedWallet: files.savedKeys?.wallet,
     log: log.child({ part: "tee" }),
     onWaiting(reason) {
       reportProblem(reason);

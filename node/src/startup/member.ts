@@ -16,12 +16,14 @@ import type { Member } from "../runtime/memberTypes.ts";
 import { requireMemberServices } from "../runtime/nodeState.ts";
 import { toProofJson } from "../runtime/proofs/proof.ts";
 import { explainRecordingDelay } from "../runtime/report/unrecordedLeader.ts";
+import { secretsService } from "../runtime/secrets/secretExchange.ts";
 import { aliases, formerIncrementAt } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createWallet } from "../tee/own/wallet.ts";
 import type { Clients } from "./clients.ts";
 import type { NodeContext } from "./nodeContext.ts";
+import type { NodeSecrets } from "./secrets.ts";
 
 /**
  * Creates this node's member and connects it to the adapters. Resolves once its snapshot is read.
@@ -30,6 +32,7 @@ export async function createMember(
   context: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
+  secrets: NodeSecrets,
 ): Promise<Member> {
   const { config, services, log, metrics, onHalt, onWaiting, identity, journal } = context;
   onWaiting("its snapshot");
@@ -58,11 +61,14 @@ export async function createMember(
     rootPassword: config.rootPassword,
     services,
     aliases,
-    handleMemberRequest: async (...args) =>
-      requireMemberServices(context.nodeState).handleRequest(...args),
+    handleMemberRequest: async (service, payload, from) =>
+      service === secretsService
+        ? secrets.handleRequest(from, payload)
+        : requireMemberServices(context.nodeState).handleRequest(service, payload),
     findLegacyRecord: formerIncrementAt(url),
     url,
-    deriveSecret: enclave.secret,
+    secrets: secrets.shared,
+    sealKeys: secrets.sealKeys,
     shareWallet: (key, rpcUrls) =>
       chain.openSharedWallet(createWallet(Buffer.from(key, "hex")), rpcUrls),
     quotaBytes: context.quotas.memoryBytes,
@@ -89,13 +95,14 @@ export function connectServices(
   enclave: Enclave,
   { call, chainId, contract }: ClusterChain,
   member: Member,
+  secrets: NodeSecrets,
   { service, http }: Clients,
 ): MemberServices {
   return createMemberServices({
     services,
     member,
     signal,
-    deriveSecret: enclave.secret,
+    secrets: secrets.shared,
     rpc: call,
     endpoint: fillPlaceholders(config.endpoint, enclave),
     prove: async (key) => toProofJson(await service.proof(key)),

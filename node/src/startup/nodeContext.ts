@@ -10,6 +10,7 @@ import type { Attestation } from "../runtime/nodeApi.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import type { Journal, Log } from "../runtime/ports.ts";
 import type { ElectionLog } from "../runtime/report/electionLog.ts";
+import type { ReadAppSecret } from "../runtime/secrets/appSecrets.ts";
 import type { AttestationServices } from "../tee/attestation.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { BootIdentity } from "../transport/identity.ts";
@@ -43,6 +44,8 @@ export type NodeContext = NodeOptions & {
   attestation: NodeAttestation | null;
   /** null until the chain has responded. */
   callContract: CallContract | null;
+  /** null until the chain has responded. */
+  readAppSecret: ReadAppSecret | null;
   /** null until there are peers. */
   watch: Watch | null;
 };

@@ -81,7 +81,7 @@ export function admissionChecks(
   reference: Reference,
 ): readonly Check[] {
   const { proof, log } = evidence;
-  const { appId, kmsRoot } = reference.admission;
+  const { appId, kmsRoot, laterKmsRoots } = reference.admission;
   return [
     ...machineChecks(evidence, reference),
     ...keyChecks(proof.keyProof, {
@@ -89,6 +89,7 @@ export function admissionChecks(
       instanceId: log.facts.instanceId ?? "",
       appId,
       kmsRoot,
+      laterKmsRoots,
       kind: reference.kind ?? "node",
     }),
   ];

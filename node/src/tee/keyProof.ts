@@ -28,10 +28,12 @@ export function keyChecks(
     readonly instanceId: string;
     readonly appId: string;
     readonly kmsRoot: MemberId;
+    /** Further roots that are accepted. */
+    readonly laterKmsRoots?: readonly MemberId[];
     readonly kind?: KeyKind;
   },
 ): readonly Check[] {
-  const { wallet, instanceId, appId, kmsRoot, kind } = expected;
+  const { wallet, instanceId, appId, kmsRoot, laterKmsRoots = [], kind } = expected;
   const purpose = formatKeyPurpose(instanceId, kind);
   const [derived, app] = [proof.derivedPublicKey, proof.appPublicKey].map(readPublicKey);
   const appSigner = recoverSigner(
@@ -39,12 +41,24 @@ export function keyChecks(
     (key) => derivedMessage(purpose, key),
     proof.appSignature,
   );
-  const kmsSigner = recoverSigner(app, (key) => issuedMessage(appId, key), proof.kmsSignature);
+  const kmsSigner = recoverKmsRoot(proof, appId);
+  const roots: readonly string[] = [kmsRoot, ...laterKmsRoots];
   return [
     check("derived key", wallet, derived == null ? "no key" : publicKeyToAddress(derived)),
     check("app key", app == null ? "a key" : publicKeyToAddress(app), appSigner),
-    check("KMS root", kmsRoot, kmsSigner),
+    {
+      name: "KMS root",
+      ok: roots.includes(kmsSigner),
+      expected: roots.join(" or "),
+      actual: kmsSigner,
+    },
   ];
+}
+
+/** The address of the KMS root that signed the proof's app key; "nobody" if the signature is invalid. */
+export function recoverKmsRoot(proof: KeyProof, appId: string): string {
+  const app = readPublicKey(proof.appPublicKey);
+  return recoverSigner(app, (key) => issuedMessage(appId, key), proof.kmsSignature);
 }
 
 /** The key as 65 bytes; null when it is not a point on the curve. */
@@ -100,7 +114,7 @@ export function formatKeyPurpose(instanceId: string, kind: KeyKind = "node"): st
 
 export type ProvenKey = {
   readonly proof: KeyProof;
-  /** Address of the KMS root that signed. The contract accepts only one root. */
+  /** Address of the KMS root that signed. */
   readonly kmsRoot: MemberId;
 };
 

@@ -20,7 +20,7 @@ import { type Cluster, readWorkloadProof, workloadReportData } from "./workload.
 /** The returned function throws QuoteError, or ChainError when the contract cannot be read. */
 export function createWorkloadVerification(
   verifier: EvidenceVerifier & { readonly cluster: Cluster },
-  ownIdentity: Pick<Enclave, "appId" | "kmsRoot">,
+  ownIdentity: Pick<Enclave, "appId" | "kmsRoot" | "agentKmsRoot">,
 ): VerifyWorkload {
   return async (received, isUser) => {
     const proof = readWorkloadProof(received);
@@ -34,18 +34,25 @@ export function createWorkloadVerification(
     if (!(await isUser(user))) throw rejected("app and compose hash", notAllowed(user));
     const presented = { ...proof, wallet: recoverSigner(proof, reportData) };
     const isOwnApp = proof.user !== undefined;
+    // The programs beside this node have keys of the root under which their CVM booted, even before it is allowed.
+    const laterKmsRoots = [ownIdentity.agentKmsRoot];
     if (isOwnApp) {
       // This user exists in every cluster, so the caller must prove a key of the app before the expensive checks run.
       const holder = { wallet: presented.wallet, instanceId: instanceId ?? "" };
       requireAllPassed([
         check("app id", ownIdentity.appId, appId ?? "none"),
-        ...keyChecks(proof.keyProof, { ...ownIdentity, ...holder, kind: "workload" }),
+        ...keyChecks(proof.keyProof, {
+          ...ownIdentity,
+          ...holder,
+          laterKmsRoots,
+          kind: "workload",
+        }),
       ]);
     }
     const evidence = { proof: presented, quote, log, pck: readPck(quote) };
     await verifyEvidence(verifier, evidence, (admission) => ({
       admission: isOwnApp
-        ? admission
+        ? { ...admission, laterKmsRoots: [...admission.laterKmsRoots, ...laterKmsRoots] }
         : { ...admission, appId: appId ?? "", composeHashAllowed: true },
       record: { instanceId: instanceId ?? "" },
       kind: "workload",

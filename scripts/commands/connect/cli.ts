@@ -1,5 +1,7 @@
 /** The options of `connect`: all options of `verify`, plus the port to listen on. */
+
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { appSecretNamePattern } from "../../../node/src/runtime/secrets/appSecretPaths.ts";
 import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { IdentityFiles } from "../../operations/connect/identity.ts";
@@ -82,7 +84,7 @@ function rejectMixedOptions(connect: Command, isOwn: boolean): void {
 }
 
 function collectSecretNames(text: string, previous: readonly string[]): readonly string[] {
-  if (/^[a-z][a-z0-9_-]{0,62}$/.test(text)) return [...previous, text];
+  if (appSecretNamePattern.test(text)) return [...previous, text];
   throw new InvalidArgumentError(
     "Expected a name such as postgres: up to 63 lower-case letters, digits, - and _.",
   );

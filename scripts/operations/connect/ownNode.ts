@@ -32,22 +32,24 @@ const checkEveryMs = 5_000;
 const renewBeforeMs = 1_800_000;
 
 /**
- * Waits until the node accepts the tunnel's identity, and then starts listening.
+ * Waits until the node has supplied the secrets and accepts the tunnel's identity, and then starts listening.
  *
- * @throws EnclaveError if the secrets cannot be derived; Error if the port is taken
+ * @throws Error if the port is taken
  */
 export async function connectToOwn(
   port: number,
   options: OwnOptions,
   reverifyAfterMs = checkEveryMs,
 ): Promise<Server> {
-  await writeSecrets(options);
   const node = new URL(`https://${host}:${options.nodePort}`);
   const clients = new Set<Socket>();
   let identity: Identity | null = null;
   let lastProblem: string | null = null;
+  let hasSecrets = false;
 
   async function signIn(): Promise<void> {
+    if (!hasSecrets) await writeSecrets(node, options);
+    hasSecrets = true;
     const needsRenewal = identity !== null && identity.expiresAtMs - Date.now() < renewBeforeMs;
     const presentedIdentity = needsRenewal ? null : identity;
     // While access control is disabled, no certificates are issued, and none is needed.

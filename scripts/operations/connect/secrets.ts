@@ -1,32 +1,34 @@
 /**
- * Passwords for the programs in a member's CVM. dstack derives each password from the app's key and the password's
- * name, so all members have the same password, and it is never sent anywhere. The programs read the passwords from
- * files, and need no access to the guest agent.
+ * Passwords for the programs in a member's CVM. All members have the same passwords. They come from the node, which
+ * keeps them through a rotation of the KMS root. The programs read the passwords from files, and need no access to the
+ * guest agent.
  */
 import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
+import { ticketPath } from "../../../node/src/runtime/secrets/appSecretPaths.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
+import { postPinned } from "../../target/request.ts";
+import { anyKey } from "../../target/tls.ts";
 import type { OwnOptions } from "./options.ts";
 
-/**
- * The prefix of the key derivation path. Databases store their passwords, so it must never change. None of the node's
- * own keys has a path with this prefix.
- */
-const pathPrefix = "members-app/secret/";
+const responseSchema = z.object({ secret: z.string().regex(/^[0-9a-f]{64}$/) });
 
-/** @throws EnclaveError */
-export async function writeSecrets({
-  agent,
-  secrets,
-  secretsDir,
-}: Omit<OwnOptions, "nodePort">): Promise<void> {
+/** @throws EnclaveError; Error if the node does not supply a secret yet */
+export async function writeSecrets(
+  node: URL,
+  { agent, secrets, secretsDir }: Omit<OwnOptions, "nodePort">,
+): Promise<void> {
   for (const name of secrets) {
-    const { key } = await createGuestAgent(agent).key(`${pathPrefix}${name}`, "secret");
+    const { key } = await createGuestAgent(agent).key(ticketPath, "secret");
+    const body = { name, ticket: Buffer.from(key).toString("hex") };
+    const url = new URL("/admission/secret", node);
+    const { secret } = await postPinned(url, body, { pin: anyKey }, responseSchema);
     await makeFolder(secretsDir);
     // Write atomically: programs of any user wait for the file, and must not read a partly written one.
     const file = join(secretsDir, name);
-    await writeFile(`${file}.new`, Buffer.from(key).toString("hex"), { mode: 0o644 });
+    await writeFile(`${file}.new`, secret, { mode: 0o644 });
     await rename(`${file}.new`, file);
   }
 }

@@ -28,6 +28,8 @@ export type RunningMember = {
   /** The user's name for the member. */
   readonly name: string;
   readonly measurements: Measurements | { readonly unknown: string };
+  /** The KMS root of its wallet, if it responds. */
+  readonly kmsRoot?: string;
 };
 
 /** The lists after the deployment's changes. */

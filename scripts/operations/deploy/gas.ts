@@ -15,7 +15,9 @@ import type { Step } from "./planTypes.ts";
 export const gasLimits = {
   creation: 9_500_000n,
   registerApp: 50_000n,
-  setKmsRoot: 35_000n,
+  setKmsRoot: 60_000n,
+  addKmsRoot: 80_000n,
+  removeKmsRoot: 100_000n,
   listing: 75_000n,
   mint: 140_000n,
   assign: 55_000n,

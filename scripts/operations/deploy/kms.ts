@@ -18,6 +18,9 @@ const abi = Abi.from([
   "function kmsInfo() view returns (bytes k256Pubkey, bytes caPubkey, bytes quote, bytes eventlog)",
   "function registeredApps(address) view returns (bool)",
   "function allowedOsImages(bytes32) view returns (bool)",
+  "function allowedOsImagesAtEpoch(uint256, bytes32) view returns (bool)",
+  "function rootEpochCount() view returns (uint256)",
+  "function currentRootEpoch() view returns (uint256 epoch, bytes32 chainHash)",
   "function registerApp(address appId)",
 ]);
 
@@ -28,7 +31,10 @@ export type KmsReader = {
    */
   root(): Promise<AddressText>;
   isRegistered(app: AddressText): Promise<boolean>;
+  /** Whether the image may boot in the current epoch. */
   allowsOsImage(osImageHash: Bytes32): Promise<boolean>;
+  /** Each epoch has its own root. `latest` is above `current` while the KMS has announced a root that it does not use yet. */
+  epochs(): Promise<{ readonly current: bigint; readonly latest: bigint }>;
 };
 
 export function kmsReader(
@@ -43,15 +49,38 @@ export function kmsReader(
     const reason = error instanceof RpcRefusal ? error.message : "the address has no such contract";
     throw new Error(`${kms} is not dstack's KMS contract on this chain: ${reason}`);
   };
+  async function epochs() {
+    const count = await readContract({ ...contract, functionName: "rootEpochCount" }).catch(
+      (error) => {
+        // The contracts before dstack had epochs.
+        if (lacksFunction(error)) return 0n;
+        throw error;
+      },
+    );
+    if (count <= 1n) return { current: 0n, latest: 0n };
+    const [current] = await readContract({ ...contract, functionName: "currentRootEpoch" });
+    return { current, latest: count - 1n };
+  }
   return {
+    epochs,
     async root() {
       const [key] = await readContract({ ...contract, functionName: "kmsInfo" }).catch(refuse);
       return rootKeyToAddress(key);
     },
     isRegistered: (app) =>
       readContract({ ...contract, functionName: "registeredApps", args: [app] }).catch(refuse),
-    allowsOsImage: (hash) =>
-      readContract({ ...contract, functionName: "allowedOsImages", args: [hash] }).catch(refuse),
+    async allowsOsImage(hash) {
+      const { current } = await epochs();
+      const read =
+        current === 0n
+          ? readContract({ ...contract, functionName: "allowedOsImages", args: [hash] })
+          : readContract({
+              ...contract,
+              functionName: "allowedOsImagesAtEpoch",
+              args: [current, hash],
+            });
+      return await read.catch(refuse);
+    },
   };
 }
 

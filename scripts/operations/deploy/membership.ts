@@ -1,5 +1,7 @@
 /** Reads the parts of the membership contract's state that a deployment depends on. */
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { readKmsRoots } from "../../../node/src/chain/contract/kmsRoots.ts";
+import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
 import { createViemActions } from "../../lib/viem.ts";
@@ -12,6 +14,8 @@ export type Membership = Allowlists & {
   /** The account that ownership was offered to; zero: none. */
   readonly pendingOwner: Address;
   readonly kmsRoot: Address;
+  /** All allowed roots, oldest first; null if the contract cannot allow further ones. */
+  readonly kmsRoots: readonly Address[] | null;
   readonly appId: Address;
   /** 0: the cluster has not started. */
   readonly mandate: number;
@@ -58,11 +62,13 @@ export async function readMembership(
   const nodes = await Promise.all(
     query.wallets.map(async (wallet) => [wallet, await reader.node(wallet)] as const),
   );
+  const kmsRoots = await readKmsRoots(createViewCalls(rpc, contract), "latest");
   const ids = nodes.map(([, { tokenId }]) => tokenId).filter((id) => id !== 0n);
   return {
     mandate,
     owner: await readAddress("owner"),
     kmsRoot: await readAddress("kmsRoot"),
+    kmsRoots: (kmsRoots?.roots.map(String) as Address[] | undefined) ?? null,
     pendingOwner: await readAddress("pendingOwner"),
     appId: await readAddress("appId"),
     ...(await readAllowlists(rpc, contract, query)),
@@ -106,6 +112,7 @@ export function newMembership(owner: Address, kmsRoot: Address, contract: Addres
   return {
     owner,
     kmsRoot,
+    kmsRoots: [kmsRoot],
     appId: contract,
     mandate: 0,
     pendingOwner: `0x${"0".repeat(40)}`,

@@ -13,6 +13,7 @@ import { encodeMembershipCreation } from "./creation.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import { encodeRegisterApp } from "./kms.ts";
+import { planKmsRoots } from "./kmsRoots.ts";
 import type { Membership } from "./membership.ts";
 import type { DesiredState, Step } from "./planTypes.ts";
 import { listDeferredSteps, listWaitingMembers, lossSteps, tokenSteps } from "./tokens.ts";
@@ -39,14 +40,13 @@ export type ChainState = {
   /** Ids of unassigned tokens for members that lack one, and only as many as they need. */
   readonly spareTokens: readonly bigint[];
   readonly balances: ReadonlyMap<Address, bigint>;
-  /** The members that could be removed if the allowlists get shorter. */
+  /** The members that could be removed if the allowlists get shorter, or a KMS root is removed. */
   readonly runningMembers: readonly RunningMember[];
   /** The other wanted contracts that do not exist yet. */
   readonly contractsMissing: readonly (JobContract | GovernanceContract)[];
 };
 
 const functions = {
-  setKmsRoot: AbiFunction.fromAbi(membershipAbi, "setKmsRoot"),
   addComposeHash: AbiFunction.fromAbi(membershipAbi, "addComposeHash"),
   removeComposeHash: AbiFunction.fromAbi(membershipAbi, "removeComposeHash"),
   addDevice: AbiFunction.fromAbi(membershipAbi, "addDevice"),
@@ -58,10 +58,11 @@ const functions = {
 export function planDeployment(desired: DesiredState, chainState: ChainState): Plan {
   const { deployment } = desired;
   const { membership, spareTokens } = chainState;
+  const roots = planKmsRoots(desired, chainState);
   const steps = [
     ...creationSteps(desired, chainState),
     ...(chainState.isRegistered ? [] : [registrationStep(deployment)]),
-    ...kmsRootSteps(desired, chainState),
+    ...roots.calls.map((call) => ownerStep(deployment, membership, call)),
     ...allowlistSteps(desired, chainState),
     ...lossSteps(deployment, membership),
     ...tokenSteps(deployment, membership, spareTokens),
@@ -73,10 +74,11 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
     steps,
     refusals: findRefusals(desired, chainState),
     problems: [
+      ...roots.problems,
       ...findProblems(desired, chainState),
       ...listWaitingMembers(deployment, membership, spareTokens),
     ],
-    later: listDeferredSteps(deployment, membership),
+    later: [...listDeferredSteps(deployment, membership), ...roots.later],
   };
 }
 
@@ -97,17 +99,6 @@ function registrationStep({ kms, contract }: DesiredState["deployment"]): Step {
   const what = "register it as an app with dstack's KMS";
   const data = encodeRegisterApp(contract);
   return { what, by: "anyone", to: kms, data, value: 0n, gas: gasLimits.registerApp };
-}
-
-/** Before genesis, the owner may still change the KMS root from which members' keys must be derived. */
-function kmsRootSteps(
-  { deployment }: DesiredState,
-  { kmsRoot, membership }: ChainState,
-): readonly Step[] {
-  if (membership.kmsRoot === kmsRoot || membership.mandate > 0) return [];
-  const data = AbiFunction.encodeData(functions.setKmsRoot, [kmsRoot]);
-  const what = `accept keys of the KMS root ${kmsRoot}`;
-  return [ownerStep(deployment, membership, { what, data, gas: gasLimits.setKmsRoot })];
 }
 
 function allowlistSteps(desired: DesiredState, { membership }: ChainState): readonly Step[] {
@@ -224,16 +215,10 @@ function imageRefusal(hash: Bytes32): string {
 }
 
 function findProblems({ deployment }: DesiredState, chainState: ChainState): readonly string[] {
-  const { membership, kmsRoot, osImagesRefused } = chainState;
+  const { membership, osImagesRefused } = chainState;
   const problems = osImagesRefused
     .filter((hash) => membership.osImages.includes(hash))
     .map(imageRefusal);
-  if (membership.mandate > 0 && membership.kmsRoot !== kmsRoot) {
-    problems.push(
-      `the cluster was created with keys of the KMS root ${membership.kmsRoot}, and the KMS contract names ` +
-        `${kmsRoot}: expected the original KMS`,
-    );
-  }
   if (membership.appId !== deployment.contract) {
     problems.push(
       `the contract accepts keys of the app ${membership.appId}: expected its own address`,

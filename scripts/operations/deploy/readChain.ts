@@ -42,6 +42,7 @@ export async function readChain(
     ? await readMembership(rpc, contract, query)
     : newMembership(owner ?? contract, kmsRoot, contract);
   const isAtRisk = isDeployed && isNarrower(applyToAllowlists(desired, membership), membership);
+  const isRotating = (membership.kmsRoots ?? []).some((root) => root !== kmsRoot);
   return {
     kmsRoot,
     isDeployed,
@@ -50,7 +51,7 @@ export async function readChain(
     membership,
     spareTokens: await findSpareTokens(rpc, deployment, membership),
     balances: new Map(balances),
-    runningMembers: isAtRisk ? await fetchRunningMembers(rpc, deployment) : [],
+    runningMembers: isAtRisk || isRotating ? await fetchRunningMembers(rpc, deployment) : [],
     contractsMissing: await missingContracts(rpc, deployment),
   };
 }

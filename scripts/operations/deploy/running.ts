@@ -1,6 +1,7 @@
 /** The members of a running cluster, and what they run. */
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { recoverKmsRoot } from "../../../node/src/tee/keyProof.ts";
 import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -26,29 +27,31 @@ export async function fetchRunningMembers(
   return await Promise.all(
     staying.map(async (node) => ({
       name: memberName(names, node.wallet) ?? `token-${node.tokenId}`,
-      measurements: await fetchMeasurements(node),
+      ...(await fetchAttestation(node)),
     })),
   );
 }
 
-export async function fetchMeasurements({
+export async function fetchAttestation({
   endpoint,
-}: Pick<RegisteredNode, "endpoint">): Promise<RunningMember["measurements"]> {
+}: Pick<RegisteredNode, "endpoint">): Promise<Omit<RunningMember, "name">> {
   const response = await createNodeClient(endpoint, responseTimeoutMs).fetchJson(
     z.unknown(),
     "/attestation",
   );
-  if (response.kind === "none") return { unknown: `${endpoint} ${response.reason}` };
+  if (response.kind === "none")
+    return { measurements: { unknown: `${endpoint} ${response.reason}` } };
   try {
-    const { pck, log } = parseEvidence(response.value);
-    const { composeHash, osImageHash } = log.facts;
-    return {
+    const { pck, log, proof } = parseEvidence(response.value);
+    const { composeHash, osImageHash, appId } = log.facts;
+    const measurements = {
       composeHash: `0x${composeHash ?? ""}`,
       deviceId: `0x${pck.deviceId}`,
       osImageHash: osImageHash === null ? null : `0x${osImageHash}`,
     } satisfies Measurements;
+    return { measurements, kmsRoot: recoverKmsRoot(proof.keyProof, appId ?? "") };
   } catch (error) {
-    return { unknown: `${endpoint} ${describeError(error)}` };
+    return { measurements: { unknown: `${endpoint} ${describeError(error)}` } };
   }
 }
 

@@ -1,9 +1,10 @@
 /** Checks the membership contract, and that it is registered with dstack's KMS. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
-import { kmsReader } from "../deploy/kms.ts";
+import { type KmsReader, kmsReader } from "../deploy/kms.ts";
+import { fixedRootRemedy } from "../deploy/kmsRoots.ts";
 import { type Membership, readMembership } from "../deploy/membership.ts";
-import { type Diagnosis, failure, healthy } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 export const deployRemedy = "`dstack-cluster deploy` fixes it";
 
@@ -80,13 +81,7 @@ async function checkKms(
           `the app is not registered with ${kms}, so it gets no keys`,
           deployRemedy,
         ),
-    root === membership.kmsRoot
-      ? healthy("KMS root", root)
-      : failure(
-          "KMS root",
-          `the contract accepts keys of ${membership.kmsRoot}, the KMS has ${root}`,
-          deployRemedy,
-        ),
+    checkKmsRoot(root, await reader.epochs(), membership),
     ...refusedImages.map((hash) =>
       failure(
         "OS image",
@@ -95,4 +90,31 @@ async function checkKms(
       ),
     ),
   ];
+}
+
+export function checkKmsRoot(
+  root: Address,
+  { current, latest }: Awaited<ReturnType<KmsReader["epochs"]>>,
+  { kmsRoot, kmsRoots, mandate }: Pick<Membership, "kmsRoot" | "kmsRoots" | "mandate">,
+): Diagnosis {
+  const allowed = kmsRoots ?? [kmsRoot];
+  if (!allowed.includes(root)) {
+    const found = `the contract accepts keys of ${allowed.join(" and ")}, the KMS has ${root}, so no new CVM can join`;
+    return failure(
+      "KMS root",
+      found,
+      kmsRoots === null && mandate > 0 ? fixedRootRemedy : deployRemedy,
+    );
+  }
+  const oldRoots = allowed.filter((each) => each !== root);
+  if (oldRoots.length > 0) {
+    const found = `the contract still accepts keys of ${oldRoots.join(" and ")}, which the KMS no longer uses`;
+    return doubtful("KMS root", found, "`dstack-cluster deploy` lists the remaining steps");
+  }
+  if (latest === current) return healthy("KMS root", root);
+  return doubtful(
+    "KMS root",
+    `the KMS has announced a new root for epoch ${latest}`,
+    "upgrade now if a member runs 0.2.0 or older, because it would lose its wallet; see docs/kms-rotation.md",
+  );
 }

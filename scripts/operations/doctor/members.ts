@@ -17,7 +17,7 @@ import { type Address, type Deployment, memberName } from "../deploy/deployment.
 import { dailyGas } from "../deploy/gas.ts";
 import { readAllowlists } from "../deploy/membership.ts";
 import { formatEther } from "../deploy/report.ts";
-import { fetchMeasurements } from "../deploy/running.ts";
+import { fetchAttestation } from "../deploy/running.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { checkSharedDevices } from "./devices.ts";
@@ -51,7 +51,7 @@ export async function checkMembers(
       name: memberName(names, wallet) ?? tokenNames.get(wallet) ?? wallet,
       member,
     };
-    const measurements = await fetchMeasurements(member);
+    const { measurements } = await fetchAttestation(member);
     // A member that does not report its measurements does not serve clients either, and another check reports that.
     const reported = "unknown" in measurements ? [] : [{ ...measurements, name: namedMember.name }];
     const diagnoses = [

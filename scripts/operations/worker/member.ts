@@ -1,6 +1,7 @@
 /** The wallet of a cluster's member, for a worker that runs beside it. */
 
 import type { Signer } from "../../../node/src/services/signed.ts";
+import { readSavedKeys, savedKeysPath } from "../../../node/src/tee/own/savedKeys.ts";
 import { readText } from "../../../node/src/textFile.ts";
 import { openCandidateEnclave } from "../../contracts/candidates.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -15,7 +16,9 @@ export async function openMemberWallet(
 ): Promise<Signer> {
   try {
     const walletSecret = secretFile === undefined ? null : readWalletSecret(secretFile);
-    return (await openCandidateEnclave({ endpoint, timeoutMs, walletSecret })).wallet;
+    const savedWallet =
+      secretFile === undefined ? undefined : readSavedKeys(savedKeysPath(secretFile))?.wallet;
+    return (await openCandidateEnclave({ endpoint, timeoutMs, walletSecret, savedWallet })).wallet;
   } catch (error) {
     throw new UsageError(`--agent ${endpoint}: ${describeError(error)}`);
   }

@@ -24,9 +24,12 @@ export type AppKeys = {
   readonly authorityKey: Uint8Array;
 };
 
-/** A development KMS whose root keys are derived from `seed`, so that keys stay the same after a restart. */
-export function developmentKms(seed: string): Kms {
-  const root = utf8ToBytes(seed);
+/**
+ * A development KMS whose root keys are derived from `seed`, so that keys stay the same after a restart.
+ * @param rootEpoch how often the KMS has rotated its root
+ */
+export function developmentKms(seed: string, rootEpoch = 0): Kms {
+  const root = utf8ToBytes(rootEpoch === 0 ? seed : `${seed}:root-epoch:${rootEpoch}`);
   return {
     rootKey: deriveSecret(root, utf8ToBytes("development-kms-root")),
     authorityKey: deriveSecret(root, utf8ToBytes("development-kms-authority")),

@@ -8,7 +8,7 @@ import { parse } from "yaml";
 import { z } from "zod";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
 import { freePort, type RunningProcess, startProcess } from "../../support/processes.ts";
-import { startSimulator } from "../../support/simulator.ts";
+import { type Simulator, startSimulator } from "../../support/simulator.ts";
 
 export type Machines = {
   /** The nodes' URLs for clients. */
@@ -19,7 +19,12 @@ export type Machines = {
   readonly environment: Readonly<Record<string, string>>;
   /** Restarts that member without its data and keys. */
   loseDisk(name: string): Promise<void>;
-  restart(name: string): Promise<void>;
+  /** @param rootEpoch the epoch of the KMS at this boot; by default 0 */
+  restart(name: string, rootEpoch?: 0 | 1): Promise<void>;
+  /** Starts a new CVM, with a new instance id and disk, at the member's address. */
+  replace(name: string, rootEpoch: 0 | 1): Promise<void>;
+  /** The socket of the member's guest agent. */
+  agent(name: string): string;
   stop(): Promise<void>;
 };
 
@@ -33,7 +38,16 @@ const composeSchema = z.object({
 export async function startMachines(deployment: string, contract: string): Promise<Machines> {
   const appCompose = join(deployment, "app-compose.json");
   const args = ["--app-id", contract, "--app-compose", appCompose];
-  const simulator = await startSimulator({ args });
+  const instances = 2 * names.length;
+  const simulator = await startSimulator({ args, instances });
+  let rotated: Promise<Simulator> | null = null;
+  const agents = new Map(names.map((name, at) => [name, simulator.sockets[at] ?? ""]));
+  const setAgent = async (name: string, instance: number, rootEpoch: 0 | 1) => {
+    if (rootEpoch === 1)
+      rotated ??= startSimulator({ args: [...args, "--root-epoch", "1"], instances });
+    const { sockets } = (rootEpoch === 1 ? await rotated : null) ?? simulator;
+    agents.set(name, sockets[instance] ?? "");
+  };
   const { docker_compose_file } = appComposeSchema.parse(
     JSON.parse(await readFile(appCompose, "utf8")),
   );
@@ -52,7 +66,7 @@ export async function startMachines(deployment: string, contract: string): Promi
       PEER_PORT: `${peer}`,
       DATA_DIR: data,
       WALLET_SECRET: join(keys, "wallet"),
-      DSTACK_SIMULATOR_ENDPOINT: simulator.sockets[names.indexOf(name)] ?? "",
+      DSTACK_SIMULATOR_ENDPOINT: agents.get(name) ?? "",
       ATTESTATION_ROOT: simulator.attestationRoot,
     };
     const running = await startProcess({
@@ -87,10 +101,18 @@ export async function startMachines(deployment: string, contract: string): Promi
     attestationRoot: simulator.attestationRoot,
     environment: nodes[0]?.environment ?? {},
     loseDisk: (name) => startAgain(name, () => rm(join(deployment, name), { recursive: true })),
-    restart: (name) => startAgain(name, async () => undefined),
+    restart: (name, rootEpoch = 0) =>
+      startAgain(name, () => setAgent(name, names.indexOf(name), rootEpoch)),
+    replace: (name, rootEpoch) =>
+      startAgain(name, async () => {
+        await rm(join(deployment, name), { recursive: true });
+        await setAgent(name, names.length + names.indexOf(name), rootEpoch);
+      }),
+    agent: (name) => agents.get(name) ?? "",
     async stop() {
       await Promise.all(nodes.map(({ running }) => running.stop()));
       await simulator.stop();
+      await (await rotated)?.stop();
     },
   };
 }

@@ -205,6 +205,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
       return proof;
     },
     admit: () => Promise.reject(new Error("there is nobody to judge quotes here")),
+    appSecret: () => Promise.resolve("5e".repeat(32)),
     metrics: async () => "dstack_cluster_term 3\n",
     ...overrides,
   };

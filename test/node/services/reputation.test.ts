@@ -105,4 +105,6 @@ test("the address of the wallet that writes a reputation book can be requested",
   expect(wallet()).toEqual({ wallet: null });
   await cluster.carryOutEffects();
   expect(wallet()).toEqual({ wallet: `0x${"5e".repeat(20)}` });
+  // The wallet changes with the KMS root, so each request looks it up again.
+  expect(cluster.effects()).toMatchObject([{ name: "tell" }]);
 });

@@ -106,6 +106,8 @@ export const goodReference: Reference = {
   admission: {
     appId,
     kmsRoot: publicKeyToAddress(secp256k1.getPublicKey(kms, false)),
+    laterKmsRoots: [],
+    kmsGeneration: 0,
     composeHashAllowed: true,
     deviceAllowed: true,
     osImageAllowed: true,

@@ -1,6 +1,8 @@
 /** A workload proves which code it runs, and nobody else can do so for it. */
+
 import { generateKeyPairSync } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { memberId } from "../../../node/src/consensus/state/ids.ts";
 import type { VerifyWorkload, WorkloadProof } from "../../../node/src/runtime/attestation.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { proveWorkload, workloadReportData } from "../../../node/src/tee/workload.ts";
@@ -116,4 +118,12 @@ test("the user members/app must run code that the contract allows for members", 
   expect(await catchFault(otherAppVerifier(own, isOwn))).toMatchObject({ check: "app id" });
   const asRoot = allowing(true)({ ...proof, user: "root" }, async () => true);
   expect(await catchFault(asRoot)).toMatchObject({ code: "quote.malformed" });
+});
+
+test("a key of a root that the contract does not list is accepted only for the programs beside this node", async () => {
+  const kmsRoot = memberId(`0x${"99".repeat(20)}`);
+  const verify = verifier({ appId: simulator.appId, composeHashAllowed: true, kmsRoot });
+  const anyUser = async () => true;
+  await expect(verify({ ...proof, user: "members/app" }, anyUser)).resolves.toBeDefined();
+  expect(await catchFault(verify(proof, anyUser))).toMatchObject({ check: "KMS root" });
 });

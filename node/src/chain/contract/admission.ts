@@ -13,6 +13,7 @@ import { membershipAbi } from "../abi/membership.abi.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
 import { readNewestBlock } from "./contractReader.ts";
+import { readKmsRoots } from "./kmsRoots.ts";
 import { createViewCalls, type ViewCalls } from "./viewCalls.ts";
 
 type AdmissionQuery = Parameters<ReadAdmission>[0];
@@ -59,10 +60,11 @@ export function createAdmissionReader(options: AdmissionOptions): ReadAdmission 
 }
 
 async function readAdmissionAt(
-  { callAt, decodeOrThrow }: ViewCalls,
+  calls: ViewCalls,
   { composeHash, deviceId, osImageHash }: AdmissionQuery,
   { hash: blockHash }: Block,
 ): Promise<Admission> {
+  const { callAt, decodeOrThrow } = calls;
   const callView = async <T>(
     definition: AbiFunction.AbiFunction,
     parameters: readonly unknown[],
@@ -79,6 +81,7 @@ async function readAdmissionAt(
     osImageCount,
     imageListed,
     isTcbRequired,
+    kmsRoots,
   ] = await Promise.all([
     callView<string>(functions.appId, []),
     callView<string>(functions.kmsRoot, []),
@@ -88,11 +91,14 @@ async function readAdmissionAt(
     callView<bigint>(functions.osImageCount, []),
     osImageHash !== null && callView<boolean>(functions.allowedOsImages, [`0x${osImageHash}`]),
     callView<boolean>(functions.requireTcbUpToDate, []),
+    readKmsRoots(calls, { blockHash }),
   ]);
   const osImagesRestricted = osImageCount > 0n;
   return {
     appId: appId.slice(2).toLowerCase(),
     kmsRoot: memberId(kmsRoot.toLowerCase()),
+    laterKmsRoots: kmsRoots?.roots.slice(1) ?? [],
+    kmsGeneration: kmsRoots?.generation ?? 0,
     composeHashAllowed,
     deviceAllowed: anyDevice || deviceListed,
     // If the machine did not measure its image, the image cannot be listed.

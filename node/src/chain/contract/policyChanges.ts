@@ -20,6 +20,8 @@ const events = [
   "AllowAnyDeviceSet",
   "RequireTcbUpToDateSet",
   "KmsRootSet",
+  "KmsRootAdded",
+  "KmsRootRemoved",
   "AppIdSet",
 ] as const;
 /** Beyond this many requests to one endpoint, it is cheaper to verify all boots again than to search on. */

@@ -30,3 +30,10 @@ export function signTransaction(
   });
   return { raw: TxEnvelope.serialize(signed), hash: TxEnvelope.hash(signed) };
 }
+
+/** A wallet's signatures are deterministic (RFC 6979), so it signs its own transaction to the same bytes again. */
+export function isSignedBy(wallet: Wallet, raw: string): boolean {
+  const envelope = TxEnvelope.deserialize(raw as TxEnvelope.Serialized);
+  const signature = wallet.sign(hexToBytes(TxEnvelope.getSignPayload(envelope).slice(2)));
+  return envelope.r === BigInt(`0x${Buffer.from(signature.subarray(0, 32)).toString("hex")}`);
+}

@@ -7,9 +7,9 @@ import type { Mined, Outgoing } from "../../framework/service.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 import type { SharedWallet, SignedTransaction } from "../../runtime/hosting/sharedWallet.ts";
 import { failover } from "../endpoints/failover.ts";
-import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
+import { type Endpoint, hexCount, hexWei, parseResult } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
-import { type Fees, signTransaction } from "../signed/envelope.ts";
+import { type Fees, isSignedBy, signTransaction } from "../signed/envelope.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
 import { capFees, createFeeEstimator, replacementFees } from "./fees.ts";
 
@@ -98,13 +98,20 @@ function createWalletFactory(
     };
   }
 
+  async function readAccount(
+    method: "eth_getBalance" | "eth_getTransactionCount",
+    { address }: Wallet,
+  ): Promise<bigint> {
+    const schema = method === "eth_getBalance" ? hexWei : hexCount;
+    return BigInt(parseResult(schema, await endpoints.call(method, [address, "latest"]), method));
+  }
+
   return (wallet) => ({
     address: wallet.address,
     chain,
     async sign(outgoing, nonceMin) {
       const { gas, marketFees, feeMax } = await estimateCost(wallet, outgoing);
-      const count = await endpoints.call("eth_getTransactionCount", [wallet.address, "latest"]);
-      const mined = Number(parseResult(hexCount, count, "eth_getTransactionCount"));
+      const mined = Number(await readAccount("eth_getTransactionCount", wallet));
       const nonce = Math.max(nonceMin, mined);
       return signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, marketFees));
     },
@@ -118,6 +125,19 @@ function createWalletFactory(
       return signOutgoing(wallet, outgoing, gas, previous.nonce, fees);
     },
     send: (signed) => sendAny(delivery, signed, options.minedTimeoutMs),
+    hasSigned: ({ raw }) => isSignedBy(wallet, raw),
+    async sendBalance(to, nonceMin) {
+      const balance = await readAccount("eth_getBalance", wallet);
+      const nonce = Number(await readAccount("eth_getTransactionCount", wallet));
+      if (balance === 0n || nonce < nonceMin) return;
+      const { gas, marketFees, feeMax } = await estimateCost(wallet, { to });
+      const fees = capFees(feeMax, marketFees);
+      // Twice the fee, because rollups add a fee for data.
+      const value = balance - 2n * gas * fees.maxFeePerGas;
+      if (value <= 0n) return;
+      const signed = signOutgoing(wallet, { to, value: String(value) }, gas, nonce, fees);
+      await sendAny(delivery, [signed], options.minedTimeoutMs);
+    },
   });
 }
 

@@ -153,6 +153,16 @@ export const nodeRoutes: readonly Endpoint[] = [
     handle: admission,
   },
   {
+    method: "POST",
+    path: "/admission/secret",
+    about: "a password that all members share, for `connect --secret` in this node's CVM",
+    body: {
+      name: "the password's name",
+      ticket: "the key that this CVM's guest agent derives for the path members-app/ticket, in hex",
+    },
+    handle: appSecret,
+  },
+  {
     method: "GET",
     path: "/metrics",
     about: "metrics in Prometheus's text format",
@@ -376,6 +386,13 @@ async function admission(
   // Parsing an event log takes milliseconds and the sender is not authenticated yet, so this goes through the job
   // queue.
   return jsonResponse(await jobs(() => admission.verifyProof(proof)));
+}
+
+async function appSecret({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+  const body = await readBody(context.req.raw);
+  const example = '{"name": "postgres", "ticket": "…"}';
+  const { name = "", ticket = "" } = await readStringFields(body, ["name", "ticket"], example);
+  return jsonResponse({ secret: await service.appSecret(name, ticket) });
 }
 
 /** Maximum size of a workload's proof. Most of a proof is its event log. */

@@ -29,6 +29,7 @@ export type NodeApiOptions = {
   readonly chainLagMsMax: number | null;
   readonly attest: (nonce: string | null) => Promise<Attestation>;
   readonly admit: NodeApi["admit"];
+  readonly appSecret: NodeApi["appSecret"];
   readonly metrics: () => Promise<string>;
   readonly count: Count;
   readonly loopDelayMs: () => number | null;
@@ -148,6 +149,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     },
     attestation: options.attest,
     admit: options.admit,
+    appSecret: options.appSecret,
     metrics: options.metrics,
   };
 }

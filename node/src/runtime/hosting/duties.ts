@@ -14,10 +14,17 @@ import type { EffectContext } from "../../framework/service.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { ServingLeader } from "../calls/currentLeader.ts";
 import type { Log } from "../ports.ts";
+import type { SharedSecrets } from "../secrets/sharedSecrets.ts";
 import type { Replicated } from "../state/replicated.ts";
 import { createDutyQueue, type QueuedDuty } from "./dutyQueue.ts";
+import { bindSecrets, secretPath } from "./serviceSecrets.ts";
 import type { OpenSharedWallet } from "./sharedWallet.ts";
-import { createTransact, type Transact, type TransactOptions } from "./transact.ts";
+import {
+  createTransact,
+  type ServiceWallets,
+  type Transact,
+  type TransactOptions,
+} from "./transact.ts";
 
 export type DutiesOptions = {
   readonly services: readonly AnyService[];
@@ -31,8 +38,7 @@ export type DutiesOptions = {
   readonly wallMs: () => number;
   /** Executes a request. Resolves once it is committed. */
   readonly executeRequest: (request: Uint8Array) => Promise<{ readonly result: string }>;
-  /** Derives a secret of 32 bytes, as hex, that is the same on every member. */
-  readonly deriveSecret: (path: string) => Promise<string>;
+  readonly secrets: SharedSecrets;
   readonly shareWallet: OpenSharedWallet;
   /** Runs a service's code. `outside` runs the node's own code when the service calls into the node. */
   readonly within: Host["runInServiceScope"];
@@ -52,9 +58,9 @@ const retryBackoff = { firstMs: 200, maxMs: 60_000 } as const;
 
 export function createDuties(options: DutiesOptions): Duties {
   const { services, replicated, nowMs, wallMs, log } = options;
-  const getWallet: TransactOptions["getWallet"] = async (service, rpcUrls) =>
-    options.shareWallet(await options.deriveSecret(secretPath(service, "wallet")), rpcUrls);
-  const transact = createTransact({ ...options, getWallet });
+  const openWallets: TransactOptions["openWallets"] = (service, rpcUrls) =>
+    openServiceWallets(options, service, rpcUrls);
+  const transact = createTransact({ ...options, openWallets });
   const byName = new Map(services.map((service) => [service.name, service]));
   let dutyQueue = createDutyQueue();
   let leaderTerm: Term | null = null;
@@ -76,7 +82,7 @@ export function createDuties(options: DutiesOptions): Duties {
     const [{ signal }, queue] = [leadershipAbort, dutyQueue];
     const attempt = task.attempts;
     try {
-      await runDuty({ ...options, transact, getWallet }, service, duty, {
+      await runDuty({ ...options, transact }, service, duty, {
         attempt,
         signal,
       });
@@ -121,11 +127,23 @@ export function createDuties(options: DutiesOptions): Duties {
   };
 }
 
-/** The path of a secret that dstack derives for a service. */
-export const secretPath = (service: string, name: string): string => `service/${service}/${name}`;
+async function openServiceWallets(
+  { secrets, shareWallet }: DutiesOptions,
+  service: string,
+  rpcUrls?: readonly string[],
+): Promise<ServiceWallets> {
+  const path = secretPath(service, "wallet");
+  const { secret, generation } = await secrets.current(path);
+  return {
+    wallet: await shareWallet(secret, rpcUrls),
+    generation,
+    listFormer: async () =>
+      Promise.all((await secrets.former(path)).map((key) => shareWallet(key, rpcUrls))),
+  };
+}
 
 async function runDuty(
-  options: DutiesOptions & Pick<TransactOptions, "getWallet"> & { readonly transact: Transact },
+  options: DutiesOptions & { readonly transact: Transact },
   service: AnyService,
   { kind, id, name, input }: Duty,
   { attempt, signal }: { readonly attempt: number; readonly signal: AbortSignal },
@@ -144,9 +162,11 @@ async function runDuty(
     id,
     attempt,
     signal: abortSignal,
-    wallet: () => runOutsideService(async () => (await options.getWallet(service.name)).address),
-    secret: (secret) =>
-      runOutsideService(() => options.deriveSecret(secretPath(service.name, secret))),
+    wallet: () =>
+      runOutsideService(
+        async () => (await openServiceWallets(options, service.name)).wallet.address,
+      ),
+    ...bindSecrets(options.secrets, service.name, runOutsideService),
     transact(outgoing) {
       transactionCount += 1;
       return runOutsideService(() =>

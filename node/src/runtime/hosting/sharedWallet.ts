@@ -37,4 +37,11 @@ export type SharedWallet = {
    * @returns null if none is mined in time
    */
   send(signed: readonly SignedTransaction[]): Promise<Mined | null>;
+  hasSigned(signed: SignedTransaction): boolean;
+  /**
+   * Sends the wallet's coins to another wallet, and waits until that is mined. It does nothing if the coins would not
+   * pay for the transfer.
+   * @param nonceMin it also does nothing until all lower nonces are mined, because they need coins
+   */
+  sendBalance(to: string, nonceMin: number): Promise<void>;
 };

@@ -9,12 +9,11 @@ import type { Journal, Log, Peers } from "../ports.ts";
 import { createDiskSpaceMonitor, type DiskSpaceMonitor } from "./diskSpaceMonitor.ts";
 import { createFileClient } from "./fileRequests.ts";
 import { createSnapshotFetcher, type SnapshotFetcher } from "./snapshotFetcher.ts";
-import type { StoreFiles } from "./storeFiles.ts";
+import type { SealKeys, StoreFiles } from "./storeFiles.ts";
 
 export type MemberFilesOptions = {
   readonly journal: Pick<Journal, "openStoreFiles">;
-  /** 32 bytes as hex, the same on every member. */
-  readonly deriveSecret: (path: string) => Promise<string>;
+  readonly sealKeys: SealKeys;
   readonly services: readonly AnyService[];
   readonly log: Log;
   readonly replica: () => Replica;
@@ -31,15 +30,11 @@ export type MemberFiles = {
   readonly diskSpace: DiskSpaceMonitor;
 };
 
-/** Services get their secrets below `service/`, so no service can derive this key. */
-const sealKeyPath = "snapshot/seal";
-
-export async function openMemberFiles(options: MemberFilesOptions): Promise<MemberFiles> {
+export function openMemberFiles(options: MemberFilesOptions): MemberFiles {
   const { replica, peers, log } = options;
   const client = createFileClient(peers, () => listReachable(replica()));
   const files = options.journal.openStoreFiles({
-    sealKey: Buffer.from(await options.deriveSecret(sealKeyPath), "hex"),
-
+    sealKeys: options.sealKeys,
     inMemoryKeys: listServiceKeys(options.services),
     fetchValues: client.fetchValues,
   });

@@ -27,9 +27,16 @@ export type PieceRequest = {
 /** @returns null if the member is unreachable, or no longer has the file */
 export type FetchPiece = (request: PieceRequest) => Promise<Uint8Array | null>;
 
+/** The keys are the same on all members, and known only to their enclaves. They change with the KMS root. */
+export type SealKeys = {
+  /** The key for new snapshots. */
+  current(): Uint8Array;
+  /** The keys with which an existing snapshot may be sealed. */
+  accepted(): readonly Uint8Array[];
+};
+
 export type StoreFilesOptions = {
-  /** The same on all members, and known only to their enclaves. */
-  readonly sealKey: Uint8Array;
+  readonly sealKeys: SealKeys;
   /** Keys whose values stay in memory, because the code that reads them cannot wait for the disk. */
   readonly inMemoryKeys: readonly Interval[];
   readonly fetchValues: FetchValues;

@@ -8,7 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fillRouteParams } from "../../framework/route.ts";
 import { type At, type Served, z } from "../../framework/service.ts";
 import { parseInput } from "../../framework/validation.ts";
-import { deriveEnvKey, openEnv, sealEnv } from "../sealedEnv.ts";
+import { sealEnv, tryOpenEnv } from "../sealedEnv.ts";
 import { requireSignature, signatureFields } from "../signed.ts";
 import { isHeld } from "./lifecycle.ts";
 import type { Job } from "./schema.ts";
@@ -53,10 +53,11 @@ export async function serveJobEnv(
   const sealed = context.read(({ descriptions }) => descriptions.get(job.id)?.env) ?? null;
   if (sealed === null) return refuse(404, "env.none", { detail: "the job has no variables" });
   const owner = { ...context.chain, service: "jobs", owner: job.creator } as const;
-  const env = await openEnv(sealed, await deriveEnvKey(context), owner).catch(() => {
+  const env = await tryOpenEnv(context, sealed, owner);
+  if (env === null) {
     const detail = `expected variables that ${job.creator} sealed to this cluster's key`;
     return refuse(422, "env.foreign", { detail });
-  });
+  }
   const resealed = await sealEnv(env, publicKey, owner).catch(() =>
     refuse(400, "request.invalid", { detail: "body.publicKey: expected an X25519 public key" }),
   );

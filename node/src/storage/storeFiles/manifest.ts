@@ -57,9 +57,13 @@ export function sealManifest(manifest: Manifest, position: Position, key: Uint8A
 }
 
 /** @param state a state for which `parseManifest` succeeds */
-export function isSealed(state: Uint8Array, position: Position, key: Uint8Array): boolean {
-  const expected = computeSeal(state.subarray(headBytes), position, key);
-  return timingSafeEqual(expected, state.subarray(1, headBytes));
+export function isSealed(
+  state: Uint8Array,
+  position: Position,
+  keys: readonly Uint8Array[],
+): boolean {
+  const [seal, json] = [state.subarray(1, headBytes), state.subarray(headBytes)];
+  return keys.some((key) => timingSafeEqual(computeSeal(json, position, key), seal));
 }
 
 function computeSeal(json: Uint8Array, { index, term, hash }: Position, key: Uint8Array): Buffer {

@@ -1,6 +1,8 @@
 /** Writes the index for each snapshot. It remembers the last index, which the next snapshot may extend. */
+
 import { join } from "node:path";
 import type { Position } from "../../consensus/state/log.ts";
+import type { SealKeys } from "../../runtime/state/storeFiles.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { historyBegin, type Moment, type Store } from "../../store/store.ts";
 import type { Disk } from "../disk.ts";
@@ -25,7 +27,7 @@ export type SnapshotWriter = {
 export type SnapshotWriterOptions = {
   readonly directory: string;
   readonly disk: Disk;
-  readonly sealKey: Uint8Array;
+  readonly sealKeys: SealKeys;
   readonly values: Pick<ValueFiles, "find" | "appender">;
   readonly retention: Pick<Retention, "hold" | "keep" | "keepForSnapshot">;
   /** Called with the outcome of writing: null if all writes succeeded. */
@@ -65,7 +67,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       const manifest = yield* writeFiles(name, { store, moment, base });
       options.onWritten(null);
       if (manifest === null || resets !== resetsBefore) return null;
-      const state = sealManifest(manifest, position, options.sealKey);
+      const state = sealManifest(manifest, position, options.sealKeys.current());
       retention.keepForSnapshot(state, listFiles(manifest));
       last = manifest;
       rewritesDone = requested;

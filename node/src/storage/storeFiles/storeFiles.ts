@@ -110,7 +110,8 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       return yield* decodeLegacy;
     }
     if (manifest === null) return null;
-    if (!isSealed(snapshot.state, snapshot.at, options.sealKey)) throw unsealedError(directory);
+    if (!isSealed(snapshot.state, snapshot.at, options.sealKeys.accepted()))
+      throw unsealedError(directory);
     const files = manifest.values.map(({ name, bytes }) => values.open(name, bytes));
     return (yield* readIndex(manifest, { directory, files })) ?? failOnIndex(directory);
   }
@@ -220,7 +221,7 @@ function unsealedError(directory: string): StorageError {
   const path = snapshotPath(directory);
   return new StorageError(
     { code: "storage.unsealed", path },
-    `${path} is not sealed with this cluster's key: it was changed outside the enclave, or written by another app. ` +
+    `${path} is not sealed with this cluster's key: it was changed outside the enclave, or written by another app, or under a KMS root whose key was not saved. ` +
       "If the other members are healthy, empty the data directory, and this member will fetch the state from them",
   );
 }

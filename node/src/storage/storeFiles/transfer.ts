@@ -1,7 +1,7 @@
 /** Both sides of the transfer of a snapshot's files. */
 import { hash } from "node:crypto";
 import type { Count, Log } from "../../runtime/ports.ts";
-import type { StoreFiles } from "../../runtime/state/storeFiles.ts";
+import type { SealKeys, StoreFiles } from "../../runtime/state/storeFiles.ts";
 import type { Disk } from "../disk.ts";
 import { isSystemError } from "../faults.ts";
 import { dataFileName, FileReader } from "./dataFile.ts";
@@ -20,7 +20,7 @@ export type Transfer = Pick<StoreFiles, "fetch" | "readPiece"> & {
 export type TransferOptions = {
   readonly directory: string;
   readonly disk: Disk;
-  readonly sealKey: Uint8Array;
+  readonly sealKeys: SealKeys;
   readonly values: Pick<ValueFiles, "find" | "appender">;
   readonly retention: Pick<Retention, "keep">;
   readonly log: Pick<Log, "info" | "error">;
@@ -55,7 +55,7 @@ export function createTransfer(options: TransferOptions): Transfer {
     const manifest = parseManifest(state);
     const isNew = loggedIndex !== at.index;
     loggedIndex = at.index;
-    if (manifest === null || !isSealed(state, at, options.sealKey)) {
+    if (manifest === null || !isSealed(state, at, options.sealKeys.accepted())) {
       if (isNew) log.error({ index: at.index }, "the leader's snapshot has no valid seal: refused");
       return false;
     }

@@ -5,12 +5,14 @@
  * Safety assumes: the socket is the guest agent's own, as it is inside a CVM. Liveness assumes: the guest agent
  * responds sooner or later. Until then `openEnclave` waits.
  */
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { KeyProof, Wallet } from "../../runtime/attestation.ts";
 import { retry } from "../../runtime/lib/retry.ts";
 import type { Log } from "../../runtime/ports.ts";
 import { EnclaveError, getWalletDerivation, proveKey } from "../keyProof.ts";
 import { type Agent, createGuestAgent, type Quoted } from "./agent.ts";
+import type { SavedWallet } from "./savedKeys.ts";
 import { createWallet } from "./wallet.ts";
 
 export type Enclave = {
@@ -28,13 +30,17 @@ export type Enclave = {
   readonly keyProof: KeyProof;
   /** Address of the KMS root behind `keyProof`. */
   readonly kmsRoot: MemberId;
+  /** The root from which the guest agent derives keys. It differs from `kmsRoot` if the CVM has booted after a rotation. */
+  readonly agentKmsRoot: MemberId;
+  /** The wallet's key and its proof, to be saved for boots after a rotation. It is a function, so no log can show the key. */
+  exportWallet(): SavedWallet;
   /**
    * @param reportData at most 64 bytes; the agent pads with zeros on the right
    * @throws EnclaveError
    */
   quote(reportData: Uint8Array): Promise<Quoted>;
   /**
-   * 32 bytes as hex, derived for this app and `path`: the same on all its instances.
+   * 32 bytes as hex, derived for this app and `path`: the same on all its instances that have this `agentKmsRoot`.
    *
    * @throws EnclaveError
    */
@@ -46,20 +52,22 @@ export type Enclave = {
  *
  * @param options.endpoint a socket's path or an http URL; undefined for dstack's default socket
  * @param options.walletSecret 32 bytes, hex; null if every instance of the app may derive this wallet
+ * @param options.savedWallet replaces the derived wallet, if it was saved for the same app, instance and secret
  * @param options.onWaiting called after every failed attempt with what the node waits for
  * @throws the signal's reason, once it is aborted
  */
 export async function openEnclave(options: {
   readonly endpoint?: string | undefined;
   readonly walletSecret?: string | null;
+  readonly savedWallet?: SavedWallet | undefined;
   readonly log: Log;
   readonly onWaiting?: (reason: string) => void;
   readonly signal?: AbortSignal;
 }): Promise<Enclave> {
-  const { endpoint, walletSecret = null, log, onWaiting, signal } = options;
+  const { endpoint, walletSecret = null, savedWallet, log, onWaiting, signal } = options;
   const agent = createGuestAgent(endpoint);
   let lastReason = "";
-  const enclave = await retry(() => readEnclave(agent, walletSecret), {
+  const enclave = await retry(() => readEnclave(agent, walletSecret, savedWallet), {
     signal,
     onFailure(error) {
       if (!(error instanceof EnclaveError)) throw error;
@@ -69,22 +77,47 @@ export async function openEnclave(options: {
       lastReason = error.message;
     },
   });
-  const { instanceId, appId, composeHash, wallet, kmsRoot } = enclave;
+  const { instanceId, appId, composeHash, wallet, kmsRoot, agentKmsRoot } = enclave;
   const identity = { instanceId, appId, composeHash, wallet: wallet.address, kmsRoot };
   log.info(identity, "the guest agent reported this node's identity");
+  if (agentKmsRoot !== kmsRoot) {
+    log.warn(
+      { kmsRoot, agentKmsRoot },
+      "dstack's KMS has a new root, and this node continues with its saved keys: `dstack-cluster deploy` lists what to do",
+    );
+  }
   return enclave;
 }
 
-async function readEnclave(agent: Agent, secret: string | null): Promise<Enclave> {
+async function readEnclave(
+  agent: Agent,
+  secret: string | null,
+  saved: SavedWallet | undefined,
+): Promise<Enclave> {
   const info = await agent.info();
   const { path, purpose } = getWalletDerivation(info.instanceId, secret);
+  const { appId } = info;
   const derived = await agent.key(path, purpose);
-  const { proof, kmsRoot } = proveKey(derived, purpose, info.appId);
+  const agentKmsRoot = proveKey(derived, purpose, appId).kmsRoot;
+  const savedWallet =
+    saved?.appId === appId && saved.path === path
+      ? saved
+      : {
+          appId,
+          path,
+          key: bytesToHex(derived.key),
+          signatureChain: derived.signatureChain.map(bytesToHex),
+        };
+  const key = hexToBytes(savedWallet.key);
+  const signatureChain = savedWallet.signatureChain.map(hexToBytes);
+  const { proof, kmsRoot } = proveKey({ key, signatureChain }, purpose, appId);
   return {
     ...info,
-    wallet: createWallet(derived.key),
+    wallet: createWallet(key),
     keyProof: proof,
     kmsRoot,
+    agentKmsRoot,
+    exportWallet: () => savedWallet,
     quote: (reportData) => agent.quote(reportData),
     secret: async (path) => Buffer.from((await agent.key(path, "service")).key).toString("hex"),
   };

@@ -1,7 +1,7 @@
 /**
  * The node's wallet: a secp256k1 key that dstack derives for this app and this instance.
  *
- * Safety assumes: nobody outside this closure gets the key, and dstack gives it only to this app.
+ * Safety assumes: the key leaves this process only for the encrypted disk (savedKeys.ts), and dstack gives it only to this app.
  */
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { keccak_256 } from "@noble/hashes/sha3";

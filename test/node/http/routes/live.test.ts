@@ -35,6 +35,7 @@ function newService() {
     callMsMax: 1_000,
     chainLagMsMax: null,
     admit: () => expect.unreachable(),
+    appSecret: () => expect.unreachable(),
     attest: () => expect.unreachable(),
     metrics: () => expect.unreachable(),
     loopDelayMs: () => null,

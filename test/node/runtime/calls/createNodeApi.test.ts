@@ -89,6 +89,7 @@ function createApi(
     callMsMax: 1_000,
     chainLagMsMax: null,
     admit: () => expect.unreachable(),
+    appSecret: () => expect.unreachable(),
     attest: () => Promise.reject(new Error("not asked for here")),
     metrics: () => Promise.reject(new Error("not asked for here")),
     count: () => undefined,

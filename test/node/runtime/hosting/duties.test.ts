@@ -19,7 +19,7 @@ test("a new leader checks for pending effects only after applying the earlier te
     nowMs: () => 0,
     wallMs: () => 0,
     executeRequest: unused,
-    deriveSecret: unused,
+    secrets: { current: unused, former: unused },
     shareWallet: unused,
     within: (_service, run) => run(),
     outside: (run) => run(),

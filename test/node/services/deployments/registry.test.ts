@@ -17,7 +17,12 @@ test.each([
 
 test("registry credentials are sent only to the registry that they were sealed for", async () => {
   const chain = { chainId: 31_337, contract: `0x${"c".repeat(40)}`, confirmations: 1 };
-  const at = { chain, secret: async () => "11".repeat(32), sign: () => "" };
+  const at = {
+    chain,
+    secret: async () => "11".repeat(32),
+    formerSecrets: async () => [],
+    sign: () => "",
+  };
   const { publicKey } = (await (await serveEnvKey(at, "deployments")).json()) as {
     publicKey: string;
   };

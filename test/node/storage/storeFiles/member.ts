@@ -35,6 +35,7 @@ export type TestMember = Awaited<ReturnType<typeof openMember>>;
 export type MemberOptions = Pick<JournalOptions, "disk"> & {
   readonly directory?: string;
   readonly sealKey?: Uint8Array;
+  readonly formerSealKeys?: readonly Uint8Array[];
   readonly quota?: Quota;
   /** A new member begins with this cluster version. */
   readonly version?: number;
@@ -88,7 +89,10 @@ export async function openMember(options: MemberOptions = {}) {
   );
   const resident = [prefixInterval(toBytes("service/"))];
   const files = journal.openStoreFiles({
-    sealKey,
+    sealKeys: {
+      current: () => sealKey,
+      accepted: () => [sealKey, ...(options.formerSealKeys ?? [])],
+    },
     inMemoryKeys: resident,
     fetchValues: client.fetchValues,
   });

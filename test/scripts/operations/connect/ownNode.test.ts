@@ -4,15 +4,18 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
+import { createAppSecretReader } from "../../../../node/src/runtime/secrets/appSecrets.ts";
 import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { parseConnectOptions } from "../../../../scripts/commands/connect/cli.ts";
+import { openCandidateEnclave } from "../../../../scripts/contracts/candidates.ts";
 import { connectToOwn } from "../../../../scripts/operations/connect/ownNode.ts";
 import { writeSecrets } from "../../../../scripts/operations/connect/secrets.ts";
 import { client } from "../../../node/http/etcd/client.ts";
 import { host, setServerTls, start } from "../../../node/http/wire.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
 
 let simulator: Simulator;
@@ -79,7 +82,12 @@ test("connect --own signs in once authentication is enabled, and again when its 
 
 test("a derived secret depends only on the app and the secret's name", async () => {
   async function secret(agent: string | undefined, name: string): Promise<string> {
-    await writeSecrets({ agent, secrets: [name], secretsDir });
+    const enclave = await openCandidateEnclave({ endpoint: agent ?? "", timeoutMs: patienceMs });
+    const current = async (path: string) => ({ secret: await enclave.secret(path), generation: 0 });
+    const appSecret = createAppSecretReader({ current, former: async () => [] }, enclave.secret);
+    const { server } = await start({ appSecret });
+    const node = new URL(`https://${host}:${server.port}`);
+    await writeSecrets(node, { agent, secrets: [name], secretsDir });
     return readFile(join(secretsDir, name), "utf8");
   }
   const [first, second] = simulator.sockets;

@@ -69,6 +69,7 @@ export function startNode(options: NodeOptions): Node {
     chainLagMsMax: null,
     attest: notModelled,
     admit: notModelled,
+    appSecret: notModelled,
     metrics: notModelled,
     count: ignore,
     loopDelayMs: () => null,
@@ -123,7 +124,11 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     aliases: [],
     handleMemberRequest: notModelled,
     url: "",
-    deriveSecret: async () => "5e".repeat(32),
+    secrets: {
+      current: async () => ({ secret: "5e".repeat(32), generation: 0 }),
+      former: async () => [],
+    },
+    sealKeys: { current: () => Buffer.alloc(32, 0x5e), accepted: () => [Buffer.alloc(32, 0x5e)] },
     shareWallet() {
       throw new Error("the simulation has no wallets");
     },

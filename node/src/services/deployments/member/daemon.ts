@@ -230,6 +230,7 @@ function createEngineMonitor(
    * change each time.
    */
   let initialState: EngineState | null = null;
+  let sealingKey: string | null = null;
   let latestStatus: { readonly engineState: EngineState | null; readonly reason: string | null } = {
     engineState: null,
     reason:
@@ -242,13 +243,13 @@ function createEngineMonitor(
       runEngineCheck(async () => {
         try {
           const { workloadHost, capacity } = await findWorkloadHost(socket, context, memoryMb);
-          initialState ??= isSealed
-            ? {
-                workloadHost,
-                capacity: null,
-                sealed: sealCapacity(await context.secret(capacityKey), capacity),
-              }
-            : { workloadHost, capacity, sealed: null };
+          // The key changes when the cluster moves to a new KMS root.
+          const key = isSealed ? await context.secret(capacityKey) : null;
+          if (key !== sealingKey) [initialState, sealingKey] = [null, key];
+          initialState ??=
+            key === null
+              ? { workloadHost, capacity, sealed: null }
+              : { workloadHost, capacity: null, sealed: sealCapacity(key, capacity) };
           latestStatus = { engineState: initialState, reason: null };
           reportProblem(null);
         } catch (error) {

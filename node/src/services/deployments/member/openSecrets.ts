@@ -1,11 +1,11 @@
 /** Decrypts the secrets that owners have sealed to the members. */
 import type { At } from "../../../framework/service.ts";
-import { deriveEnvKey, type Env, openEnv } from "../../sealedEnv.ts";
+import { type Env, tryOpenEnv } from "../../sealedEnv.ts";
 import { loginOwner, parseRegistry } from "../registry.ts";
 import { templateSchema } from "../spec.ts";
 import type { Deployment } from "../tables.ts";
 
-type MemberContext = Pick<At<never>, "secret" | "chain">;
+type MemberContext = Pick<At<never>, "secret" | "formerSecrets" | "chain">;
 
 /** Checked here, because an engine would quote an invalid variable in its error, which anybody can read. */
 const envSchema = templateSchema.shape.env;
@@ -50,6 +50,5 @@ async function tryDecrypt(
   owner: string,
 ): Promise<Env | null> {
   const binding = { ...context.chain, service: "deployments", owner } as const;
-  const key = await deriveEnvKey(context);
-  return openEnv(sealed, key, binding).catch(() => null);
+  return await tryOpenEnv(context, sealed, binding);
 }

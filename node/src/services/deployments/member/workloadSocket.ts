@@ -14,7 +14,10 @@ import { makeFolder } from "../../../folder.ts";
 import type { At } from "../../../framework/service.ts";
 import { sortedJson } from "../../typedCall.ts";
 
-export type SocketContext = Pick<At<never>, "secret" | "quote" | "member" | "chain">;
+export type SocketContext = Pick<
+  At<never>,
+  "secret" | "formerSecrets" | "quote" | "member" | "chain"
+>;
 export type Workload = {
   readonly deployment: string;
   readonly replica: string;
@@ -101,7 +104,9 @@ function createRequestHandler(context: SocketContext, workload: Workload): Reque
       return { ...workload, member: context.member, ...context.chain };
     // The deployment's name comes first and contains no slash, so two different secrets never get the same path.
     if (resource === "secrets" && secretNamePattern.test(resourceName)) {
-      return { secret: await context.secret(`workload/${workload.deployment}/${resourceName}`) };
+      const name = `workload/${workload.deployment}/${resourceName}`;
+      const [secret, former] = [await context.secret(name), await context.formerSecrets(name)];
+      return former.length === 0 ? { secret } : { secret, former };
     }
     if (resource !== "quote" || resourceName !== "") return 404;
     const nonce = url.searchParams.get("nonce") ?? "";

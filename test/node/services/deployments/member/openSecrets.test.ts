@@ -5,7 +5,12 @@ import type { Deployment } from "../../../../../node/src/services/deployments/ta
 import { type Env, sealEnv, serveEnvKey } from "../../../../../node/src/services/sealedEnv.ts";
 
 const chain = { chainId: 31_337, contract: `0x${"c".repeat(40)}`, confirmations: 1 };
-const at = { chain, secret: async () => "11".repeat(32), sign: () => "" };
+const at = {
+  chain,
+  secret: async () => "11".repeat(32),
+  formerSecrets: async () => [],
+  sign: () => "",
+};
 
 async function sealAndDecrypt(env: Env): Promise<Env> {
   const { publicKey } = (await (await serveEnvKey(at, "deployments")).json()) as {

@@ -36,6 +36,7 @@ beforeEach(async () => {
       await gate;
       return { quote: `quote over ${text}`, eventLog: "[]" };
     },
+    formerSecrets: async (name: string) => (name.endsWith("/rotated") ? [`former ${name}`] : []),
   };
   const workloadSocket = await openWorkloadSocket(join(folder, "7-0"), at, workload);
   return () => workloadSocket.close();
@@ -73,6 +74,7 @@ test("the workload socket returns the workload's identity, and only its own depl
   expect(parseBody(await get("/secrets/database"))).toEqual({
     secret: "secret of workload/web/database",
   });
+  expect(parseBody(await get("/secrets/rotated")).former).toEqual(["former workload/web/rotated"]);
 });
 
 test.each([

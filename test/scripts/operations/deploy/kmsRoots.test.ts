@@ -1,0 +1,90 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import type { RunningMember } from "../../../../scripts/operations/deploy/allowlists.ts";
+import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
+import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
+import { type KmsRootState, planKmsRoots } from "../../../../scripts/operations/deploy/kmsRoots.ts";
+import { checkKmsRoot } from "../../../../scripts/operations/doctor/contract.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { deployKms } from "../../../support/kms.ts";
+import { patienceMs } from "../../../support/patience.ts";
+
+const address = (byte: string): Address => `0x${byte.repeat(20)}`;
+const [first, second, third] = [address("0a"), address("0b"), address("0c")];
+const hash: Bytes32 = `0x${"1d".repeat(32)}`;
+const measurements = { composeHash: hash, deviceId: hash, osImageHash: hash };
+const member = (kmsRoot: Address): RunningMember => ({ name: "node1", measurements, kmsRoot });
+const lost = address("4f");
+
+let anvil: Anvil;
+beforeAll(async () => {
+  anvil = await startAnvil();
+});
+afterAll(() => anvil.stop());
+
+/** The plan of `deploy --prune` while the KMS uses the third root. */
+function plan(membership: Partial<KmsRootState["membership"]>, runningMembers = [member(third)]) {
+  const started = {
+    kmsRoot: first,
+    kmsRoots: [first, second, third],
+    mandate: 1,
+    nodes: new Map(),
+  };
+  const { calls, problems, later } = planKmsRoots(
+    { prune: true, deployment: { lost: [lost] } },
+    { kmsRoot: third, membership: { ...started, ...membership }, runningMembers },
+  );
+  return { calls: calls.map(({ what }) => what), problems, later: later.join("\n") };
+}
+
+test("deploy allows a new root, and names the members to replace", () => {
+  expect(plan({ kmsRoots: [first] }, [member(first)])).toMatchObject({
+    calls: [`also accept keys of the KMS root ${third}`],
+    later: expect.stringContaining("--member node1=…"),
+  });
+});
+
+test("deploy --prune removes the oldest root last", () => {
+  expect(plan({}).calls).toEqual(
+    [second, first].map((root) => `no longer accept keys of the KMS root ${root}`),
+  );
+});
+
+test("deploy --prune removes no root while a member has it, is silent, or has not left yet", () => {
+  expect(plan({}, [member(third), member(second)]).calls).toEqual([]);
+  expect(plan({}, [{ name: "node1", measurements: { unknown: "timeout" } }]).calls).toEqual([]);
+  const nodes = new Map([[lost, { standing: "active", slot: 0, tokenId: 1n } as const]]);
+  expect(plan({ nodes }).calls).toEqual([]);
+});
+
+test("deploy and doctor name the way out for a contract that cannot allow another root", () => {
+  const wayOut = expect.stringContaining("dstack-cluster move");
+  expect(plan({ kmsRoots: null })).toMatchObject({ calls: [], problems: [wayOut] });
+  const membership = { kmsRoot: first, kmsRoots: null, mandate: 1 };
+  expect(checkKmsRoot(third, { current: 1n, latest: 1n }, membership)).toMatchObject({
+    result: "ill",
+    remedy: wayOut,
+  });
+});
+
+test("doctor warns of an announced root, and of an old root that is still allowed", () => {
+  const check = (kmsRoots: readonly Address[], latest: bigint) =>
+    checkKmsRoot(second, { current: 1n, latest }, { kmsRoot: first, kmsRoots, mandate: 1 }).result;
+  expect(check([second], 1n)).toBe("well");
+  expect(check([second], 2n)).toBe("doubtful");
+  expect(check([first, second], 1n)).toBe("doubtful");
+});
+
+test("the KMS's root and OS images are those of its current epoch", async () => {
+  const kms = await deployKms(anvil);
+  const reader = kmsReader(createRpcEndpoint(anvil.url, 0, patienceMs), kms.address as Address);
+  const readImages = () =>
+    Promise.all([kms.osImageHash as Bytes32, hash].map(reader.allowsOsImage));
+  const root = await reader.root();
+  await kms.announceRoot(1);
+  expect(await reader.epochs()).toEqual({ current: 0n, latest: 1n });
+  expect(await readImages()).toEqual([true, false]);
+  await kms.activateRoot(1, [hash]);
+  expect(await reader.root()).not.toBe(root);
+  expect(await readImages()).toEqual([false, true]);
+});
