@@ -12,8 +12,9 @@ import {
   toContractCheckpoint,
 } from "../../node/src/chain/signed/checkpointTypedData.ts";
 import type { Checkpoint } from "../../node/src/consensus/checkpoints/checkpoint.ts";
-import { hash, noHash } from "../../node/src/consensus/state/ids.ts";
+import { hash } from "../../node/src/consensus/state/ids.ts";
 import { openEnclave } from "../../node/src/tee/own/enclave.ts";
+import { readRoster } from "../../scripts/operations/receipts/roster.ts";
 import { guestSocket } from "../../scripts/target/layout.ts";
 import { readRecord } from "../../scripts/target/record.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
@@ -25,18 +26,12 @@ const url = (position: number): string => cluster.nodes[position]?.url ?? "";
 const patience = { timeout: 60_000 };
 
 const report = AbiFunction.fromAbi(membershipAbi, "reportEquivocation");
-const checkpointWith = (logRoot: string): Checkpoint => ({
-  beginning: noHash,
-  index: 5,
-  logRoot: hash(logRoot.repeat(32)),
-  stateHash: hash("33".repeat(32)),
-});
 
 test("a member that signed two roots for one index is revoked and removed", async () => {
   const before = await increment(url(0));
   const slots = await slotsAt(0);
   const culprit = (await getJson<Status>(`${url(2)}/status`)).node.slot;
-  await reportFor(2, [checkpointWith("11"), checkpointWith("22")]);
+  await reportFor(2, [await checkpointWith("11"), await checkpointWith("22")]);
 
   const others = slots.filter((slot) => slot !== culprit);
   await expect.poll(() => slotsAt(0), patience).toEqual(others);
@@ -49,10 +44,22 @@ test("a member that signed two roots for one index is revoked and removed", asyn
 });
 
 test("signing the same checkpoint root twice is not equivocation", async () => {
-  const same = [checkpointWith("11"), checkpointWith("11")] as const;
+  const same = [await checkpointWith("11"), await checkpointWith("11")] as const;
   await expect(reportFor(1, same)).rejects.toThrow("reverted");
   expect(await slotsAt(0)).toHaveLength(2);
 });
+
+/** The contract accepts evidence only about a beginning that it has recorded. */
+async function checkpointWith(logRoot: string): Promise<Checkpoint> {
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const { beginning } = await readRoster(rpc, cluster.deployment.contract);
+  return {
+    beginning: hash(beginning.slice(2)),
+    index: 5,
+    logRoot: hash(logRoot.repeat(32)),
+    stateHash: hash("33".repeat(32)),
+  };
+}
 
 /**
  * Signs with the key of the member at this position, from its enclave, and submits both checkpoints to the contract.
