@@ -81,6 +81,14 @@ export const electionRules: readonly Rule[] = [
     threatens: "liveness",
   },
   {
+    name: "a deposed leader hands over if too few members may vote",
+    section: "13.5",
+    edits: [
+      { file: "leadership/recording.ts", find: "leader === setup.self.member", replace: "false" },
+    ],
+    threatens: "liveness",
+  },
+  {
     name: "the contract overrules unrecorded elections",
     section: "13.6",
     edits: [

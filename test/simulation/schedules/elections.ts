@@ -119,6 +119,20 @@ const certificateCannotBeRenewed: Schedule = (set) => {
   checkContractCatchesUp(stage.world);
 };
 
+/** B and C elected B. Once A and C are revoked, no quorum can ever vote again, but A can still hand over. */
+const votersAreRevoked: Schedule = (set) => {
+  const stage = setElectingStage(set, 3);
+  stage.world.chain.loseTransactions(true);
+  const heal = stage.part([a], [b, c]);
+  stage.untilActive(stage.process(b));
+  heal();
+  stage.run(20);
+  for (const site of [a, c]) stage.mine({ name: "revocation", call: revoke(memberAt(site)) });
+  stage.run(10);
+  stage.world.chain.loseTransactions(false);
+  checkContractCatchesUp(stage.world);
+};
+
 /** C and D changed their votes. B and D learn of the certificate for B, and C and E of the one for C. */
 const twoCertificates: Schedule = (set) => {
   const stage = setElectingStage(set, 5);
@@ -206,6 +220,7 @@ export const electionSchedules: Readonly<Record<string, Schedule>> = {
   "a handover is mined after two unrecorded elections": contractGoesAnotherWay,
   "an unrecorded leader is revoked": successorIsRevoked,
   "too few members can sign a certificate again": certificateCannotBeRenewed,
+  "most members are revoked under an unrecorded leader": votersAreRevoked,
   "one mandate has certificates for two successors": twoCertificates,
   "members that reach different peers prefer different successors": votesSplit,
   "a leader hands over while a member's endpoint is down": handoverWithoutEndpoint,

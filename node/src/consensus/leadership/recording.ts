@@ -67,8 +67,8 @@ function startRenewal(replica: Replica, election: Election): Step {
  * Too few members may have accepted the election to sign it again. The others are still in its mandate, and may need
  * this member's vote to end it. On the chain, single votes add up whichever successor they name.
  */
-function maybeVoteOnChain(replica: Replica, { mandate, successor }: Election): Step {
-  const { elections, setup, nowMs } = replica;
+function maybeVoteOnChain(replica: Replica, { mandate, leader, successor }: Election): Step {
+  const { elections, setup, nowMs, view } = replica;
   const { attempt } = elections;
   if (attempt === null) return stay(replica);
   const withVoteIn = (delayMs: number): Replica => ({
@@ -77,6 +77,9 @@ function maybeVoteOnChain(replica: Replica, { mandate, successor }: Election): S
   });
   if (attempt.voteDueMs === undefined) return stay(withVoteIn(setup.voteFallbackMs));
   if (nowMs < attempt.voteDueMs) return stay(replica);
+  // Revoked members count for the quorum that serves, but cannot vote. A handover has the election's result without them.
+  if (leader === setup.self.member && (view?.revoked.length ?? 0) > 0)
+    return emit(withVoteIn(recastMs), { kind: "hand-over", mandate, successor });
   return emit(withVoteIn(recastMs), { kind: "cast-vote", mandate, successor, noConfidence: true });
 }
 
