@@ -29,6 +29,7 @@ test("equal seeds give identical runs", () => {
 });
 
 test.each([
+  [10_688, "a leader without a log whose only successor is departing, as the leader is"],
   [16_671, "a cold start that one endpoint calls confirmed, and the chain takes back"],
   [17_171, "a host that drops the disk of a clone that a committed cold start names"],
   [20_255, "a node that registers again while its removal is not settled"],

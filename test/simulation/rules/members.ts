@@ -82,7 +82,7 @@ export const memberRules: readonly Rule[] = [
     threatens: "liveness",
   },
   {
-    name: "who holds a log that could not be fetched succeeds, whatever its status",
+    name: "the holder of a log that could not be fetched is the successor",
     section: "8.11",
     edits: [
       {

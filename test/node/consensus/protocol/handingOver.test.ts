@@ -86,30 +86,38 @@ test("8.10 the leader of a cold start steps down if any member that it needs is 
   });
 });
 
-test("8.11 a new leader that cannot fetch the most up-to-date log transfers leadership to the member that has it, whatever its status", () => {
-  const five = makeRoster([a, b, c, d, makeBoot(4)]);
-  const short = makeEntries([[1, termStart(five)]]);
-  const long = [...short, ...makeEntries([[1, command(1)]], lastPosition(short))];
-  const second = makeView(five, 2, a);
-  const leader = syncDisk(restarted(makeBoot(0, 2), { entries: short }, second, [b, c, d])).replica;
-  const fetching = stepAll(leader, [
-    receive(b, makePromise(second, { last: lastPosition(short) })),
-    receive(d, makePromise(second, { last: lastPosition(short) })),
-    receive(c, makePromise(second, { last: lastPosition(long) })),
-  ]).replica;
-  expect(fetching.leadership).toMatchObject({ stage: "fetching", from: c });
-  const failed = step(fetching, receive(c, { kind: "fetch-failed", term: term(2) })).replica;
-  expect(failed.leadership?.stage).toBe("gathering");
-  const reported = stepAll(failed, [
-    tick(1_900),
-    receive(b, makeReport(2, { last: lastPosition(short) })),
-    receive(d, makeReport(2, { last: origin })),
-    receive(c, makeReport(2, { status: "recovering", last: lastPosition(long) })),
-  ]).replica;
-  expect(findEffects(step(reported, tick(2_000)).effects, "hand-over")).toEqual([
-    { kind: "hand-over", mandate: 2, successor: c.member },
-  ]);
-});
+test.each([
+  ["whatever its status", []],
+  ["even if both are departing", [a.member, c.member]],
+])(
+  "8.11 a new leader that cannot fetch the most up-to-date log transfers leadership to the member that has it, %s",
+  (_, departing) => {
+    const five = makeRoster([a, b, c, d, makeBoot(4)]);
+    const short = makeEntries([[1, termStart(five)]]);
+    const long = [...short, ...makeEntries([[1, command(1)]], lastPosition(short))];
+    const second = { ...makeView(five, 2, a), departing };
+    const leader = syncDisk(
+      restarted(makeBoot(0, 2), { entries: short }, second, [b, c, d]),
+    ).replica;
+    const fetching = stepAll(leader, [
+      receive(b, makePromise(second, { last: lastPosition(short) })),
+      receive(d, makePromise(second, { last: lastPosition(short) })),
+      receive(c, makePromise(second, { last: lastPosition(long) })),
+    ]).replica;
+    expect(fetching.leadership).toMatchObject({ stage: "fetching", from: c });
+    const failed = step(fetching, receive(c, { kind: "fetch-failed", term: term(2) })).replica;
+    expect(failed.leadership?.stage).toBe("gathering");
+    const reported = stepAll(failed, [
+      tick(1_900),
+      receive(b, makeReport(2, { last: lastPosition(short) })),
+      receive(d, makeReport(2, { last: origin })),
+      receive(c, makeReport(2, { status: "recovering", last: lastPosition(long) })),
+    ]).replica;
+    expect(findEffects(step(reported, tick(2_000)).effects, "hand-over")).toEqual([
+      { kind: "hand-over", mandate: 2, successor: c.member },
+    ]);
+  },
+);
 
 test("8.13 a leader transfers leadership to the requested member, if that member is able to lead", () => {
   const cluster = createServingCluster([a, b, c, d]);
