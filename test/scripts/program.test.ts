@@ -4,6 +4,7 @@ import { copyFileSync, cpSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
+import type { Command } from "commander";
 import { expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import { commands } from "../../scripts/commands/table.ts";
@@ -17,17 +18,22 @@ const run = (program: string, args: readonly string[], env = {}) => {
 const dstackCluster = (...args: readonly string[]) =>
   run(process.execPath, ["scripts/dstack-cluster.js", ...args]);
 
+function readHelp(command: Command): string {
+  let help = "";
+  command
+    .configureOutput({
+      writeOut: (text) => {
+        help += text;
+      },
+    })
+    .outputHelp();
+  return help;
+}
+
 test("every command's help has examples that the command can parse", async () => {
   for (const [name, { options }] of commands) {
     const command = (await options()).command();
-    let help = "";
-    command
-      .configureOutput({
-        writeOut: (text) => {
-          help += text;
-        },
-      })
-      .outputHelp();
+    const help = readHelp(command);
     expect(help).toMatch(new RegExp(`^Usage: dstack-cluster ${name} `));
     const examples = [...help.matchAll(/^ {2}dstack-cluster (\S+)(.*?)(?: {2,}.*)?$/gm)];
     expect(examples.length).toBeGreaterThan(0);
@@ -38,6 +44,18 @@ test("every command's help has examples that the command can parse", async () =>
     const unknown = own.filter((word) => word.startsWith("--"));
     expect(known.map(({ long }) => long)).toEqual(expect.arrayContaining(unknown));
   }
+});
+
+test("examples that name a contract also name its chain, unless the command reads ETH_RPC_URL", async () => {
+  const incomplete: string[] = [];
+  for (const [name, { options }] of commands) {
+    const command = (await options()).command();
+    if (command.options.some(({ envVar }) => envVar === "ETH_RPC_URL")) continue;
+    const example = new RegExp(`^ {2}dstack-cluster ${name} (0x…|.*--contract ).*$`, "gm");
+    const examples = readHelp(command).match(example) ?? [];
+    incomplete.push(...examples.filter((line) => !/--rpc |--calldata /.test(line)));
+  }
+  expect(incomplete).toEqual([]);
 });
 
 test("a missing or unknown command prints the list of commands", () => {

@@ -99,7 +99,7 @@ export function command(): Command {
     examples: [
       ["connect 0x… --rpc https://eth.example", "then: etcdctl get greeting"],
       ["connect --root dev --port 2400", "for the local cluster, after `start --tls`"],
-      ["connect 0x… --cert workload.pem --key workload-key.pem", "signs in as a workload"],
+      ["connect 0x… --rpc … --cert workload.pem --key workload-key.pem", "signs in as a workload"],
       ["connect --own 8080 --secret postgres", "beside a node, in a member's CVM"],
     ],
     exitMeanings: ["stopped", "no quorum passed verification, or the chain is unreachable"],

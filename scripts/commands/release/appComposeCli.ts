@@ -30,7 +30,7 @@ export function command(): Command {
       "It takes node variables. The file is public, so write {key} in place of an API key in RPC_URLS.",
     examples: [
       [
-        "app-compose --release 0.1.0 CONTRACT_ADDRESS=0x… RPC_URLS=https://a.example",
+        "app-compose --release 1.0.0 CONTRACT_ADDRESS=0x… RPC_URLS=https://a.example",
         "with only the required variables",
       ],
     ],

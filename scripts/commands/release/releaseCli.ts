@@ -37,8 +37,8 @@ export function command(): Command {
       "engine reproduces the release. If digests differ, try the same BuildKit first, which writes the\n" +
       "image's configuration. Docker 26.1 with buildx 0.13 reproduces releases.",
     examples: [
-      ["release --version 0.1.0 --build ghcr.io/owner/name --oci image.tar", "builds and records"],
-      ["release --check 0.1.0", "builds it again, and compares"],
+      ["release --version 1.0.0 --build ghcr.io/owner/name --oci image.tar", "builds and records"],
+      ["release --check 1.0.0", "builds it again, and compares"],
     ],
     exitMeanings: ["recorded or reproduced", "it failed, or the build differs"],
   })

@@ -17,7 +17,10 @@ export function command(): Command {
     examples: [
       ["verify --root dev", "the cluster on this machine, with simulated quotes"],
       ["verify 0x… --rpc https://eth.example", "another cluster, by its contract"],
-      ["verify https://node.example --contract 0x…", "another cluster, through one of its nodes"],
+      [
+        "verify https://node.example --contract 0x… --rpc …",
+        "another cluster, through one of its nodes",
+      ],
     ],
     exitMeanings: ["every member passes", "a member failed, or the chain is unreachable"],
   });
