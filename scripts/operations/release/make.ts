@@ -86,7 +86,8 @@ async function requireVersion(repository: string, commit: Commit, version: strin
   const packageVersion = packageSchema.parse(JSON.parse(text)).version;
   if (packageVersion === version) return;
   throw new Error(
-    `package.json of commit ${commit.id} has version ${packageVersion}; expected ${version}`,
+    `package.json of commit ${commit.id} has version ${packageVersion}; expected ${version}: ` +
+      `run \`npm version ${version} --no-git-tag-version\`, and commit the change`,
   );
 }
 

@@ -101,7 +101,7 @@ test("another image under a released version is refused, and changes no file", a
 
 test("a commit of another version is refused", async () => {
   await expect(make({ version: "1.1.0" })).rejects.toThrow(
-    /^package\.json of commit [0-9a-f]{40} has version 1\.0\.0; expected 1\.1\.0$/,
+    /^package\.json of commit [0-9a-f]{40} has version 1\.0\.0; expected 1\.1\.0: run `npm version 1\.1\.0 .*commit/,
   );
   await expect(stat(record)).rejects.toThrow(/ENOENT/);
 });
