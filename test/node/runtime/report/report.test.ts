@@ -463,6 +463,11 @@ test("from cluster version 4 on, a node waits for the chain only for a cold star
   expect(findWaitingFor(outage("recovering", [[1, "recovering"]]), 500)).toContain(
     "the chain: a cold start needs it, but it is down",
   );
+  // One member is missing and another has restarted. The owner's permit has no effect without the chain.
+  expect(findWaitingFor(outage("normal", [[1, "recovering"]]), 500)).toContain(
+    "the chain: a cold start needs it, but it is down",
+  );
+  expect(findWaitingFor(outage("recovering", []), 500)).not.toContain("the chain");
 });
 
 const election: Election = {
