@@ -73,7 +73,10 @@ function emptyDisks(world: World, host: Host): void {
   for (const process of [...host.processes]) {
     if (!hasMadeUpLog(host, process.disk, process.replica())) continue;
     endProcess(world, process);
-    startProcess(world, host, blankDisk());
+    const blank = blankDisk();
+    // A made-up log is on the right disk only if the member was out of play at the time, so nothing is lost with it.
+    if (host.rightDisk === process.disk) host.rightDisk = blank;
+    startProcess(world, host, blank);
   }
 }
 
