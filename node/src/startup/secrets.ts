@@ -43,6 +43,11 @@ export async function openSecrets(
       [...(nodeState.member?.runner.replica().peers.values() ?? [])]
         .filter(({ connected }) => connected)
         .map(({ boot }) => boot),
+    listOtherMembers: () =>
+      nodeState.member?.runner
+        .replica()
+        .view?.roster.members.map(({ id }) => id)
+        .filter((id) => id !== enclave.wallet.address) ?? null,
     findRoot({ bootKey }: Boot) {
       const verdict = context.attestation?.verdicts.get(bootKey);
       return verdict?.kind === "verified"
@@ -65,7 +70,7 @@ export async function openSecrets(
     );
     await Promise.allSettled(paths.map((path) => keyring.get(enclave.kmsRoot, path)));
   }
-  const shared = createSharedSecrets({ keyring, readRoots, fetch: exchange.fetch });
+  const shared = createSharedSecrets({ keyring, readRoots, exchange });
   return { shared, sealKeys, handleRequest: exchange.handleRequest, readAdmission };
 }
 

@@ -29,6 +29,9 @@ export type KmsRootState = {
 export const fixedRootRemedy =
   "this contract cannot allow another root: deploy a new one, and copy the data with `dstack-cluster move`";
 
+export const earlyRemovalRemedy =
+  'follow "If the old root was removed too early" in docs/kms-rotation.md';
+
 export function planKmsRoots(
   {
     prune,
@@ -40,6 +43,8 @@ export function planKmsRoots(
 ): KmsRootPlan {
   const none = { calls: [], problems: [], later: [] };
   const allowed = membership.kmsRoots ?? [membership.kmsRoot];
+  const mistake = findEarlyRemoval(kmsRoot, membership.kmsRoots ?? [], runningMembers);
+  if (mistake !== null) return { ...none, problems: [`${mistake}; ${earlyRemovalRemedy}`] };
   const oldRoots = allowed.filter((root) => root !== kmsRoot);
   if (oldRoots.length === 0) return none;
   if (membership.mandate === 0)
@@ -72,6 +77,28 @@ export function planKmsRoots(
     .toReversed()
     .map((root) => toCall("removeKmsRoot", root, "no longer accept keys of"));
   return { ...none, calls: removals };
+}
+
+/**
+ * Describes what the owner has left behind by removing a root that members still have. Only the owner can decide to
+ * allow that root again, because it may have leaked.
+ */
+function findEarlyRemoval(
+  kmsRoot: Address,
+  allowed: readonly string[],
+  members: readonly RunningMember[],
+): string | null {
+  const position = allowed.indexOf(kmsRoot);
+  if (position < 0) return null;
+  const listMembers = (hasRoot: (root: string) => boolean) =>
+    members.flatMap(({ name, kmsRoot: root }) => (root !== undefined && hasRoot(root) ? name : []));
+  const refused = listMembers((root) => !allowed.includes(root));
+  if (refused.length > 0)
+    return `the contract no longer allows the KMS root of ${refused.join(", ")}`;
+  const misplaced = listMembers((root) => allowed.indexOf(root) > position);
+  return misplaced.length === 0
+    ? null
+    : `the contract lists the KMS root of ${misplaced.join(", ")} after the new root, so new members would not get the cluster's secrets`;
 }
 
 function describeMember({ name, measurements }: RunningMember): string {

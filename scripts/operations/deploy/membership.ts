@@ -16,6 +16,8 @@ export type Membership = Allowlists & {
   readonly kmsRoot: Address;
   /** All allowed roots, oldest first; null if the contract cannot allow further ones. */
   readonly kmsRoots: readonly Address[] | null;
+  /** Whether the owner has ever replaced the root that the shared secrets come from. */
+  readonly hasRotated: boolean;
   readonly appId: Address;
   /** 0: the cluster has not started. */
   readonly mandate: number;
@@ -69,6 +71,7 @@ export async function readMembership(
     owner: await readAddress("owner"),
     kmsRoot: await readAddress("kmsRoot"),
     kmsRoots: (kmsRoots?.roots.map(String) as Address[] | undefined) ?? null,
+    hasRotated: (kmsRoots?.generation ?? 0) > 0,
     pendingOwner: await readAddress("pendingOwner"),
     appId: await readAddress("appId"),
     ...(await readAllowlists(rpc, contract, query)),
@@ -113,6 +116,7 @@ export function newMembership(owner: Address, kmsRoot: Address, contract: Addres
     owner,
     kmsRoot,
     kmsRoots: [kmsRoot],
+    hasRotated: false,
     appId: contract,
     mandate: 0,
     pendingOwner: `0x${"0".repeat(40)}`,

@@ -42,7 +42,9 @@ export async function readChain(
     ? await readMembership(rpc, contract, query)
     : newMembership(owner ?? contract, kmsRoot, contract);
   const isAtRisk = isDeployed && isNarrower(applyToAllowlists(desired, membership), membership);
-  const isRotating = (membership.kmsRoots ?? []).some((root) => root !== kmsRoot);
+  // Members may still have a root that the owner has removed.
+  const mayHaveOldRoot =
+    membership.hasRotated || (membership.kmsRoots ?? []).some((root) => root !== kmsRoot);
   return {
     kmsRoot,
     isDeployed,
@@ -51,7 +53,7 @@ export async function readChain(
     membership,
     spareTokens: await findSpareTokens(rpc, deployment, membership),
     balances: new Map(balances),
-    runningMembers: isAtRisk || isRotating ? await fetchRunningMembers(rpc, deployment) : [],
+    runningMembers: isAtRisk || mayHaveOldRoot ? await fetchRunningMembers(rpc, deployment) : [],
     contractsMissing: await missingContracts(rpc, deployment),
   };
 }

@@ -6,6 +6,8 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { connect } from "node:tls";
 import { z } from "zod";
+import { readKmsRoots } from "../../../node/src/chain/contract/kmsRoots.ts";
+import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { readCertificateKey } from "../../../node/src/transport/identity.ts";
@@ -15,6 +17,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import { findMissingEntries, type Measurements } from "../deploy/allowlists.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { dailyGas } from "../deploy/gas.ts";
+import { earlyRemovalRemedy } from "../deploy/kmsRoots.ts";
 import { readAllowlists } from "../deploy/membership.ts";
 import { formatEther } from "../deploy/report.ts";
 import { fetchAttestation } from "../deploy/running.ts";
@@ -43,6 +46,7 @@ export async function checkMembers(
   const cluster = await openContract([rpc], contract).read();
   const { members, pending } = cluster;
   const tokenNames = await readMemberNames(rpc, contract, cluster);
+  const kmsRoots = await readKmsRoots(createViewCalls(rpc, contract), "latest");
   const price = await createViemActions(rpc).getGasPrice();
   const dailyCost = price * dailyGas(anchorEveryMs);
   const checks = [...members, ...pending].map(async (member) => {
@@ -51,7 +55,7 @@ export async function checkMembers(
       name: memberName(names, wallet) ?? tokenNames.get(wallet) ?? wallet,
       member,
     };
-    const { measurements } = await fetchAttestation(member);
+    const { measurements, kmsRoot } = await fetchAttestation(member);
     // A member that does not report its measurements does not serve clients either, and another check reports that.
     const reported = "unknown" in measurements ? [] : [{ ...measurements, name: namedMember.name }];
     const diagnoses = [
@@ -63,6 +67,7 @@ export async function checkMembers(
       await checkClientEndpoint(namedMember, timeoutMs),
       await checkPeerEndpoint(namedMember, timeoutMs),
       ...(await Promise.all(reported.map((each) => checkAllowlists(rpc, contract, each)))),
+      ...checkMemberRoot(namedMember.name, kmsRoot, kmsRoots?.roots ?? null),
     ];
     return { diagnoses, reported };
   });
@@ -153,6 +158,17 @@ async function checkAllowlists(
   if (missingEntries.length === 0) return healthy(check, "the contract allows what it runs");
   const remedy = `\`dstack-cluster deploy ${missingEntries.join(" ")}\` fixes it`;
   return failure(check, "the contract does not allow what it runs, so it will be removed", remedy);
+}
+
+/** @param allowed null if the contract cannot remove a root */
+export function checkMemberRoot(
+  name: string,
+  root: string | undefined,
+  allowed: readonly string[] | null,
+): readonly Diagnosis[] {
+  if (root === undefined || allowed === null || allowed.includes(root)) return [];
+  const found = `the contract no longer allows ${root}, so the other members refuse it`;
+  return [failure(`${name}: KMS root`, found, earlyRemovalRemedy)];
 }
 
 const unreachableRemedy =

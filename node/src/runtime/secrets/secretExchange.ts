@@ -5,7 +5,7 @@
  * These are service messages in JSON. Earlier releases respond that they have no such service.
  */
 import { z } from "zod";
-import type { Boot, BootKey } from "../../consensus/state/ids.ts";
+import type { Boot, BootKey, MemberId } from "../../consensus/state/ids.ts";
 import type { Peers } from "../ports.ts";
 import { type Keyring, type KmsRoots, mayShare } from "./keyring.ts";
 
@@ -27,6 +27,8 @@ export type SecretExchangeOptions = {
   readonly keyring: Keyring;
   readonly readRoots: () => Promise<KmsRoots>;
   readonly listConnected: () => readonly Boot[];
+  /** The contract's members, except this one; null until the contract has been read. */
+  readonly listOtherMembers: () => readonly MemberId[] | null;
   /** The KMS root of the boot's wallet; null unless the boot's attestation is accepted. */
   readonly findRoot: (boot: Boot) => string | null;
   readonly request: Peers["request"];
@@ -38,6 +40,8 @@ export type SecretExchange = {
   sweep(): Promise<void>;
   /** Exchanges secrets with all connected boots now. Unreachable ones are skipped. */
   fetch(wanted?: Message["wanted"]): Promise<void>;
+  /** Whether every other member has sent its secrets since the contract's roots last changed. */
+  hasHeardFromAll(roots: KmsRoots): boolean;
   /** @throws Error if the request is malformed, or its sender may have no secrets */
   handleRequest(from: Boot, payload: Uint8Array): Promise<Uint8Array>;
 };
@@ -49,6 +53,8 @@ export function createSecretExchange(options: SecretExchangeOptions): SecretExch
   const { keyring, readRoots, listConnected, findRoot, request, nowMs } = options;
   /** For each boot, the state at the last attempt, and when to repeat the attempt although nothing has changed. */
   let attempts = new Map<BootKey, { readonly state: string; retryAtMs: number }>();
+  /** For each member, the allowed roots at the last successful exchange. */
+  const heardUnder = new Map<MemberId, string>();
 
   /** @returns whether it succeeded */
   async function exchangeWith(boot: Boot, wanted?: Message["wanted"]): Promise<boolean> {
@@ -59,6 +65,7 @@ export function createSecretExchange(options: SecretExchangeOptions): SecretExch
     const response = await request(boot, message, requestMsMax);
     if (response.kind !== "service") return false;
     await keyring.merge(decode(response.answer).secrets, roots, peerRoot);
+    heardUnder.set(boot.member, roots.allowed.join());
     return true;
   }
 
@@ -82,6 +89,9 @@ export function createSecretExchange(options: SecretExchangeOptions): SecretExch
     async fetch(wanted) {
       await Promise.allSettled(listConnected().map((boot) => exchangeWith(boot, wanted)));
     },
+    hasHeardFromAll: ({ allowed }) =>
+      options.listOtherMembers()?.every((member) => heardUnder.get(member) === allowed.join()) ??
+      false,
     async handleRequest(from, payload) {
       const [roots, peerRoot] = [await readRoots(), findRoot(from)];
       if (peerRoot === null || !roots.allowed.includes(peerRoot))

@@ -20,13 +20,13 @@ export type SharedSecrets = {
 export type SharedSecretsOptions = {
   readonly keyring: Keyring;
   readonly readRoots: () => Promise<KmsRoots>;
-  readonly fetch: SecretExchange["fetch"];
+  readonly exchange: Pick<SecretExchange, "fetch" | "hasHeardFromAll">;
 };
 
 export function createSharedSecrets({
   keyring,
   readRoots,
-  fetch,
+  exchange,
 }: SharedSecretsOptions): SharedSecrets {
   return {
     async current(path) {
@@ -34,7 +34,7 @@ export function createSharedSecrets({
       const [root] = allowed;
       const secret =
         (await keyring.get(root, path)) ??
-        (await fetch({ root, path }).then(() => keyring.get(root, path)));
+        (await exchange.fetch({ root, path }).then(() => keyring.get(root, path)));
       if (secret !== null) return { secret, generation };
       throw new Error(
         `the secret ${path} comes from the KMS root ${root}, which dstack has replaced, and no connected member has it: ` +
@@ -42,12 +42,18 @@ export function createSharedSecrets({
       );
     },
     async former(path) {
-      const { allowed, generation } = await readRoots();
+      const roots = await readRoots();
+      const { allowed, generation } = roots;
       if (generation === 0) return [];
-      const hasFormerRoot = () => keyring.roots().some((root) => !allowed.includes(root));
-      if (!hasFormerRoot()) await fetch();
-      if (!hasFormerRoot())
-        throw new Error("no member has sent the secrets of the former KMS root yet");
+      // If the owner has allowed a removed root again, there may be no former root.
+      const isComplete = () =>
+        keyring.roots().some((root) => !allowed.includes(root)) || exchange.hasHeardFromAll(roots);
+      if (!isComplete()) await exchange.fetch();
+      if (!isComplete()) {
+        throw new Error(
+          "no member has sent the secrets of the former KMS root yet, and some members have not responded",
+        );
+      }
       return [...keyring.list(path)].flatMap(([root, secret]) =>
         allowed.includes(root) ? [] : secret,
       );

@@ -222,7 +222,8 @@ function unsealedError(directory: string): StorageError {
   return new StorageError(
     { code: "storage.unsealed", path },
     `${path} is not sealed with this cluster's key: it was changed outside the enclave, or written by another app, or under a KMS root whose key was not saved. ` +
-      "If the other members are healthy, empty the data directory, and this member will fetch the state from them",
+      "If the KMS root was rotated and the file WALLET_SECRET.keys is lost, restore that file or replace this member. " +
+      "Otherwise, if the other members are healthy, empty the data directory, and this member will fetch the state from them",
   );
 }
 

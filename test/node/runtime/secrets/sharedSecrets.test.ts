@@ -1,7 +1,12 @@
 /** Members under different KMS roots, connected by function calls. */
 import { createHash } from "node:crypto";
 import { expect, test, vi } from "vitest";
-import { type Boot, bootKey, memberId } from "../../../../node/src/consensus/state/ids.ts";
+import {
+  type Boot,
+  bootKey,
+  type MemberId,
+  memberId,
+} from "../../../../node/src/consensus/state/ids.ts";
 import { createAppSecretReader } from "../../../../node/src/runtime/secrets/appSecrets.ts";
 import {
   createKeyring,
@@ -27,14 +32,16 @@ const onlyNew: KmsRoots = { allowed: [newRoot], generation: 1 };
 function createCluster() {
   const chain = { roots: both };
   const connected = new Map<Boot, { root: string; exchange: SecretExchange }>();
+  const members: MemberId[] = [];
   let count = 0;
 
   function start(ownRoot: string, { agentRoot = ownRoot, saved = {} as SecretsByRoot } = {}) {
     count += 1;
     const self = {
-      member: memberId(`0x${"1".repeat(40)}`),
+      member: memberId(`0x${`${count}`.repeat(40)}`),
       bootKey: bootKey(`${count}`.repeat(64)),
     };
+    members.push(self.member);
     const disk = { saved };
     const deriveAtAgent = async (path: string) => secretOf(agentRoot, path);
     const keyring = createKeyring({
@@ -49,6 +56,7 @@ function createCluster() {
       keyring,
       readRoots,
       listConnected: () => [...connected.keys()].filter((boot) => boot !== self),
+      listOtherMembers: () => members.filter((member) => member !== self.member),
       findRoot: (boot) => connected.get(boot)?.root ?? null,
       async request(to, request) {
         const peer = connected.get(to);
@@ -61,7 +69,7 @@ function createCluster() {
       nowMs: () => 0,
     });
     connected.set(self, { root: ownRoot, exchange });
-    const secrets = createSharedSecrets({ keyring, readRoots, fetch: exchange.fetch });
+    const secrets = createSharedSecrets({ keyring, readRoots, exchange });
     return {
       ...secrets,
       ...exchange,
@@ -137,7 +145,20 @@ test("the secrets change when the old root is removed, and later members get the
 test("a member that has not received the former secrets does not claim that there are none", async () => {
   const { chain, start } = createCluster();
   chain.roots = onlyNew;
+  start(newRoot).stop();
+  start(newRoot);
   await expect(start(newRoot).former("a")).rejects.toThrow(/no member has sent/);
+});
+
+test("the secrets are the same as before once a root that was removed too early is the oldest again", async () => {
+  const { chain, start } = createCluster();
+  const [old, next] = [start(oldRoot), start(newRoot)];
+  const { secret } = await next.current("a");
+  chain.roots = { ...both, generation: 2 };
+  for (const member of [old, next]) {
+    expect((await member.current("a")).secret).toBe(secret);
+    expect(await member.former("a")).toEqual([]);
+  }
 });
 
 test("snapshots are sealed with the key of the root in use, and opened with any", async () => {

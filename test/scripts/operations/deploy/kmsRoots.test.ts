@@ -5,6 +5,7 @@ import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/dep
 import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
 import { type KmsRootState, planKmsRoots } from "../../../../scripts/operations/deploy/kmsRoots.ts";
 import { checkKmsRoot } from "../../../../scripts/operations/doctor/contract.ts";
+import { checkMemberRoot } from "../../../../scripts/operations/doctor/members.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployKms } from "../../../support/kms.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -57,6 +58,17 @@ test("deploy --prune removes no root while a member has it, is silent, or has no
   expect(plan({ nodes }).calls).toEqual([]);
 });
 
+test.each([
+  ["is no longer allowed", [third]],
+  ["was allowed again after the new root", [third, first]],
+])("deploy changes no root and names the way out if a member's root %s", (_, kmsRoots) => {
+  expect(plan({ kmsRoots }, [member(first)])).toEqual({
+    calls: [],
+    problems: [expect.stringMatching(/root of node1.*removed too early/)],
+    later: "",
+  });
+});
+
 test("deploy and doctor name the way out for a contract that cannot allow another root", () => {
   const wayOut = expect.stringContaining("dstack-cluster move");
   expect(plan({ kmsRoots: null })).toMatchObject({ calls: [], problems: [wayOut] });
@@ -65,6 +77,13 @@ test("deploy and doctor name the way out for a contract that cannot allow anothe
     result: "ill",
     remedy: wayOut,
   });
+});
+
+test("doctor names the way out for a member whose root is no longer allowed", () => {
+  expect(checkMemberRoot("node1", first, [first, second])).toEqual([]);
+  expect(checkMemberRoot("node1", first, [second])).toMatchObject([
+    { result: "ill", remedy: expect.stringContaining("removed too early") },
+  ]);
 });
 
 test("doctor warns of an announced root, and of an old root that is still allowed", () => {
