@@ -36,8 +36,8 @@ import {TokenRenderer} from "./TokenRenderer.sol";
 ///
 /// THE OWNER IS STILL TRUSTED: it decides which code gets the app's keys. A node's wallet is
 /// derived from these keys and a secret on its disk. So allowed code can act as any member whose
-/// disk it can read, and can join as a new node. Until mandate 1 begins, the owner also names the
-/// KMS root that vouches for members, so it could make up a genesis without any enclave.
+/// disk it can read, and can join as a new node. The owner also names the KMS roots that vouch for
+/// members, so with a root of its own it could register nodes that run in no enclave.
 contract DstackMembershipNFT is AppAuthorization, ColdStarts {
     /// @notice Nodes and commands read this first, to know which functions and formats apply. It is
     /// also the version of the EIP-712 domain in which members sign.
