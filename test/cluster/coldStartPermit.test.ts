@@ -23,6 +23,14 @@ test.each([
   });
 });
 
+test("permit-cold-start reports a signer that is not the owner", async () => {
+  const stranger = "0xa0ee7a142d267c1f36714e4a8f75612f20a79720";
+  expect(await permit("node1", "--unlocked", stranger)).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining(`The signer, ${stranger}, is not the account`),
+  });
+});
+
 test("a cluster with one lost and one restarted member resumes with its data once the owner permits it", async () => {
   const before = await increment(url(0), { by: 7 });
   await Promise.all([0, 1].map((position) => cluster.kill(position, "SIGKILL")));

@@ -107,5 +107,11 @@ function hasSignerOption({
 
 async function readOwner(rpc: Endpoint, contract: Address): Promise<Address> {
   const read = { address: contract, abi: membershipAbi, functionName: "owner" } as const;
-  return (await createViemActions(rpc).readContract(read)).toLowerCase() as Address;
+  try {
+    return (await createViemActions(rpc).readContract(read)).toLowerCase() as Address;
+  } catch (error) {
+    throw new Error(
+      `cannot read the owner of ${contract}; is it a cluster's membership contract on this chain? ${describeError(error)}`,
+    );
+  }
 }

@@ -26,6 +26,8 @@ export async function confirmAndSend(
   const document = { ...about, missing: stepsToJson(steps, price) };
   printLine(formatPlan(steps, price, "To be sent"));
   const sendableSteps = filterSendable(steps, signer);
+  if (signer !== null && steps.length > 0 && sendableSteps.length === 0)
+    printLine(`The signer, ${signer.address}, is not the account that may send this.`);
   if (
     sendableSteps.length > 0 &&
     !yes &&

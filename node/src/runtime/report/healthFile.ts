@@ -8,7 +8,7 @@
  * @see https://github.com/Dstack-TEE/dstack, docs/app-health-checks.md
  */
 import { rename, writeFile } from "node:fs/promises";
-import { describe } from "../../errors.ts";
+import { getErrorMessage } from "../../errors.ts";
 import { trackRepeatedFailures } from "../lib/repeatedFailures.ts";
 import type { Log } from "../ports.ts";
 
@@ -42,7 +42,7 @@ export async function openHealthFile(
       failures.reset();
     } catch (error) {
       log[failures.chooseLevel("write")](
-        { reason: describe(error) },
+        { reason: getErrorMessage(error) },
         "cannot write HEALTH_FILE, so the gateway counts this member as unhealthy; expected a path in a writable directory",
       );
     }
