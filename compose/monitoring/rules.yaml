@@ -159,6 +159,20 @@ groups:
         annotations:
           summary: "Attestations that {{ $labels.instance }} rejects: {{ $value }}"
           description: Its /members lists them with the reasons. Run `dstack-cluster verify` to check them yourself.
+      - alert: CertificateExpiring
+        expr: dstack_cluster_certificate_remaining_seconds < 7 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate of {{ $labels.instance }} has less than a week left
+          description: Renew the files TLS_CERT and TLS_KEY. If you have, the node's log says why it cannot use them.
+      - alert: ClientAuthorityExpiring
+        expr: dstack_cluster_client_ca_remaining_seconds < 30 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: An authority in CLIENT_CA at {{ $labels.instance }} has less than 30 days left
+          description: Add its successor, issue new client certificates, and then remove it.
       - alert: ChainOutOfSight
         expr: dstack_cluster_chain_age_seconds > 300
         for: 2m

@@ -1,6 +1,6 @@
 /** The files that the configuration names, read before anything is started. */
 
-import { createPrivateKey, X509Certificate } from "node:crypto";
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import type { ClientTls, FilePaths } from "./config/config.ts";
@@ -77,18 +77,32 @@ export function readFiles(paths: FilePaths, log: Log): ReadFilesResult {
 /** Reads an ordinary certificate and its key, both PEM. Returns undefined if either cannot be used. */
 function readCertificate(tls: ClientTls, tryRead: TryRead): ServerTls | null | undefined {
   if (tls.kind !== "files") return null;
-  const certificate = tryRead("TLS_CERT", tls.certificate, (file) => {
-    const pem = extractPem(readFileSync(file));
-    // The whole chain is checked, as the server will use it.
-    createSecureContext({ cert: pem });
-    return { pem, parsed: new X509Certificate(pem) };
-  });
-  const privateKey = tryRead("TLS_KEY", tls.key, (file) => {
-    const key = createPrivateKey(extractPem(readFileSync(file)));
-    if (certificate?.parsed.checkPrivateKey(key) !== false) return key;
-    throw new Error(`it is not the key of the certificate in ${tls.certificate}`);
-  });
+  const certificate = tryRead("TLS_CERT", tls.certificate, (file) =>
+    parseCertificateChain(readFileSync(file)),
+  );
+  const privateKey = tryRead("TLS_KEY", tls.key, (file) =>
+    parsePrivateKey(readFileSync(file), certificate, tls.certificate),
+  );
   return certificate === undefined || privateKey === undefined
     ? undefined
-    : { certificate: certificate.pem, privateKey, minVersion: "TLSv1.2" };
+    : { certificate, privateKey, minVersion: "TLSv1.2" };
+}
+
+/** @returns PEM @throws Error if a server could not use the chain */
+export function parseCertificateChain(bytes: Uint8Array): string {
+  const pem = extractPem(bytes);
+  createSecureContext({ cert: pem });
+  return pem;
+}
+
+/** @throws Error if it is not a key, or does not belong to `certificate` */
+export function parsePrivateKey(
+  bytes: Uint8Array,
+  certificate: string | undefined,
+  certificateFile: string,
+): KeyObject {
+  const key = createPrivateKey(extractPem(bytes));
+  if (certificate === undefined || new X509Certificate(certificate).checkPrivateKey(key))
+    return key;
+  throw new Error(`it is not the key of the certificate in ${certificateFile}`);
 }

@@ -15,6 +15,7 @@ import { openHealthFile } from "./runtime/report/healthFile.ts";
 import { getHealth } from "./runtime/report/report.ts";
 import { createAppSecretReader } from "./runtime/secrets/appSecrets.ts";
 import { startAttestation } from "./startup/attestation.ts";
+import { monitorCertificates } from "./startup/certificates.ts";
 import { findContract, register, watchContract } from "./startup/chain.ts";
 import { type Clients, serveClients } from "./startup/clients.ts";
 import { createClientTls } from "./startup/clientTls.ts";
@@ -100,7 +101,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const isHealthy = () => getHealth(nodeState, performance.now()).ok;
   const healthFile =
     config.healthFile === null ? null : await openHealthFile(config.healthFile, isHealthy, log);
-  const clients = await serveClients(context, tls);
+  const clients = await serveClients(context, monitorCertificates(context, tls));
   const { http } = clients;
   registerNodeGauges(metrics, nodeState, http.calls);
   const joining = join(context, clients).catch((error: unknown) => {

@@ -4,6 +4,29 @@ evaluation_interval: 15s
 tests:
   - interval: 1m
     input_series:
+      - series: 'dstack_cluster_certificate_remaining_seconds{instance="node1"}'
+        values: "600000-60x9 7776000x5"
+      - series: 'dstack_cluster_client_ca_remaining_seconds{instance="node1"}'
+        values: "2592300-60x15"
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: CertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: node1 }
+            exp_annotations:
+              summary: The certificate of node1 has less than a week left
+              description: Renew the files TLS_CERT and TLS_KEY. If you have, the node's log says why it cannot use them.
+      - { eval_time: 11m, alertname: CertificateExpiring, exp_alerts: [] }
+      - { eval_time: 6m, alertname: ClientAuthorityExpiring, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: ClientAuthorityExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: node1 }
+            exp_annotations:
+              summary: An authority in CLIENT_CA at node1 has less than 30 days left
+              description: Add its successor, issue new client certificates, and then remove it.
+  - interval: 1m
+    input_series:
       - {
           series: 'dstack_cluster_leader_unrecorded_seconds{instance="node1"}',
           values: "0+60x6 0x3",

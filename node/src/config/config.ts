@@ -32,8 +32,8 @@ export type Config = {
   /** The address for clients: an http origin, possibly with placeholders for the node's ids. */
   readonly endpoint: string;
   readonly tls: ClientTls;
-  /** The CA certificate (PEM) for client certificates, which identify a client's user; null if there is none. */
-  readonly clientAuthority: string | null;
+  /** The CA certificates (PEM) for client certificates, which identify a client's user. */
+  readonly clientAuthorities: readonly string[];
   /** The address for members: `host:port`, possibly with placeholders. */
   readonly peerEndpoint: string;
   /** Origins whose web pages may make changes, in addition to this node's own. */
@@ -235,7 +235,7 @@ function toConfig(variables: Variables): Config {
     walletSecret: variables.WALLET_SECRET,
     endpoint: variables.ENDPOINT,
     tls: toClientTls(variables),
-    clientAuthority: variables.CLIENT_CA ?? null,
+    clientAuthorities: variables.CLIENT_CA ?? [],
     peerEndpoint: variables.PEER_ENDPOINT,
     httpHost: variables.HTTP_HOST,
     httpPort: variables.HTTP_PORT,

@@ -162,9 +162,14 @@ export function readHostAndPort(value: string): string | undefined {
   return port !== undefined && Number(port) >= 1 && Number(port) <= 65_535 ? value : undefined;
 }
 
-export function readAuthority(value: string): string | undefined {
-  const pem = readCertificate(value);
-  return pem !== undefined && new X509Certificate(pem).ca ? pem : undefined;
+/** @returns the PEM of each authority. The value has PEM blocks, or their base64 contents separated by commas. */
+export function readAuthorities(value: string): readonly string[] | undefined {
+  const [, ...blocks] = value.split("-BEGIN ");
+  const entries = blocks.length > 0 ? blocks.map((block) => `-BEGIN ${block}`) : value.split(",");
+  const authorities = entries.map(readCertificate);
+  const isAuthority = (pem: string | undefined): pem is string =>
+    pem !== undefined && new X509Certificate(pem).ca;
+  return authorities.every(isAuthority) ? authorities : undefined;
 }
 
 /** @returns PEM. A line in a settings file cannot contain line breaks, so the value may also be base64 alone. */

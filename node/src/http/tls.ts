@@ -11,16 +11,21 @@ import { createServer } from "node:tls";
 import type { Count } from "../runtime/ports.ts";
 import type { Http2 } from "./protocols.ts";
 
-export type ServerTls = {
+export type ServerCertificate = {
   /** PEM; intermediate certificates may follow. */
   readonly certificate: string;
   readonly privateKey: KeyObject;
+};
+
+export type ServerTls = ServerCertificate & {
   readonly minVersion: "TLSv1.2" | "TLSv1.3";
   /**
    * PEM: the certificate authorities whose client certificates may identify a user. If there are none, no client
    * certificate identifies a user.
    */
   readonly clientAuthorities?: readonly string[];
+  /** Registers a listener for renewed certificates. New connections get the latest one, and open ones go on. */
+  readonly onRenewal?: (listener: (renewed: ServerCertificate) => void) => void;
 };
 
 export type HandshakeOptions = {
@@ -39,24 +44,28 @@ export type HandshakeOptions = {
  */
 export function serveTls(
   server: Server,
-  { certificate, privateKey, minVersion, clientAuthorities = [] }: ServerTls,
+  { minVersion, clientAuthorities = [], onRenewal, ...first }: ServerTls,
   options: HandshakeOptions,
 ): () => void {
   const sockets = new Set<Socket>();
   const listeners = server.listeners("connection");
-  const tlsServer = createServer({
+  const hasAuthorities = clientAuthorities.length > 0;
+  const toContextOptions = ({ certificate, privateKey }: ServerCertificate) => ({
     cert: certificate,
     key: privateKey.export({ type: "pkcs8", format: "pem" }),
     minVersion,
+    ...(hasAuthorities ? { ca: [...clientAuthorities] } : {}),
+  });
+  const tlsServer = createServer({
+    ...toContextOptions(first),
     // A client without an accepted certificate may still have a token.
-    ...(clientAuthorities.length === 0
-      ? {}
-      : { requestCert: true, rejectUnauthorized: false, ca: [...clientAuthorities] }),
+    ...(hasAuthorities ? { requestCert: true, rejectUnauthorized: false } : {}),
     // Prefer HTTP/2. A client that supports both protocols may be a proxy, which needs HTTP/2 for gRPC.
     ALPNCallback: ({ protocols }) =>
       ["h2", "http/1.1"].find((protocol) => protocols.includes(protocol)),
     handshakeTimeout: options.handshakeMs,
   });
+  onRenewal?.((renewed) => tlsServer.setSecureContext(toContextOptions(renewed)));
   tlsServer.on("secureConnection", (socket) => {
     // If an authority's name matches but its signature does not, OpenSSL keeps the error, and Node.js attributes it to
     // the client's next bytes: that would end a request in flight. Reading the certificate clears the error.

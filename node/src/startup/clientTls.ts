@@ -8,13 +8,12 @@ import { createTlsIdentity } from "../transport/identity.ts";
 
 /** The TLS settings for clients, and the hash of the key that the quote contains. */
 export async function createClientTls({
-  config: { tls, endpoint, clientAuthority },
+  config: { tls, endpoint, clientAuthorities: operatorAuthorities },
   files: { certificate },
 }: {
   readonly config: Config;
   readonly files: Files;
 }): Promise<{ readonly tls: ServerTls | null; readonly tlsKey: string }> {
-  const operatorAuthorities = clientAuthority === null ? [] : [clientAuthority];
   const clientAuthorities = [certifyClientAuthority(), ...operatorAuthorities];
   if (tls.kind !== "attested") {
     const serverTls = certificate === null ? null : { ...certificate, clientAuthorities };

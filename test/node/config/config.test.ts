@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
+import { createAuthority } from "../../support/authority.ts";
 import { configProblems, parseTestConfig, requiredVariables } from "./support.ts";
 
 test("only the required variables are needed, and the others have defaults", () => {
@@ -53,7 +54,7 @@ test("only the required variables are needed, and the others have defaults", () 
     capacity: "open",
     capacityMemoryMb: null,
     reputationBook: null,
-    clientAuthority: null,
+    clientAuthorities: [],
     corsOrigins: [],
     rateLimit: null,
     transactionGweiMax: 100_000_000,
@@ -390,15 +391,34 @@ test("PCCS_CERTIFICATE accepts any certificate, even one that is not a CA", asyn
   expect(read("pccs.pem")).toMatchObject({ ok: false, problems });
 });
 
+test("CLIENT_CA accepts several authorities, but no client's certificate among them", async () => {
+  const readClientCa = (CLIENT_CA: string) =>
+    readConfig({ ...requiredVariables, ...secure, TLS: "attested", CLIENT_CA });
+  const authority = await createAuthority();
+  const clientAuthorities = [intelRoot, `${authority.certificate}\n`];
+  const contents = clientAuthorities.map((pem) => pem.replace(/-.*-|\n/g, ""));
+  const bundle = clientAuthorities.map((pem) => `subject=…\n${pem}`).join("");
+  for (const value of [bundle, bundle.replaceAll("\n", "\\n"), contents.join(", ")]) {
+    expect(readClientCa(value)).toMatchObject({ ok: true, config: { clientAuthorities } });
+  }
+  const { cert } = await authority.issue({ subject: "CN=ada" });
+  expect(readClientCa(`${intelRoot}${cert}`)).toMatchObject({ ok: false });
+});
+
 test("CLIENT_CA accepts a certificate as PEM or as bare base64", () => {
   const readClientCa = (CLIENT_CA: string) =>
     readConfig({ ...requiredVariables, ...secure, TLS: "attested", CLIENT_CA });
   const [, base64 = ""] = /-----\n([^-]*)/.exec(intelRoot) ?? [];
-  const expected = { ok: true, config: { clientAuthority: intelRoot } };
+  const expected = { ok: true, config: { clientAuthorities: [intelRoot] } };
   expect(readClientCa(intelRoot)).toMatchObject(expected);
   expect(readClientCa(base64.replaceAll("\n", ""))).toMatchObject(expected);
   const problems = [expect.stringMatching(/^CLIENT_CA: expected a CA certificate/)];
-  for (const other of ["ca.pem", "MIIB", `${intelRoot}${intelRoot}`]) {
+  for (const other of [
+    "ca.pem",
+    "MIIB",
+    `${base64},MIIB`,
+    `${intelRoot}${intelRoot.slice(0, 99)}`,
+  ]) {
     expect(readClientCa(other)).toMatchObject({ ok: false, problems });
   }
 });

@@ -4,7 +4,7 @@
  * The certificate is read once for each connection, because the TLS handshake proves its key. Its expiry and its user's
  * rights are checked at every call.
  *
- * Safety assumes: the authority in `CLIENT_CA` signs no certificate for somebody else's name.
+ * Safety assumes: no authority in `CLIENT_CA` signs a certificate for somebody else's name.
  */
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";

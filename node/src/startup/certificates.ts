@@ -1,0 +1,93 @@
+/** Serves renewed certificates without a restart, and reports how long the operator's certificates remain valid. */
+import { X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ClientTls, Config } from "../config/config.ts";
+import { getErrorMessage } from "../errors.ts";
+import { parseCertificateChain, parsePrivateKey } from "../files.ts";
+import type { ServerCertificate, ServerTls } from "../http/tls.ts";
+import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
+import type { Log } from "../runtime/ports.ts";
+import type { Metrics } from "../telemetry/metrics.ts";
+
+type CertificateFiles = Extract<ClientTls, { readonly kind: "files" }>;
+
+export type CertificateMonitorOptions = {
+  readonly config: Pick<Config, "tls" | "clientAuthorities">;
+  readonly metrics: Pick<Metrics, "gauge">;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * @param readEveryMs The files are polled, because renewal tools and Kubernetes replace links and folders, which a watch
+ * would miss.
+ * @returns `tls`, with renewals if the certificate comes from files
+ */
+export function monitorCertificates(
+  { config, metrics, log, signal }: CertificateMonitorOptions,
+  tls: ServerTls | null,
+  readEveryMs = 5_000,
+): ServerTls | null {
+  const authorityExpiries = config.clientAuthorities.map(getExpiryMs);
+  if (authorityExpiries.length > 0)
+    metrics.gauge("client_ca_remaining_seconds", () =>
+      secondsUntil(Math.min(...authorityExpiries)),
+    );
+  const files = config.tls;
+  if (tls === null || files.kind !== "files") return tls;
+
+  let served = tls.certificate;
+  metrics.gauge("certificate_remaining_seconds", () => secondsUntil(getExpiryMs(served)));
+  const failures = trackRepeatedFailures();
+  let hasJustFailed = false;
+
+  const renew = async (serve: (renewed: ServerCertificate) => void): Promise<void> => {
+    try {
+      const read = await readCertificateFiles(files);
+      if (read.certificate !== served) {
+        serve(read);
+        served = read.certificate;
+        const expires = new Date(getExpiryMs(served)).toISOString();
+        log.info({ expires }, "serving the renewed certificate in TLS_CERT");
+      }
+      hasJustFailed = false;
+      failures.reset();
+    } catch (error) {
+      const reason = getErrorMessage(error);
+      // One failure is normal, because the two files are not replaced at the same moment.
+      log[hasJustFailed ? failures.chooseLevel(reason) : "debug"](
+        { reason },
+        "TLS_CERT and TLS_KEY cannot be used, so the previous certificate is still served",
+      );
+      hasJustFailed = true;
+    }
+  };
+
+  async function renewUntilStopped(serve: (renewed: ServerCertificate) => void): Promise<void> {
+    while (await sleep(readEveryMs, true, { signal, ref: false }).catch(() => false))
+      await renew(serve);
+  }
+  return { ...tls, onRenewal: (serve) => void renewUntilStopped(serve) };
+}
+
+/** @throws Error that names the unusable file */
+async function readCertificateFiles(files: CertificateFiles): Promise<ServerCertificate> {
+  const certificate = await parseFile(files.certificate, parseCertificateChain);
+  const privateKey = await parseFile(files.key, (bytes) =>
+    parsePrivateKey(bytes, certificate, files.certificate),
+  );
+  return { certificate, privateKey };
+}
+
+async function parseFile<Value>(file: string, parse: (bytes: Uint8Array) => Value): Promise<Value> {
+  try {
+    return parse(await readFile(file));
+  } catch (cause) {
+    throw new Error(`${file}: ${getErrorMessage(cause)}`, { cause });
+  }
+}
+
+const getExpiryMs = (pem: string): number => new X509Certificate(pem).validToDate.getTime();
+/** By the wall clock, which is what TLS handshakes go by. */
+const secondsUntil = (atMs: number): number => Math.floor((atMs - Date.now()) / 1_000);
