@@ -43,12 +43,16 @@ const transitions: AliasChoice["each"] = {
   expired: { to: "POST /api/v1/jobs/:id/expire" },
 };
 
-const providers: AliasTarget = {
+const allProviders: AliasTarget = {
   to: "GET /api/v1/workers",
   names: { ...pagingNames, minVram: "minVramMb" },
   values: { minVram: { unit: "in GB below 512, else in MB", convert: vramInMb } },
-  defaults: { onlineOnly: true },
   mapResponse: (workers: readonly never[]) => workers.map(toProvider),
+};
+/** Lists only the workers that are online, unless the client chooses by `activeOnly`. */
+const providers: AliasTarget = {
+  ...allProviders,
+  fallback: [["activeOnly", "active_only"], { ...allProviders, defaults: { onlineOnly: true } }],
 };
 
 export const aliases: readonly Alias[] = [

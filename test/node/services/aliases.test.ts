@@ -84,3 +84,13 @@ test.each([
     minVramMb,
   });
 });
+
+test.each([{ activeOnly: "false" }, { active_only: "false" }])(
+  "/api/nodes lists offline workers with %j",
+  (parameters) => {
+    const query = calls.get("GET /api/v1/workers")?.options.query;
+    expect(translateFields(findAlias("GET /api/nodes"), query, parameters)).toEqual({
+      activeOnly: "false",
+    });
+  },
+);

@@ -102,10 +102,14 @@ test("a benchmark uses the requested concurrency and duration", async () => {
   await expect.poll(() => getStatus().running, patience).toBeNull();
 });
 
+test("unknown settings are ignored", async () => {
+  const response = await startMember().start('{"seconds": 1, "duration": 0.1}');
+  expect(await response.json()).toMatchObject({ lastsMs: 100 });
+});
+
 test.each([
   ['{"concurrency": 500}', "body.concurrency: expected"],
   ['{"type": "gentle"}', "body.type: expected"],
-  ['{"speed": 1}', "unknown field"],
   ["soon", "expected JSON"],
 ])("invalid settings are refused and start nothing: %s", async (body, why) => {
   const { start, shown: getStatus } = startMember();

@@ -6,8 +6,8 @@ import { z } from "../../framework/service.ts";
 
 const clientsByType = { latency: 1, throughput: 16, stress: 128 };
 
-/** The settings that the caller may choose. */
-export const settings = z.strictObject({
+/** The settings that the caller may choose. Other fields are ignored, because 0.1.0 accepted any body. */
+export const settings = z.object({
   type: z.enum(["latency", "throughput", "stress"]).default("throughput"),
   /** In seconds. */
   duration: z.number().min(0.1).max(300).optional(),
