@@ -20,6 +20,7 @@ import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 /** etcd's API cannot write guarded keys, so a saved file is not a backup of those keys. */
 const guardedKeysNote =
   "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.";
+const usersNote = "Users, roles and leases are not saved.";
 
 type TaskOfKind<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind }>;
 
@@ -133,7 +134,7 @@ async function save(
   const summary = `${formatKeyCount(count)} of revision ${revision}`;
   const locationText = `${count === 1 ? "is" : "are"} in ${file}, unencrypted`;
   const lines = formatLeftOut(leftOut, "To save them, run this again with another file and");
-  const noteLines = lines.length === 0 ? [] : [...lines, guardedKeysNote];
+  const noteLines = [usersNote, ...(lines.length === 0 ? [] : [...lines, guardedKeysNote])];
   if (file !== "-") {
     const text = [`${summary} ${locationText}`, ...noteLines].join("\n");
     return { exitCode: exitCodes.success, document, text };

@@ -89,7 +89,7 @@ export async function openEtcd(access: Access): Promise<Etcd> {
 
   async function post(url: string, call: Call, signal: AbortSignal): Promise<HttpResponse> {
     const transport = transports.get(url) ?? defaultTransport;
-    const response = await transport.send(new URL(call.path, url), {
+    const response = await transport.send(new URL(url.replace(/\/*$/, call.path)), {
       method: "POST",
       body: JSON.stringify(call.body),
       headers: {

@@ -4,12 +4,12 @@
  */
 
 import { once } from "node:events";
-import { createWriteStream } from "node:fs";
-import { rm } from "node:fs/promises";
 import { linesIn } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { writeNewFile } from "../../lib/newFile.ts";
 import { type Input, openInput } from "./input.ts";
+import { describeOtherFormat } from "./otherFormats.ts";
 
 /** Key and value in base64, as etcd's JSON has them. */
 export type SavedKey = {
@@ -38,33 +38,25 @@ export async function writeSaved(
   file: string,
   { revision, keys }: { readonly revision: string; readonly keys: SavedKeys },
 ): Promise<number> {
-  const isFile = file !== "-";
-  // Only the file's owner may read it, because it holds secrets in plaintext.
-  const output = isFile ? createWriteStream(file, { flags: "wx", mode: 0o600 }) : process.stdout;
-  if (isFile) {
-    await once(output, "open").catch((error: unknown) => {
-      const reason = describeError(error).replace(/; expected .*/, "");
-      throw new UsageError(`expected a new file: ${reason}`);
-    });
-  }
-  const write = async (line: object): Promise<void> => {
-    if (!output.write(`${JSON.stringify(line)}\n`)) await once(output, "drain");
-  };
-  try {
-    await write({ format, revision });
-    let count = 0;
+  let count = 0;
+  async function* lines(): AsyncGenerator<string> {
+    yield toLine({ format, revision });
     for await (const savedKey of keys) {
-      await write(savedKey);
+      yield toLine(savedKey);
       count += 1;
     }
-    await write({ keys: count });
-    if (isFile) await new Promise<void>((resolve) => output.end(resolve));
-    return count;
-  } catch (error) {
-    if (isFile) await rm(file);
-    throw error;
+    yield toLine({ keys: count });
   }
+  if (file !== "-") await writeNewFile(file, lines());
+  else {
+    for await (const line of lines()) {
+      if (!process.stdout.write(line)) await once(process.stdout, "drain");
+    }
+  }
+  return count;
 }
+
+const toLine = (fields: object): string => `${JSON.stringify(fields)}\n`;
 
 export type SavedFile = { readonly keys: SavedKeys; close(): Promise<void> };
 
@@ -83,6 +75,8 @@ export async function readSaved(
   });
   const lineOfKey = new Map<string, number>();
   try {
+    const otherFormat = await describeOtherFormat(input);
+    if (otherFormat !== null) throw new UsageError(`${file}: ${otherFormat}`);
     for await (const { saved, number } of readEntries(file, input)) {
       const firstLineNumber = lineOfKey.get(saved.key);
       if (firstLineNumber !== undefined) {

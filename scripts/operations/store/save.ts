@@ -91,6 +91,12 @@ async function readPage(request: Etcd["request"], range: Range, limit: number): 
   try {
     return (await request("kv/range", { ...range, limit })) as unknown as Page;
   } catch (error) {
+    if (String(error).includes("has been compacted")) {
+      const advice = "run this again, and pause any compaction if it happens again";
+      throw new Error(`the store was compacted while its keys were read; ${advice}`, {
+        cause: error,
+      });
+    }
     if (limit === 1 || !String(error).includes("too large")) throw error;
     return await readPage(request, range, Math.ceil(limit / 4));
   }

@@ -1,7 +1,12 @@
 /** Exports keys from one store to a file, and imports them into another. */
+
+import { once } from "node:events";
 import { readFile, stat, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { gzipSync } from "node:zlib";
+import { expect, onTestFinished, test } from "vitest";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { sharedFolder } from "../../../support/folders.ts";
@@ -85,6 +90,7 @@ test("services' keys are skipped unless requested, and both commands report that
     document: { keys: 1, serviceKeysLeftOut: leftOut },
     text: [
       `1 key of revision 5 is in ${file}, unencrypted`,
+      "Users, roles and leases are not saved.",
       "3 keys below dstack-cluster/, where services keep their data, were left out. " +
         "To save them, run this again with another file and:",
       "  --prefix dstack-cluster/counter  1 key",
@@ -129,4 +135,39 @@ test("a file that is truncated or is not a saved store is not restored", async (
   await expect(one.store("restore", join(directory, "none"))).rejects.toThrow(
     "there is no such file",
   );
+});
+
+test.each([
+  ["a gzipped save", gzipSync("{}"), /compressed with gzip; run `gzip -dc/],
+  [
+    "a snapshot of etcd",
+    Buffer.from(`${"00".repeat(8)}04${"00".repeat(7)}edda0ced02`, "hex"),
+    /snapshot of etcd/,
+  ],
+  [
+    "this cluster's snapshot",
+    Buffer.from(`02${"000000000001".repeat(3)}`, "hex"),
+    /cannot be restored/,
+  ],
+])("restore names the format of %s", async (name, bytes, advice) => {
+  const file = join(directory, name);
+  await writeFile(file, bytes);
+  await expect((await startStore()).store("restore", file)).rejects.toThrow(advice);
+});
+
+test("save keeps the path of --url, and explains a compaction", async () => {
+  const paths: (string | undefined)[] = [];
+  const proxy = createServer((request, response) => {
+    const isFirst = paths.push(request.url) === 1;
+    const compacted = { error: "etcdserver: mvcc: required revision has been compacted" };
+    response.writeHead(isFirst ? 200 : 400);
+    response.end(JSON.stringify(isFirst ? { header: { revision: "5" } } : compacted));
+  }).listen(0, host);
+  onTestFinished(() => void proxy.close());
+  await once(proxy, "listening");
+  const url = `http://${host}:${(proxy.address() as AddressInfo).port}/cluster/`;
+  const file = join(directory, "compacted.jsonl");
+  await expect(main(["save", file, "--url", url])).rejects.toThrow(/was compacted.*run this again/);
+  expect(paths).toEqual(["/cluster/v3/kv/range", "/cluster/v3/kv/range"]);
+  await expect(stat(file)).rejects.toThrow("ENOENT");
 });
