@@ -46,7 +46,7 @@ export function tokenPicture() {
  */
 async function fetchPicture(tokenId) {
   try {
-    const response = await fetch(`tokens/${encodeURIComponent(tokenId)}`);
+    const response = await fetch(`@cluster/tokens/${encodeURIComponent(tokenId)}`);
     return (await response.json()).image ?? null;
   } catch {
     return null;

@@ -23,7 +23,7 @@ export async function writeSecrets(
   for (const name of secrets) {
     const { key } = await createGuestAgent(agent).key(ticketPath, "secret");
     const body = { name, ticket: Buffer.from(key).toString("hex") };
-    const url = new URL("/admission/secret", node);
+    const url = new URL("/@cluster/admission/secret", node);
     const { secret } = await postPinned(url, body, { pin: anyKey }, responseSchema);
     await makeFolder(secretsDir);
     // Write atomically: programs of any user wait for the file, and must not read a partly written one.

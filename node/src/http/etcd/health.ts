@@ -5,6 +5,7 @@
  * @see https://github.com/grpc/grpc/blob/master/doc/health-checking.md
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { AnyService } from "../../framework/anyService.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { message, oneOf, text, type ValueOf } from "../../stateMachine/etcd/message.ts";
@@ -72,12 +73,16 @@ export function watchHealth(
  * @returns whether the request is such a probe, in which case it is handled here
  */
 export function handleProbe(
-  { service }: { readonly service: NodeApi },
+  { service, services }: { readonly service: NodeApi; readonly services: readonly AnyService[] },
   { url = "", method }: IncomingMessage,
   response: ServerResponse,
 ): boolean {
   const [, probe] = /^\/(livez|readyz)(?:[/?]|$)/.exec(url) ?? [];
   if (probe === undefined || (method !== "GET" && method !== "HEAD")) return false;
+  const isReplaced = services.some(({ calls }) =>
+    calls.some(({ route }) => route === `GET /${probe}`),
+  );
+  if (isReplaced) return false;
   const health = probe === "livez" ? ({ ok: true } as const) : service.health();
   const body = health.ok ? "ok\n" : `not ready: ${health.reason}\n`;
   response.writeHead(health.ok ? 200 : 503, {

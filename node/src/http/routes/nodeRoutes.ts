@@ -66,7 +66,7 @@ export const nodeRoutes: readonly Endpoint[] = [
   },
   {
     method: "GET",
-    path: "/tokens/{id}",
+    path: "/@cluster/tokens/{id}",
     about: "the picture of a member's token as a data: URI, or null if the contract draws none",
     handle: token,
   },
@@ -154,7 +154,7 @@ export const nodeRoutes: readonly Endpoint[] = [
   },
   {
     method: "POST",
-    path: "/admission/secret",
+    path: "/@cluster/admission/secret",
     about: "a password that all members share, for `connect --secret` in this node's CVM",
     body: {
       name: "the password's name",

@@ -6,7 +6,10 @@ import type { AnyService } from "../../../../node/src/framework/anyService.ts";
 import { service } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { collectHotCalls, findHotCall } from "../../../../node/src/http/hotPath.ts";
+import { replaceableRoutes } from "../../../../node/src/http/routes/precedence.ts";
+import { loadBuiltIn, noExternalSystems } from "../../../../node/src/services/load.ts";
 import { fixture } from "../fixture.ts";
+import { host, start } from "../wire.ts";
 
 const toPath = (segments: readonly string[]) => segments.map((each) => `/${each}`).join("");
 const literals = fc.constantFrom("a", "b");
@@ -61,4 +64,32 @@ test("a path with parameters handles methods that a fixed path lacks, and Allow 
   expect(await (await app.request("/lots/close")).json()).toBe("close");
   const { status, headers } = await app.request("/lots/close", { method: "PUT" });
   expect([status, headers.get("allow")]).toEqual([405, "GET, HEAD, POST, OPTIONS"]);
+});
+
+test("a user's service replaces every route that 0.2.0 added, but no older one", async () => {
+  const builtIn = await loadBuiltIn(noExternalSystems);
+  const earlier = service("earlier", {});
+  const routes = [...replaceableRoutes].map((key) => {
+    let count = 0;
+    return key.replaceAll("{}", () => `:own${count++}`);
+  });
+  for (const route of routes) {
+    if (route.startsWith("GET")) earlier.query(route as "GET /", () => route);
+    else earlier.command(route as "POST /", () => route);
+  }
+  const { server, asked } = await start({}, { services: [...builtIn, earlier] });
+  for (const route of routes) {
+    const [method = "", path = ""] = route.replace(/:\w+/g, "x").split(" ");
+    const response = await fetch(`http://${host}:${server.port}${path}`, { method });
+    const body = await response.text();
+    if (method === "GET") expect(body).toBe(JSON.stringify(route));
+    else expect(JSON.stringify(asked.at(-1))).toMatch(new RegExp(`earlier.*${route}`));
+  }
+
+  const late = service("late", {}).query("GET /receipts/:number", () => 1);
+  expect(() => createApp({ ...fixture(), services: [late] })).toThrow("is a route of the node");
+});
+
+test("a service cannot declare a route with the node's prefix", () => {
+  expect(() => service("own", {}).query("GET /@cluster/a", () => 1)).toThrow("is not a route");
 });
