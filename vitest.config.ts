@@ -99,8 +99,8 @@ export default defineConfig({
         setupFiles: unitSetup,
       }),
       define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), ownProcess),
-      // It runs beside the clusters, which have the processor first.
-      define("simulation", ["test/simulation/**/*.test.ts"], 1_800_000, {
+      // It runs beside the clusters, which have the processor first. So a test may wait for as long as they all take.
+      define("simulation", ["test/simulation/**/*.test.ts"], 3_600_000, {
         ...ownProcess,
         // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
