@@ -7,6 +7,7 @@ import type { ReputationBook } from "./reputation/index.ts";
 // biome-ignore lint/performance/noBarrelFile: the rest of the node imports only this file of the services
 export { aliases } from "./aliases.ts";
 export { createLegacyIncrementReader as formerIncrementAt } from "./counter/legacyIncrements.ts";
+export { replaceableRoutes } from "./replaceableRoutes.ts";
 export { summaries } from "./summaries.ts";
 
 /** Systems outside the cluster. Each is null if it is not configured. */

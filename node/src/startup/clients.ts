@@ -3,7 +3,7 @@ import { type HttpServer, httpLimits, startHttp } from "../http/server.ts";
 import type { ServerTls } from "../http/tls.ts";
 import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
-import { aliases, summaries } from "../services/load.ts";
+import { aliases, replaceableRoutes, summaries } from "../services/load.ts";
 import { withCallLogging } from "../telemetry/debugLog.ts";
 import { certifyClient } from "../transport/certificate.ts";
 import { admitWorkload, getAttestation } from "./attestation.ts";
@@ -42,6 +42,7 @@ export async function serveClients(context: NodeContext, tls: ServerTls | null):
     hasSnakeCase: config.hasSnakeCase,
     servicesOff: config.servicesOff,
     summaries,
+    replaceableRoutes,
     callContract: async (to, data) => (await context.callContract?.(to, data)) ?? null,
     certifyClient,
     host: config.httpHost,

@@ -3,7 +3,7 @@
  * number of keys, which shows whether the file is complete.
  */
 
-import { once } from "node:events";
+import { pipeline } from "node:stream/promises";
 import { linesIn } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -47,12 +47,8 @@ export async function writeSaved(
     }
     yield toLine({ keys: count });
   }
-  if (file !== "-") await writeNewFile(file, lines());
-  else {
-    for await (const line of lines()) {
-      if (!process.stdout.write(line)) await once(process.stdout, "drain");
-    }
-  }
+  if (file === "-") await pipeline(lines(), process.stdout, { end: false });
+  else await writeNewFile(file, lines());
   return count;
 }
 

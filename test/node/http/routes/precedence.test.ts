@@ -6,8 +6,11 @@ import type { AnyService } from "../../../../node/src/framework/anyService.ts";
 import { service } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { collectHotCalls, findHotCall } from "../../../../node/src/http/hotPath.ts";
-import { replaceableRoutes } from "../../../../node/src/http/routes/precedence.ts";
-import { loadBuiltIn, noExternalSystems } from "../../../../node/src/services/load.ts";
+import {
+  loadBuiltIn,
+  noExternalSystems,
+  replaceableRoutes,
+} from "../../../../node/src/services/load.ts";
 import { fixture } from "../fixture.ts";
 import { host, start } from "../wire.ts";
 
@@ -69,7 +72,7 @@ test("a path with parameters handles methods that a fixed path lacks, and Allow 
 test("a user's service replaces every route that 0.2.0 added, but no older one", async () => {
   const builtIn = await loadBuiltIn(noExternalSystems);
   const earlier = service("earlier", {});
-  const routes = [...replaceableRoutes].map((key) => {
+  const routes = replaceableRoutes.map((key) => {
     let count = 0;
     return key.replaceAll("{}", () => `:own${count++}`);
   });
@@ -77,7 +80,7 @@ test("a user's service replaces every route that 0.2.0 added, but no older one",
     if (route.startsWith("GET")) earlier.query(route as "GET /", () => route);
     else earlier.command(route as "POST /", () => route);
   }
-  const { server, asked } = await start({}, { services: [...builtIn, earlier] });
+  const { server, asked } = await start({}, { services: [...builtIn, earlier], replaceableRoutes });
   for (const route of routes) {
     const [method = "", path = ""] = route.replace(/:\w+/g, "x").split(" ");
     const response = await fetch(`http://${host}:${server.port}${path}`, { method });
@@ -87,7 +90,9 @@ test("a user's service replaces every route that 0.2.0 added, but no older one",
   }
 
   const late = service("late", {}).query("GET /receipts/:number", () => 1);
-  expect(() => createApp({ ...fixture(), services: [late] })).toThrow("is a route of the node");
+  expect(() => createApp({ ...fixture(), services: [late], replaceableRoutes })).toThrow(
+    "is a route of the node",
+  );
 });
 
 test("a service cannot declare a route with the node's prefix", () => {
