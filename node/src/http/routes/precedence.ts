@@ -21,6 +21,18 @@ export function toRouteKey({ method, path }: { readonly method: string; readonly
   return `${method} ${path.replace(/\{\w+\}|:\w+/g, "{}")}`;
 }
 
+/** Keeps only the last declaration of each route that may be replaced. */
+export function withoutReplaced<Route extends { readonly method: string; readonly path: string }>(
+  routes: readonly Route[],
+  replaceable: readonly string[],
+): readonly Route[] {
+  const keys = routes.map(toRouteKey);
+  return routes.filter((route, index) => {
+    const key = toRouteKey(route);
+    return !replaceable.includes(key) || keys.lastIndexOf(key) === index;
+  });
+}
+
 const isParameter = (segment: string): boolean => segment.startsWith("{");
 const segmentKinds = (path: string): string =>
   path.replace(/[^/]+/g, (segment) => (isParameter(segment) ? "1" : "0"));

@@ -89,10 +89,16 @@ test("a user's service replaces every route that 0.2.0 added, but no older one",
     else expect(JSON.stringify(asked.at(-1))).toMatch(new RegExp(`earlier.*${route}`));
   }
 
-  const late = service("late", {}).query("GET /receipts/:number", () => 1);
+  const late = service("late", {}).query("GET /status", () => 1);
   expect(() => createApp({ ...fixture(), services: [late], replaceableRoutes })).toThrow(
     "is a route of the node",
   );
+});
+
+test("a service that overlaps a node route with parameters starts, and the node's route wins", async () => {
+  const shop = service("shop", {}).query("GET /receipts/:number", () => "the shop's");
+  const app = createApp({ ...fixture(), services: [shop], replaceableRoutes });
+  expect(await (await app.request("/receipts/x")).json()).toMatchObject({ status: 400 });
 });
 
 test("a service cannot declare a route with the node's prefix", () => {
