@@ -4,6 +4,7 @@
  * `outcome` tells the client whether the work may still happen. If that is unknown, it is `indefinite`.
  */
 import { ClusterError, type Outcome } from "../../errors.ts";
+import type { MembersBehindFault } from "../../framework/membersBehind.ts";
 import { printable } from "../../runtime/lib/printable.ts";
 import type { CallFault } from "../../runtime/ports.ts";
 import type { ProofFault } from "../../runtime/proofs/proofs.ts";
@@ -44,7 +45,13 @@ export type NodeFault =
 
 export class RequestError extends ClusterError<RequestFault | NodeFault> {}
 
-export type Fault = RequestFault | NodeFault | CallFault | ReceiptFault | ProofFault;
+export type Fault =
+  | RequestFault
+  | NodeFault
+  | CallFault
+  | ReceiptFault
+  | ProofFault
+  | MembersBehindFault;
 
 export type Problem = {
   readonly status: number;
@@ -90,6 +97,7 @@ export const problems = {
   },
   overloaded: { status: 503, outcome: "definite", title: "The node is overloaded" },
   "command.refused": { status: 409, outcome: "definite", title: "The command was refused" },
+  "members.behind": { status: 409, outcome: "definite", title: "Some members are not upgraded" },
   "command.denied": { status: 403, outcome: "definite", title: "Permission denied" },
   "command.failed": { status: 500, outcome: "definite", title: "The service failed" },
   "idempotency.mismatch": {
@@ -165,6 +173,8 @@ function problemExtensions(fault: Fault): Readonly<Record<string, unknown>> {
       return fault.problems === undefined ? {} : { problems: fault.problems };
     case "node.unhealthy":
       return { health: "false", ...fault.details };
+    case "members.behind":
+      return { members: fault.members };
     case "receipt.notYet":
       return { certifiedIndex: fault.certifiedIndex };
     case "receipt.compacted":
