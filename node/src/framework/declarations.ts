@@ -27,6 +27,23 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
    * signature themselves.
    */
   readonly open?: boolean;
+  /**
+   * For a command: a check that has to wait for something, such as the chain. The member that receives the request runs
+   * it before it passes the command to the leader. It catches a caller's mistakes, but the command cannot rely on it,
+   * because that member's host or release may differ.
+   */
+  precheck?(context: PrecheckContext<z.output<Body>>): Promise<void>;
+};
+
+export type PrecheckContext<Body> = Pick<
+  Asking<Readonly<Record<string, string>>, unknown>,
+  "params" | "refuse"
+> & {
+  readonly body: Body;
+  /** Sends a JSON-RPC request to one of this node's endpoints for the membership contract's chain. */
+  rpc(method: string, params: readonly unknown[]): Promise<unknown>;
+  /** Like `refuse`, but with 503 and `Retry-After`, because the check could not be made. */
+  unavailable(code: string, details?: Readonly<Record<string, unknown>>): never;
 };
 
 /** The request part of a handler's context: the call's inputs, its caller, and the function that refuses it. */

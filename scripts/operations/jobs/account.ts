@@ -24,7 +24,7 @@ export type Account = {
   balance(): Promise<bigint>;
   /**
    * Resolves once the transaction is mined.
-   * @throws Error with the contract's revert reason
+   * @throws Error with the contract's revert reason, or if `data` is for an address without a contract
    */
   send(purpose: string, outgoing: OutgoingTransaction): Promise<MinedTransaction>;
 };
@@ -41,6 +41,10 @@ export function createAccount(privateKey: string, rpc: Endpoint): Account {
     balance: () => viem.getBalance({ address }),
     async send(purpose, { to, data, value = 0n }) {
       const call = { to: to as HexText, data, value };
+      // A call to an address without code would succeed, and its coins would be lost.
+      if (data !== "0x" && (await viem.getCode({ address: call.to })) === undefined) {
+        throw new Error(`cannot ${purpose}: there is no contract at ${to} on ${rpc.name}`);
+      }
       const gas = await viem
         .estimateGas({ ...call, account: address, prepare: false })
         .catch((error: unknown) => {

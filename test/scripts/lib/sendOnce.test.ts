@@ -93,3 +93,12 @@ test("a transaction whose response was lost is found although many blocks have f
     });
   expect(await sendOnce({ name: "rpc 1", call }, { from, nonce, to: from })).toMatch(/^0x\w{64}$/);
 });
+
+test("a call to an address without code is not sent", async () => {
+  const account = createAccount(generatePrivateKey(), rpc);
+  const to = newAddress();
+  await fundOnDevelopmentChain(account, rpc);
+  const call = { to, data: "0x12345678", value: 1n } as const;
+  await expect(account.send("fund the job", call)).rejects.toThrow(`no contract at ${to}`);
+  expect(await createViemActions(rpc).getBalance({ address: to })).toBe(0n);
+});

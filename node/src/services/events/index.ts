@@ -8,6 +8,7 @@ import { z } from "../../framework/service.ts";
 import { eventsByTopic, listDeclarations } from "./abi.ts";
 import { followChain, membershipSource } from "./daemon.ts";
 import { listUnprocessed } from "./handlers.ts";
+import { requireJobBookCode } from "./jobBookCode.ts";
 import { membershipEvents } from "./membership.ts";
 import { applyLogReport, applyReorgReport, reorgReportSchema, type Source } from "./quorum.ts";
 import { logReportSchema } from "./seals.ts";
@@ -132,7 +133,11 @@ export const events = base
   )
   .command(
     "PUT /api/v1/events/sources/:name",
-    { about: "follows a contract, given its address and ABI", body: sourceDeclaration },
+    {
+      about: "follows a contract, given its address and ABI",
+      body: sourceDeclaration,
+      precheck: requireJobBookCode,
+    },
     (context) => {
       const { name } = context.params;
       if (!sourceNamePattern.test(name)) {
