@@ -27,6 +27,8 @@ export type AliasTarget = {
   >;
   /** For a query: turns its response into the one that the clients expect. */
   readonly mapResponse?: (response: never) => unknown;
+  /** The schema of what `mapResponse` returns, for `/docs`. */
+  readonly returns?: z.ZodType;
   /** The target to use instead if the request has none of these fields. */
   readonly fallback?: readonly [fields: readonly string[], AliasTarget];
 };

@@ -2,8 +2,9 @@
  * Responses and units in the form that clients of earlier systems expect. A response keeps its own fields where
  * possible.
  */
-import type { z } from "zod";
-import type { overview } from "./jobs/totals.ts";
+import { z } from "zod";
+import { overview } from "./jobs/totals.ts";
+import { worker as storedWorker } from "./market/workers.ts";
 import type { WorkerView } from "./workers/view.ts";
 
 const mbPerGb = 1_024;
@@ -16,11 +17,22 @@ export function vramInMb(input: unknown): unknown {
   return amount > 0 && amount <= vramGbMax ? Math.ceil(amount * mbPerGb) : input;
 }
 
-export function toProvider(worker: WorkerView) {
+const workerSchema = storedWorker.extend({
+  isOnline: z.boolean(),
+  taken: z.object({ jobs: z.int(), cpu: z.number(), memoryMb: z.number() }),
+  load: z.number().describe("from 0 to 1"),
+});
+
+export const providerSchema = workerSchema.extend({
+  gpuModel: z.string().nullable(),
+  vram: z.number().describe("in GB"),
+  lastSeen: z.string().describe("in ISO 8601"),
+});
+
+export function toProvider(worker: WorkerView): z.output<typeof providerSchema> {
   return {
     ...worker,
     gpuModel: worker.capabilities.gpuModel,
-    /** In GB. */
     vram: worker.capabilities.vramMb / mbPerGb,
     lastSeen: new Date(worker.lastSeenMs).toISOString(),
   };
@@ -30,21 +42,37 @@ export function completedJobs({ address, jobsCompleted }: WorkerView) {
   return { address, count: jobsCompleted };
 }
 
-export function toComputeNode(worker: WorkerView) {
+export const computeNodeSchema = workerSchema.extend({
+  id: z.string(),
+  status: z.enum(["active", "offline"]),
+  cpu: z.number(),
+  memory: z.number().describe("in GB"),
+  trust: z.number().describe("from 0 to 1"),
+});
+
+export function toComputeNode(worker: WorkerView): z.output<typeof computeNodeSchema> {
   return {
     ...worker,
     id: worker.address,
     status: worker.active ? "active" : "offline",
     cpu: worker.capabilities.cpu,
-    /** In GB. */
     memory: worker.capabilities.memoryMb / mbPerGb,
-    /** From 0 to 1. */
     trust: worker.reputation / 1_000,
   };
 }
 
-/** The added figures are percentages. They are null while there is no data. */
-export function schedulerStats(stats: z.output<typeof overview>) {
+const percentage = z.number().nullable().describe("in percent; null while there is no data");
+
+export const schedulerStatsSchema = overview.extend({
+  queueLength: z.int(),
+  slaCompliance: z.record(z.string(), percentage),
+  resourceUtilization: z.object({ cpu: percentage }),
+  optimizationScore: percentage,
+});
+
+export function schedulerStats(
+  stats: z.output<typeof overview>,
+): z.output<typeof schedulerStatsSchema> {
   const { promises, capacity, attempts, attemptsFailed } = stats;
   const compliance = Object.entries(promises).map(([tier, { kept, broken }]) => {
     return [tier, percent(kept, kept + broken)] as const;

@@ -6,7 +6,10 @@
 import type { Alias, AliasChoice, AliasTarget } from "../framework/alias.ts";
 import {
   completedJobs,
+  computeNodeSchema,
+  providerSchema,
   schedulerStats,
+  schedulerStatsSchema,
   toComputeNode,
   toProvider,
   vramInMb,
@@ -48,6 +51,7 @@ const allProviders: AliasTarget = {
   names: { ...pagingNames, minVram: "minVramMb" },
   values: { minVram: { unit: "in GB below 512, else in MB", convert: vramInMb } },
   mapResponse: (workers: readonly never[]) => workers.map(toProvider),
+  returns: providerSchema.array(),
 };
 /** Lists only the workers that are online, unless the client chooses by `activeOnly`. */
 const providers: AliasTarget = {
@@ -58,7 +62,12 @@ const providers: AliasTarget = {
 export const aliases: readonly Alias[] = [
   { route: "GET /wallet-info", to: "GET /status", mapResponse: walletInfo },
   { route: "GET /api/nodes", ...providers },
-  { route: "GET /api/nodes/:address", to: "GET /api/v1/workers/:address", mapResponse: toProvider },
+  {
+    route: "GET /api/nodes/:address",
+    to: "GET /api/v1/workers/:address",
+    mapResponse: toProvider,
+    returns: providerSchema,
+  },
   { route: "POST /api/nodes/query", ...providers },
   { route: "GET /api/jobs", to: "GET /api/v1/jobs", names: pagingNames },
   { route: "GET /api/jobs/:id", to: "GET /api/v1/jobs/:id" },
@@ -82,6 +91,7 @@ export const aliases: readonly Alias[] = [
     route: "GET /api/scheduler/stats",
     to: "GET /api/v1/jobs/stats/overview",
     mapResponse: schedulerStats,
+    returns: schedulerStatsSchema,
   },
   { route: "GET /api/scheduler/jobs", to: "GET /api/v1/jobs", names: pagingNames },
   { route: "POST /api/scheduler/jobs", to: "POST /api/v1/jobs" },
@@ -98,6 +108,7 @@ export const aliases: readonly Alias[] = [
     to: "GET /api/v1/workers",
     names: pagingNames,
     mapResponse: (workers: readonly never[]) => workers.map(toComputeNode),
+    returns: computeNodeSchema.array(),
   },
   { route: "GET /api/idle-compute/devices", to: "GET /api/v1/devices", names: pagingNames },
   {

@@ -2,17 +2,29 @@
  * Describes aliases for OpenAPI. An alias has the same input as its target route, but under the names that the alias's
  * clients use.
  */
+import type { z } from "zod";
 import type { Alias, AliasTarget } from "../../framework/alias.ts";
 import { jsonType } from "../message/response.ts";
 
 type Schema = Json & { readonly properties?: Json; readonly required?: readonly string[] };
 
+/** Converts the schema of the alias's response to JSON Schema. */
+type DescribeResponse = (returns: z.ZodType) => Json;
+
 /** @param describeRoute returns the description of another route */
 export function describeAlias(
   alias: Alias,
   describeRoute: (to: string) => OperationSchema,
+  describeResponse: DescribeResponse,
 ): OperationSchema {
-  if ("to" in alias) return describeTarget(alias.route, alias, describeRoute(alias.to));
+  if ("to" in alias) {
+    const operation = describeTarget(alias.route, alias, describeRoute(alias.to));
+    if (alias.mapResponse === undefined) return operation;
+    const schema = alias.returns === undefined ? {} : describeResponse(alias.returns);
+    const description =
+      "The target route's response, converted to the format that this alias's clients expect.";
+    return { ...operation, responses: toResponses(description, schema) };
+  }
   const choices = Object.entries(alias.each).flatMap(([value, target]) => {
     const [, fallbackTarget] = target.fallback ?? [];
     return (fallbackTarget === undefined ? [target] : [target, fallbackTarget]).map(
@@ -35,26 +47,23 @@ export function describeAlias(
   return {
     parameters: describeRoute(first).parameters,
     body: toRequestBody({ oneOf: bodySchemas }, true),
-    responses: { 200: { description: "The response of the route that this alias maps to." } },
+    responses: {
+      ...describeRoute(first).responses,
+      ...toResponses("The response of the route that this alias maps to.", {}),
+    },
   };
 }
 
-const reshapedResponses = {
-  200: {
-    description:
-      "The target route's response, converted to the format that this alias's clients expect.",
-    content: { [jsonType]: {} },
-  },
-};
+function toResponses(description: string, schema: Json): Json {
+  return { 200: { description, content: { [jsonType]: { schema } } } };
+}
 
 function describeTarget(
   route: string,
   target: AliasTarget,
-  original: OperationSchema,
+  operation: OperationSchema,
 ): OperationSchema {
   const { to, names = {}, defaults = {}, values = {} } = target;
-  const operation =
-    target.mapResponse === undefined ? original : { ...original, responses: reshapedResponses };
   const clientNames = new Map(Object.entries(names).map(([name, original]) => [original, name]));
   const toClientName = (original: string) => clientNames.get(original) ?? original;
   const parameters = operation.parameters

@@ -114,7 +114,7 @@ function describeOperation(route: RouteDescription, routes: readonly RouteDescri
   const routeSchema =
     alias === undefined
       ? describeAddedFields(describeRoute(route), route, routes)
-      : describeAlias(alias, operationSchema);
+      : describeAlias(alias, operationSchema, (returns) => toResponseSchema(returns, route));
   const names = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name);
   const inPath = names.map((name) => ({ name, in: "path", required: true, schema: text }));
   const parameters = [...inPath, ...routeSchema.parameters];
@@ -143,15 +143,17 @@ function describeAddedFields(
     return options.addedFields?.[name]?.schema.shape ?? [];
   });
   if (shapes.length === 0) return operationSchema;
-  const pointer = ["paths", path, method.toLowerCase(), "responses", "200", "content", jsonType];
   const returns = declared?.call.options.returns;
   const added = z.looseObject(Object.assign({}, ...shapes));
   const combinedSchema = returns instanceof z.ZodObject ? added.extend(returns.shape) : added;
-  const content = {
-    [jsonType]: { schema: toJsonSchema(combinedSchema, "output", [...pointer, "schema"]) },
-  };
+  const content = { [jsonType]: { schema: toResponseSchema(combinedSchema, route) } };
   const description = "The route's own fields, plus fields for clients of earlier systems.";
   return { ...operationSchema, responses: { 200: { description, content } } };
+}
+
+function toResponseSchema(returns: z.ZodType, { method, path }: RouteDescription): Json {
+  const response = ["paths", path, method.toLowerCase(), "responses", "200"];
+  return toJsonSchema(returns, "output", [...response, "content", jsonType, "schema"]);
 }
 
 function findRoute(routes: readonly RouteDescription[], targetRoute: string): RouteDescription {

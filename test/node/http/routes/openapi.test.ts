@@ -107,11 +107,11 @@ test("an alias's OpenAPI entry has the input of its target route, under the alia
   });
 });
 
-test("an alias that reshapes its target's response does not claim the target's schema", async () => {
+test("an alias that reshapes its target's response describes the new shape", async () => {
   const { paths } = await fetchDocument();
-  expect(paths["/api/nodes/{address}"]?.get).toHaveProperty(["responses", "200", "content"], {
-    "application/json": {},
-  });
+  const schema = ["responses", "200", "content", "application/json", "schema"];
+  expect(paths["/api/nodes/{address}"]?.get).toHaveProperty([...schema, "properties", "vram"]);
+  expect(paths["/api/reputation/{address}/jobs"]?.get).toHaveProperty(schema, {});
 });
 
 test("a recursive schema's references are relative to its place in the document", async () => {
