@@ -12,6 +12,9 @@ let stop = (_: NodeJS.Signals): void => process.exit(0);
 // Register these handlers before anything slow: PID 1 of a container ignores signals for which it has no handler.
 process.on("SIGTERM", (signal) => stop(signal));
 process.on("SIGINT", (signal) => stop(signal));
+// Renewal tools and log rotation send this signal, which would end a process that has no handler.
+let reload = (): void => undefined;
+process.on("SIGHUP", () => reload());
 
 async function main(): Promise<void> {
   const { readConfig } = await import("./config/config.ts");
@@ -74,6 +77,7 @@ async function main(): Promise<void> {
   });
   collectWhenFirstIdle(() => measureProcessLoad(metrics.loopDelayMs()));
   collectYoungBuffers();
+  reload = node.reloadCertificate;
   let stopping = false;
   stop = (signal) => {
     if (stopping) return;

@@ -42,6 +42,8 @@ import { createBootIdentity } from "./transport/identity.ts";
 export type Node = {
   /** Hands over leadership, completes the calls in flight, and flushes the log. Resolves within 5 s. */
   stop(): Promise<void>;
+  /** Reads TLS_CERT and TLS_KEY again. */
+  reloadCertificate(): void;
 };
 
 const handOverMsMax = 2_000;
@@ -101,7 +103,8 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const isHealthy = () => getHealth(nodeState, performance.now()).ok;
   const healthFile =
     config.healthFile === null ? null : await openHealthFile(config.healthFile, isHealthy, log);
-  const clients = await serveClients(context, monitorCertificates(context, tls));
+  const certificates = monitorCertificates(context, tls);
+  const clients = await serveClients(context, certificates);
   const { http } = clients;
   registerNodeGauges(metrics, nodeState, http.calls);
   const joining = join(context, clients).catch((error: unknown) => {
@@ -109,6 +112,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     if (!signal.aborted) options.onHalt(exitCode, why);
   });
   return {
+    reloadCertificate: certificates.reload,
     async stop() {
       await Promise.all([healthFile?.close(), stop(context, http, stopController, joining)]);
     },

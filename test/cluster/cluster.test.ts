@@ -87,6 +87,12 @@ test("the cluster accepts writes while the chain is stopped, and reports the out
   await expect.poll(problem, { timeout: 60_000 }).toBeUndefined();
 });
 
+test("SIGHUP does not stop a node", async () => {
+  const before = await status(0);
+  await cluster.kill(0, "SIGHUP");
+  expect((await status(0)).node.bootKey).toBe(before.node.bootKey);
+});
+
 test("a follower that was stopped for 10 s catches up", async () => {
   const before = await read(0);
   const leader = await leaderPosition(cluster);

@@ -17,6 +17,16 @@ export type ServerCertificate = {
   readonly privateKey: KeyObject;
 };
 
+/** One of the operator's certificates, as `/health?verbose` shows it. */
+export type CertificateStatus = {
+  readonly variable: "TLS_CERT" | "CLIENT_CA";
+  readonly subject: string;
+  /** In ISO 8601. */
+  readonly expires: string;
+  /** Negative once it has expired. */
+  readonly remainingSeconds: number;
+};
+
 export type ServerTls = ServerCertificate & {
   readonly minVersion: "TLSv1.2" | "TLSv1.3";
   /**

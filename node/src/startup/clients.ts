@@ -1,12 +1,12 @@
 import { hasStreams } from "../config/sharedPorts.ts";
 import { type HttpServer, httpLimits, startHttp } from "../http/server.ts";
-import type { ServerTls } from "../http/tls.ts";
 import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import { aliases, replaceableRoutes, summaries } from "../services/load.ts";
 import { withCallLogging } from "../telemetry/debugLog.ts";
 import { certifyClient } from "../transport/certificate.ts";
 import { admitWorkload, getAttestation } from "./attestation.ts";
+import type { CertificateMonitor } from "./certificates.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import { readAppSecret } from "./secrets.ts";
 
@@ -18,7 +18,10 @@ const limitsWithStreams = { ...httpLimits, gatewayConnectionsMax: 1_000 };
 export type Clients = { readonly service: NodeApi; readonly http: HttpServer };
 
 /** @throws ListenError */
-export async function serveClients(context: NodeContext, tls: ServerTls | null): Promise<Clients> {
+export async function serveClients(
+  context: NodeContext,
+  { tls, listStatuses }: CertificateMonitor,
+): Promise<Clients> {
   const { config, services, log, metrics, nodeState } = context;
   const { count, observe } = metrics;
   const isDebug = config.logLevel === "debug";
@@ -45,6 +48,7 @@ export async function serveClients(context: NodeContext, tls: ServerTls | null):
     replaceableRoutes,
     callContract: async (to, data) => (await context.callContract?.(to, data)) ?? null,
     certifyClient,
+    listCertificates: listStatuses,
     host: config.httpHost,
     port: config.httpPort,
     isBehindGateway: config.isBehindGateway,

@@ -5,15 +5,17 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
+import { createApp } from "../../../node/src/http/app.ts";
 import { monitorCertificates } from "../../../node/src/startup/certificates.ts";
 import { createAuthority, type Identity } from "../../support/authority.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { recordingLog } from "../../support/recorders.ts";
+import { fixture } from "../http/fixture.ts";
 import { host, nextResponse, start } from "../http/wire.ts";
 
 const daySeconds = 86_400;
 
-async function startServer() {
+async function startServer(readEveryMs = 10) {
   const authority = await createAuthority();
   const issue = (name: string, days: number) =>
     authority.issue({
@@ -34,7 +36,7 @@ async function startServer() {
   const gauges = new Map<string, () => number | null>();
   const { log, lines } = recordingLog();
   const clientAuthorities = [authority.certificate];
-  const tls = monitorCertificates(
+  const { tls, reload, listStatuses } = monitorCertificates(
     {
       config: { tls: { kind: "files", ...files }, clientAuthorities },
       metrics: { gauge: (name, read) => void gauges.set(name, read) },
@@ -47,7 +49,7 @@ async function startServer() {
       minVersion: "TLSv1.3",
       clientAuthorities,
     },
-    10,
+    readEveryMs,
   );
   const { server } = await start({}, { tls });
 
@@ -63,6 +65,8 @@ async function startServer() {
     write,
     open,
     lines,
+    reload,
+    listStatuses,
     readServedName: async () => (await open()).getPeerX509Certificate()?.subject,
     readDaysLeft: (name: string) => Math.round((gauges.get(name)?.() ?? 0) / daySeconds),
   };
@@ -79,6 +83,31 @@ test("new connections get a renewed certificate, and open ones continue", async 
   expect(readDaysLeft("certificate_remaining_seconds")).toBe(90);
   earlier.write("GET /status HTTP/1.1\r\nhost: node\r\n\r\n");
   expect(await nextResponse(earlier)).toMatch(/^HTTP\/1.1 200/);
+});
+
+test("a reload reads the files at once, and logs each outcome", async () => {
+  const { files, issue, write, lines, reload, readServedName } = await startServer(3_600_000);
+  const readLastLine = () => JSON.stringify(lines.at(-1) ?? null);
+  reload();
+  await expect.poll(readLastLine).toMatch(/has not changed/);
+  rmSync(files.key);
+  reload();
+  await expect.poll(readLastLine).toMatch(/"warn".*ENOENT/);
+  write(await issue("second", 90));
+  reload();
+  await expect.poll(readServedName).toBe("CN=second");
+});
+
+test("/health?verbose shows when the certificate and each authority expire", async () => {
+  const { listStatuses } = await startServer();
+  const app = createApp({ ...fixture(), listCertificates: listStatuses });
+  const inDays = (days: number) => expect.closeTo(days * daySeconds, -4);
+  expect(await (await app.request("/health?verbose")).json()).toMatchObject({
+    certificates: [
+      { variable: "TLS_CERT", subject: "CN=first", remainingSeconds: inDays(2) },
+      { variable: "CLIENT_CA", remainingSeconds: inDays(1) },
+    ],
+  });
 });
 
 test("a renewal keeps the minimum version of TLS, and HTTP/2", async () => {

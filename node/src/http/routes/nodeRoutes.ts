@@ -116,7 +116,7 @@ export const nodeRoutes: readonly Endpoint[] = [
       "200 while the node is healthy; `away` lists the dependencies that are unreachable; ?verbose",
     query: {
       verbose:
-        "adds the services, the clock, and each dependency with its state, since when it has been in that state, and what it affects",
+        "adds the services, the clock, when the certificates expire, and each dependency with its state, since when it has been in that state, and what it affects",
     },
     handle: health,
   },
@@ -321,13 +321,17 @@ async function requireReadable(
   );
 }
 
-async function health({ service, services }: AppOptions, context: Context): Promise<HttpResponse> {
+async function health(
+  { service, services, listCertificates }: AppOptions,
+  context: Context,
+): Promise<HttpResponse> {
   // Other parameters are ignored: monitors add parameters to bypass caches, and etcd monitors send etcd's parameters.
   const verbose = new URLSearchParams(getQueryString(context)).get("verbose");
   const isVerbose = verbose !== null && verbose !== "false" && verbose !== "0";
   const verboseFields = isVerbose && {
     parts: await service.dependencyStatuses(),
     clock: service.clock(),
+    certificates: listCertificates?.(),
     services: services.filter(isActive).map(({ name }) => name),
   };
   const away = service.status().away?.map(({ part }) => part);
