@@ -47,8 +47,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} runs, but does not serve"
-          description: Its /health gives the reason. Restart no other member until it serves again.
+          summary: "{{ $labels.instance }} runs, but is unhealthy"
+          description: Its /health gives the reason. Restart no other member until it is healthy again.
       - alert: WritesRefusedByAlarm
         expr: max by (job) (dstack_cluster_raised_alarms) > 0
         for: 1m

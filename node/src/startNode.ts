@@ -12,6 +12,7 @@ import { startDaemons } from "./runtime/hosting/daemons.ts";
 import { newNodeState } from "./runtime/nodeState.ts";
 import { createElectionLog } from "./runtime/report/electionLog.ts";
 import { openHealthFile } from "./runtime/report/healthFile.ts";
+import { toReadiness } from "./runtime/report/readiness.ts";
 import { getHealth } from "./runtime/report/report.ts";
 import { createAppSecretReader } from "./runtime/secrets/appSecrets.ts";
 import { startAttestation } from "./startup/attestation.ts";
@@ -159,7 +160,10 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   startDaemons({
     services,
     getContext: memberServices.getContext,
+    failingDaemons: nodeState.failingDaemons,
+    isReady: () => toReadiness(getHealth(nodeState, performance.now())).ok,
     log: log.child({ part: "services" }),
+    count: context.metrics.count,
     signal,
   });
   monitorEndpoints(context, member);

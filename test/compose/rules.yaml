@@ -148,8 +148,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: c, instance: node1 }
             exp_annotations:
-              summary: "node1 runs, but does not serve"
-              description: Its /health gives the reason. Restart no other member until it serves again.
+              summary: "node1 runs, but is unhealthy"
+              description: Its /health gives the reason. Restart no other member until it is healthy again.
       - { eval_time: 4m, alertname: WritesRefusedByAlarm, exp_alerts: [] }
       - eval_time: 11m
         alertname: WritesRefusedByAlarm

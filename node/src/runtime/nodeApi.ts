@@ -175,7 +175,10 @@ export type LogPage = {
   readonly lastIndex: number;
 };
 
-export type Health = { readonly ok: true } | { readonly ok: false; readonly reason: string };
+export type Health =
+  | { readonly ok: true }
+  /** `isReady` is set if the node serves requests all the same. */
+  | { readonly ok: false; readonly reason: string; readonly isReady?: true };
 
 /** Everything needed to verify this boot as the members do. Apart from the chain, this works offline. */
 export type Attestation = BootProof & {

@@ -6,6 +6,7 @@ import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
 import { createMemberNames, type MemberNames } from "./contract/memberNames.ts";
 import type { NameLookup } from "./contract/nameLookup.ts";
+import type { DaemonName } from "./hosting/daemons.ts";
 import type { MemberServices } from "./hosting/memberServices.ts";
 import type { Member } from "./memberTypes.ts";
 import type { Count, Transaction } from "./ports.ts";
@@ -42,6 +43,7 @@ export type NodeState = {
   member: Member | null;
   /** The interface for the services on this member. Available as soon as the member has started. */
   memberServices: MemberServices | null;
+  readonly failingDaemons: Set<DaemonName>;
   /** null until there are peers, and on a node that shares no port. */
   streams: MemberStreams | null;
   /** The results of attesting other boots. */
@@ -85,6 +87,7 @@ export function newNodeState(
     dependencies: createDependencies(count),
     member: null,
     memberServices: null,
+    failingDaemons: new Set(),
     streams: null,
     verdicts: null,
     mandates: null,

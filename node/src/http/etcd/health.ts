@@ -4,9 +4,11 @@
  *
  * @see https://github.com/grpc/grpc/blob/master/doc/health-checking.md
  */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../../framework/anyService.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
+import { toReadiness } from "../../runtime/report/readiness.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { message, oneOf, text, type ValueOf } from "../../stateMachine/etcd/message.ts";
 import { toAbortSignal } from "./callSignal.ts";
@@ -24,7 +26,7 @@ type Response = ValueOf<typeof healthResponse>;
 /** As in etcd, only the server as a whole has a status. Its name is empty. */
 function getServingStatus({ service }: Call, request: Request): Response["status"] {
   if (request.service !== "") return "SERVICE_UNKNOWN";
-  return service.health().ok ? "SERVING" : "NOT_SERVING";
+  return toReadiness(service.health()).ok ? "SERVING" : "NOT_SERVING";
 }
 
 export const checkHealth: Method = {
@@ -83,7 +85,7 @@ export function handleProbe(
     calls.some(({ route }) => route === `GET /${probe}`),
   );
   if (isReplaced) return false;
-  const health = probe === "livez" ? ({ ok: true } as const) : service.health();
+  const health = probe === "livez" ? ({ ok: true } as const) : toReadiness(service.health());
   const body = health.ok ? "ok\n" : `not ready: ${health.reason}\n`;
   response.writeHead(health.ok ? 200 : 503, {
     "content-type": "text/plain; charset=utf-8",

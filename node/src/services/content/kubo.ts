@@ -87,8 +87,10 @@ async function callKubo(
   return { succeeded: response.ok && bytes !== null, bytes: bytes ?? new Uint8Array(0) };
 }
 
+export class KuboUnreachableError extends Error {}
+
 const unreachableError = (reason: string, cause?: Error) =>
-  new Error(`the Kubo node of IPFS_API_URL is unreachable: ${reason}`, { cause });
+  new KuboUnreachableError(`the Kubo node of IPFS_API_URL is unreachable: ${reason}`, { cause });
 
 async function readBody({ body }: Response): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];

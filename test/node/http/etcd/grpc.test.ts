@@ -189,6 +189,16 @@ test("keep-alives that are sent together get their responses in order", async ()
   expect(responses).toMatchObject(ids.map((ID) => ({ ID, TTL: ID === 7n ? 60 : 0 })));
 });
 
+test("a failing daemon fails /health, but not the probes of load balancers", async () => {
+  const health = { ok: false, reason: "a daemon keeps failing", isReady: true } as const;
+  const { session, url } = await open({ health: () => health });
+  const responses = await Promise.all(["health", "readyz"].map((path) => fetch(`${url}/${path}`)));
+  expect(responses.map(({ status }) => status)).toEqual([503, 200]);
+  const request = encodeFramed(healthRequest, {});
+  const { message } = await call(session, "grpc.health.v1.Health/Check", request);
+  expect(decode(healthResponse, message).status).toBe("SERVING");
+});
+
 test("probes and gRPC health checks report whether the node is serving", async () => {
   const health = { ok: true, reason: "no leader" };
   const { session, url, port } = await open({ health: () => ({ ...health }) });

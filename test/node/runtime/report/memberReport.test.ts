@@ -107,6 +107,7 @@ function createNodeState(known: NodeState["verdicts"]): NodeState {
     attestationRoot: "intel",
     stopping: false,
     memberServices: null,
+    failingDaemons: new Set(),
     streams: null,
   };
 }

@@ -77,6 +77,7 @@ function createNodeState(
     version: "0.1.0",
     startedMs: 0,
     memberServices: null,
+    failingDaemons: new Set(),
     streams: null,
     identity: { wallet: addressForSlot(0), instanceId: "ab" },
     chain: {
@@ -196,6 +197,16 @@ test("the status names the newest checkpoint and anchor, and null while there is
   expect(getNodeStatus(createNodeState(certified, [anchored]), nowMs)).toMatchObject({
     checkpoint: { index: 8, beginning },
     anchor: { index: 5 },
+  });
+});
+
+test("a member with a failing daemon is unhealthy but ready", () => {
+  const nodeState = createNodeState(withLeader(alone, 10), [viewWith(all)]);
+  nodeState.failingDaemons.add({ service: "deployments", daemon: "workloads" });
+  expect(getHealth(nodeState, nowMs)).toEqual({
+    ok: false,
+    reason: `the daemon "workloads" of the service "deployments" keeps failing: see the node's log`,
+    isReady: true,
   });
 });
 

@@ -26,7 +26,8 @@ function appAtOneMember() {
   });
   const upload = (body: string | Buffer<ArrayBuffer>) =>
     app.request("/api/v1/content", { method: "POST", body });
-  return { upload, download: (cid: string) => app.request(`/ipfs/${cid}`) };
+  const runDaemon = () => content.daemons.get("tending")?.(here);
+  return { upload, download: (cid: string) => app.request(`/ipfs/${cid}`), runDaemon };
 }
 
 test("a Kubo node stores files under the same CIDs as the cluster", async () => {
@@ -93,7 +94,7 @@ test("members store files in Kubo, and verify everything that it returns", async
 });
 
 test("requests return 503 while the Kubo node is unreachable", async () => {
-  const { upload, download } = appAtOneMember();
+  const { upload, download, runDaemon } = appAtOneMember();
   const { cid } = (await (await upload("kept")).json()) as { cid: string };
   const { pinned, url } = kubo;
   await kubo.close();
@@ -107,6 +108,8 @@ test("requests return 503 while the Kubo node is unreachable", async () => {
       ),
     });
   }
+  // A daemon that throws would make the member unhealthy.
+  await expect(runDaemon()).resolves.toBeUndefined();
   kubo = await startKuboApi(Number(new URL(url).port));
   for (const [name, bytes] of pinned) kubo.pinned.set(name, bytes);
   expect(await (await download(cid)).text()).toBe("kept");
