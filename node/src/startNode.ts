@@ -32,6 +32,7 @@ import type { NodeContext, NodeOptions } from "./startup/nodeContext.ts";
 import { connectToPeers, monitorEndpoints } from "./startup/peers.ts";
 import { findQuotas } from "./startup/quotas.ts";
 import { openSecrets } from "./startup/secrets.ts";
+import { monitorTimings, trackTimings } from "./startup/timings.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
 import { isIntelRoot } from "./tee/quote/intelRoot.ts";
@@ -57,15 +58,17 @@ const handOverMsMax = 2_000;
 export async function startNode(options: NodeOptions): Promise<Node> {
   const { config, version } = options;
   const isDebug = config.logLevel === "debug";
-  const metrics = isDebug
-    ? { ...options.metrics, count: withCountLogging(options.metrics.count, options.log) }
-    : options.metrics;
+  const count = isDebug
+    ? withCountLogging(options.metrics.count, options.log)
+    : options.metrics.count;
   const { tls, tlsKey } = await createClientTls(options);
   const identity = await createBootIdentity();
   const { bootKey } = identity;
   const endpoint = hasPlaceholders(config.endpoint) ? null : config.endpoint;
   const startedMs = performance.now();
-  const nodeState = newNodeState({ bootKey, endpoint, version, startedMs }, metrics.count);
+  const nodeState = newNodeState({ bootKey, endpoint, version, startedMs }, count);
+  const observe = trackTimings(nodeState, options.metrics.observe);
+  const metrics = { ...options.metrics, count, observe };
   nodeState.attestationRoot = isIntelRoot(options.files.attestationRoot) ? "intel" : "other";
   const log = withMemberNames(options.log, createMemberDirectory(nodeState), isDebug);
   const elections = createElectionLog(log.child({ part: "election" }), Date.now);
@@ -108,6 +111,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const clients = await serveClients(context, certificates);
   const { http } = clients;
   registerNodeGauges(metrics, nodeState, http.calls);
+  monitorTimings(context);
   const joining = join(context, clients).catch((error: unknown) => {
     const { exitCode, why } = describeStartFailure(error);
     if (!signal.aborted) options.onHalt(exitCode, why);

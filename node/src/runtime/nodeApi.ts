@@ -21,6 +21,7 @@ import type { SignedStateProof } from "./proofs/proof.ts";
 import type { Receipt } from "./proofs/receipt.ts";
 import type { DependencyStatus, Outage } from "./report/dependencies.ts";
 import type { ElectionEvent } from "./report/electionLog.ts";
+import type { Timings } from "./report/timings.ts";
 
 /**
  * "uncommitted" includes all entries that this node holds, even entries that may never be committed. After a quorum has
@@ -373,6 +374,20 @@ export type LiveReport = {
   readonly loopDelayMs: number | null;
   /** Clients' calls in flight; null if they are neither limited nor counted. */
   readonly calls: CallsInFlight | null;
+  /** How fast this node has been lately; null if it is not measured. */
+  readonly timings: Timings | null;
+  /** null until the member has started. */
+  readonly storage: StorageReport | null;
+};
+
+/** `quotaBytes` is null if there is no quota. */
+export type QuotaUsage = { readonly usedBytes: number; readonly quotaBytes: number | null };
+
+export type StorageReport = {
+  readonly memory: QuotaUsage;
+  readonly disk: QuotaUsage;
+  /** The file system of the data directory; null if it does not report its size. */
+  readonly fileSystem: { readonly freeBytes: number; readonly capacityBytes: number } | null;
 };
 
 /** The contract's view, with members given by their slots. */

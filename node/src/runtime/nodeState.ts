@@ -12,6 +12,7 @@ import type { Member } from "./memberTypes.ts";
 import type { Count, Transaction } from "./ports.ts";
 import { createDependencies, type Dependencies } from "./report/dependencies.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
+import type { TimingTracker } from "./report/timings.ts";
 
 /** Filled as the node starts. Only `startNode.ts` and `startup/` write to it. */
 export type NodeState = {
@@ -54,6 +55,9 @@ export type NodeState = {
   nameLookup: Pick<NameLookup, "isExpected"> | null;
   /** The latest log lines about elections and members. */
   elections: Pick<ElectionLog, "latest"> | null;
+  timings: TimingTracker | null;
+  /** The file system of the data directory; null if it does not report its size. */
+  diskSpace: { readonly freeBytes: number; readonly capacityBytes: number } | null;
   waitingFor: string | null;
   /** Why the other members would not accept this boot; null if they would, as far as this node knows. */
   attestation: string | null;
@@ -94,6 +98,8 @@ export function newNodeState(
     names: createMemberNames(),
     nameLookup: null,
     elections: null,
+    timings: null,
+    diskSpace: null,
     waitingFor: "the guest agent",
     attestation: null,
     attestationRoot: null,

@@ -104,6 +104,19 @@ export const live: LiveReport = {
   unanchored: { entries: 1_230, ageMs: null },
   loopDelayMs: 1,
   calls: null,
+  timings: {
+    isStarting: false,
+    disk: null,
+    writes: null,
+    roundTrips: {},
+    stalls: { count: 0, totalMs: 0, longestMs: 0 },
+    votedOut: [],
+  },
+  storage: {
+    memory: { usedBytes: 1, quotaBytes: 100 },
+    disk: { usedBytes: 0, quotaBytes: 100 },
+    fileSystem: null,
+  },
 };
 
 export const receipt: Receipt = {

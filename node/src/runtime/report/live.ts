@@ -2,7 +2,15 @@
 
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
-import type { ContractSummary, LiveReport, PeerLink, Unanchored } from "../nodeApi.ts";
+import type { Usage } from "../../stateMachine/quota.ts";
+import type {
+  ContractSummary,
+  LiveReport,
+  PeerLink,
+  QuotaUsage,
+  StorageReport,
+  Unanchored,
+} from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { ChainView } from "../ports.ts";
 import { memberStatuses, peerStatuses } from "./memberReport.ts";
@@ -20,6 +28,8 @@ const absenceReasons: Readonly<Record<NullableField, string>> = {
   unanchored: "this node has not caught up with the others yet",
   loopDelayMs: "it has not been measured yet",
   calls: "they are neither limited nor counted",
+  timings: "they are not measured",
+  storage: "the member has not started yet",
 };
 
 /** The reason for each part that is null. */
@@ -49,21 +59,36 @@ export function createLiveReporter({
   return () => {
     const replica = nodeState.member?.runner.replica() ?? null;
     const view = nodeState.member?.chainView()?.view ?? null;
+    const peers = peerStatuses(nodeState)?.map(toPeerLink) ?? null;
+    const peerWallets = peers?.map(({ wallet }) => wallet) ?? [];
+    const mandates = nodeState.mandates?.latest() ?? [];
     return {
       timeMs: wallMs(),
       status: getNodeStatus(nodeState, nowMs()),
       health: getHealth(nodeState, nowMs()),
       members: memberStatuses(nodeState, nowMs()),
-      peers: peerStatuses(nodeState)?.map(toPeerLink) ?? null,
+      peers,
       contract: view === null ? null : summarizeContract(view),
-      mandates: nodeState.mandates?.latest() ?? [],
+      mandates,
       electionEvents: nodeState.elections?.latest() ?? [],
       writesPerSecond: replica?.status === "normal" ? writesPerSecond(replica) : null,
       unanchored: replica?.status === "normal" ? measureUnanchored(replica, view, wallMs()) : null,
       loopDelayMs: loopDelayMs(),
       calls: null,
+      timings: nodeState.timings?.report(peerWallets, mandates) ?? null,
+      storage: measureStorage(nodeState),
     };
   };
+}
+
+function measureStorage({ member, diskSpace }: NodeState): StorageReport | null {
+  if (member === null) return null;
+  const { memory, disk } = member.replicated.usage();
+  return { memory: toQuotaUsage(memory), disk: toQuotaUsage(disk), fileSystem: diskSpace };
+}
+
+function toQuotaUsage({ liveBytes, quotaBytes }: Usage): QuotaUsage {
+  return { usedBytes: liveBytes, quotaBytes: Number.isFinite(quotaBytes) ? quotaBytes : null };
 }
 
 function toPeerLink({ name, wallet, connected, roundTripMs, lastHeardMs }: PeerLink): PeerLink {

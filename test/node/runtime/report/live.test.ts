@@ -14,6 +14,10 @@ const roster = rosterForSlots([0, 1, 2]);
 /** Entry 3 is not a command. The entries are a millisecond apart, and the first is at 1,700,000,000,001. */
 const entries = createEntries(10, { 3: { kind: "mark" } });
 const wallMs = 1_700_000_002_000;
+const usage = {
+  memory: { totalBytes: 30, liveBytes: 20, quotaBytes: 100 },
+  disk: { totalBytes: 9, liveBytes: 5, quotaBytes: Number.POSITIVE_INFINITY },
+};
 
 /** A node whose chain has an anchor for this index, or none. */
 function createReporter(anchorIndex: number | null) {
@@ -24,7 +28,10 @@ function createReporter(anchorIndex: number | null) {
     runner: { replica: () => replica } as Member["runner"],
     unrecordedSinceMs: () => 0,
     isCaughtUp: () => replica.status === "normal",
-    replicated: { appliedIndex: () => replica.commitIndex } as Member["replicated"],
+    replicated: {
+      appliedIndex: () => replica.commitIndex,
+      usage: () => usage,
+    } as Member["replicated"],
     chainView: () => ({ view: makeChainView(replica, anchor), readAtMs: 0 }),
     removal: () => null,
     disk: () => ({ ok: true }),
@@ -74,6 +81,13 @@ test("the status reports the number of entries after the anchor, and the age of 
   expect(createReporter(5)(8, 0).unanchored).toEqual({ entries: 3, ageMs: 1_994 });
   expect(createReporter(8)(8, 0).unanchored).toEqual({ entries: 0, ageMs: 0 });
   expect(createReporter(2)(8, 0, 4).unanchored).toEqual({ entries: 6, ageMs: null });
+});
+
+test("the store's size is the size that counts towards each quota", () => {
+  expect(createReporter(null)(1, 0).storage).toMatchObject({
+    memory: { usedBytes: 20, quotaBytes: 100 },
+    disk: { usedBytes: 5, quotaBytes: null },
+  });
 });
 
 test("a node that has just started reports null for everything that it does not know yet", () => {

@@ -101,6 +101,8 @@ function createNodeState(known: NodeState["verdicts"]): NodeState {
     names,
     nameLookup: null,
     elections: null,
+    timings: null,
+    diskSpace: null,
     chainProblem: null,
     waitingFor: null,
     attestation: null,

@@ -97,6 +97,8 @@ function createNodeState(
     names,
     nameLookup: null,
     elections: null,
+    timings: null,
+    diskSpace: null,
     chainProblem: null,
     waitingFor: null,
     attestation: null,

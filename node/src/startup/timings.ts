@@ -1,0 +1,45 @@
+/** Feeds the node's report of its timings and of its disk's space. */
+import { findServingLeader, isRecorded } from "../runtime/calls/currentLeader.ts";
+import type { NodeState } from "../runtime/nodeState.ts";
+import type { Observe } from "../runtime/ports.ts";
+import { getHealth } from "../runtime/report/report.ts";
+import { createTimingTracker, type Observation, tickMs } from "../runtime/report/timings.ts";
+import { readDiskSpace } from "../storage/storeFiles/diskSpace.ts";
+import type { NodeContext } from "./nodeContext.ts";
+
+const diskSpaceEveryMs = 10_000;
+
+/** @returns an `observe` that also feeds the timings */
+export function trackTimings(nodeState: NodeState, observe: Observe): Observe {
+  const tracker = createTimingTracker(() => performance.now());
+  nodeState.timings = tracker;
+  return (name, value, labels) => {
+    observe(name, value, labels);
+    tracker.observe(name, value, labels);
+  };
+}
+
+/** Runs until the node stops. */
+export function monitorTimings({ nodeState, config, signal }: NodeContext): void {
+  const isHealthy = () => getHealth(nodeState, performance.now()).ok;
+  const tick = () => nodeState.timings?.tick({ isHealthy, leader: findLeader(nodeState) });
+  const timer = setInterval(tick, tickMs).unref();
+  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
+
+  // The next read is scheduled only after this one, so that reads of a hung disk do not pile up.
+  async function updateDiskSpace(): Promise<void> {
+    if (signal.aborted) return;
+    const space = await readDiskSpace(config.dataDir);
+    nodeState.diskSpace = Number.isFinite(space.capacityBytes) ? space : null;
+    setTimeout(updateDiskSpace, diskSpaceEveryMs).unref();
+  }
+  void updateDiskSpace();
+}
+
+function findLeader({ member }: NodeState): Observation["leader"] {
+  if (member === null) return null;
+  const replica = member.runner.replica();
+  const leader = findServingLeader(replica);
+  if (leader === null) return null;
+  return { isSelf: leader.isSelf, mandate: leader.mandate, recorded: isRecorded(replica, leader) };
+}
