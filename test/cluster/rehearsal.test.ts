@@ -60,7 +60,9 @@ test("a rehearsal starts, checks and upgrades three members, and the old release
     "the node exits: it differs from the measured file",
     "connect: greeting has kept its value",
   ];
-  for (const line of lines) expect(stderr).toContain(line);
+  // A busy machine may cause warnings about speed.
+  const output = stderr.replaceAll(/, \d+ with a warning/g, "");
+  for (const line of lines) expect(output).toContain(line);
   expect(await readdir(dir)).toEqual(["rehearsal"]);
   expect(await readdir(join(dir, "rehearsal"))).toEqual(
     expect.arrayContaining(["node1.env", "phala.sh", "vmm.sh"]),

@@ -22,6 +22,7 @@ export function command(): Command {
     name: "doctor",
     description:
       "Checks everything that a cluster depends on, and suggests a remedy for each failed check. " +
+      "It warns of slow disks, slow links, stalled event loops, and leaders that were voted out while they were running. " +
       "With a node's environment, as inside a CVM, it also checks the guest agent and the container engine.",
     notes:
       "If a local cluster has a database, name it in DATABASE_URL.\n" +

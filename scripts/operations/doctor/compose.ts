@@ -10,6 +10,7 @@ import {
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkLocalContract } from "./local.ts";
 import { checkClientEndpoint } from "./members.ts";
+import { checkSpeed } from "./speed.ts";
 
 export async function checkCompose(
   { project, openChain, readContract }: ComposeCluster,
@@ -20,13 +21,14 @@ export async function checkCompose(
   const contract = readContract().then((address) =>
     checkLocalContract(openChain(timeoutMs), address),
   );
+  const members = containers.nodes.map(({ number, environment }) => ({
+    name: nodeName(number),
+    member: { endpoint: environment.get("ENDPOINT") ?? "" },
+  }));
   const checks = [
     catchAsFailure(contract, "contract", logsHint("chain set-up")),
-    ...containers.nodes.map(({ number, environment }) => {
-      const name = nodeName(number);
-      const member = { endpoint: environment.get("ENDPOINT") ?? "" };
-      return checkClientEndpoint({ name, member }, timeoutMs, logsHint(name));
-    }),
+    ...members.map((node) => checkClientEndpoint(node, timeoutMs, logsHint(node.name))),
+    checkSpeed(members, timeoutMs),
   ];
   return [checkContainers(project, containers), ...(await Promise.all(checks)).flat()];
 }

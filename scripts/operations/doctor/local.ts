@@ -10,6 +10,7 @@ import { openContract } from "../verify/contract.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint } from "./members.ts";
+import { checkSpeed } from "./speed.ts";
 
 export async function checkLocalCluster(
   layout: Layout,
@@ -24,6 +25,10 @@ export async function checkLocalCluster(
   const { basePort, deployment, dockerSocket, nodes } = record;
   const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, timeoutMs);
   const contract = deployment?.contract.toLowerCase();
+  const members = nodes.map(({ number }) => ({
+    name: nodeName(number),
+    member: { endpoint: nodeUrl(record, number) },
+  }));
   const checks = [
     contract === undefined
       ? [
@@ -34,10 +39,8 @@ export async function checkLocalCluster(
           ),
         ]
       : catchAsFailure(checkLocalContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
-    ...nodes.map(({ number }) => {
-      const node = { name: nodeName(number), member: { endpoint: nodeUrl(record, number) } };
-      return checkClientEndpoint(node, timeoutMs, `see ${layout.log(node.name)}`);
-    }),
+    ...members.map((node) => checkClientEndpoint(node, timeoutMs, `see ${layout.log(node.name)}`)),
+    checkSpeed(members, timeoutMs),
     dockerSocket === undefined ? [] : checkEngine(dockerSocket),
   ];
   return [checkProcesses(record, layout), ...(await Promise.all(checks)).flat()];

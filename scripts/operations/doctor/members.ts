@@ -25,6 +25,7 @@ import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { checkSharedDevices } from "./devices.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
+import { checkSpeed } from "./speed.ts";
 
 const fundedDaysMin = 30;
 const fundRemedy = "send it ether, or run `dstack-cluster deploy`";
@@ -49,12 +50,13 @@ export async function checkMembers(
   const kmsRoots = await readKmsRoots(createViewCalls(rpc, contract), "latest");
   const price = await createViemActions(rpc).getGasPrice();
   const dailyCost = price * dailyGas(anchorEveryMs);
-  const checks = [...members, ...pending].map(async (member) => {
+  const namedMembers = [...members, ...pending].map((member) => ({
+    name: memberName(names, member.id) ?? tokenNames.get(member.id) ?? member.id,
+    member,
+  }));
+  const checks = namedMembers.map(async (namedMember) => {
+    const { member } = namedMember;
     const { id: wallet } = member;
-    const namedMember = {
-      name: memberName(names, wallet) ?? tokenNames.get(wallet) ?? wallet,
-      member,
-    };
     const { measurements, kmsRoot } = await fetchAttestation(member);
     // A member that does not report its measurements does not serve clients either, and another check reports that.
     const reported = "unknown" in measurements ? [] : [{ ...measurements, name: namedMember.name }];
@@ -71,9 +73,13 @@ export async function checkMembers(
     ];
     return { diagnoses, reported };
   });
-  const results = await Promise.all(checks);
+  const [results, speed] = await Promise.all([
+    Promise.all(checks),
+    checkSpeed(namedMembers, timeoutMs),
+  ]);
   return [
     ...results.flatMap(({ diagnoses }) => diagnoses),
+    ...speed,
     ...checkSharedDevices(results.flatMap(({ reported }) => reported)),
   ];
 }

@@ -1,0 +1,195 @@
+/**
+ * Finds out why a cluster is slow, from each member's own recent timings: a slow disk, a slow link, a stalled event
+ * loop, or elections without a cause. These are warnings, because the cluster still serves.
+ */
+import { z } from "zod";
+import { listNames } from "../../../node/src/runtime/contract/memberNames.ts";
+import { stallMsMin } from "../../../node/src/runtime/report/timings.ts";
+import { createNodeClient } from "../verify/node.ts";
+import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
+
+/** `diskP99Ms` and `roundTripMs` are also the limits of the alerts DiskSlow and MembersFarApart. */
+const limits = {
+  diskMedianMs: 100,
+  diskP99Ms: 500,
+  roundTripMs: 150,
+  /** All stalls together. By default, the members vote out a leader that is silent for this long. */
+  stalledMs: 1_000,
+} as const;
+
+/** Fewer measurements than this do not show that something is slow. */
+const countMin = 3;
+/** Members of earlier releases do not report whether they are still starting. */
+const startMs = 120_000;
+
+const latencySchema = z.object({ count: z.number(), medianMs: z.number(), p99Ms: z.number() });
+
+const timingsSchema = z.object({
+  isStarting: z.boolean(),
+  disk: latencySchema.nullable(),
+  roundTrips: z.record(z.string(), latencySchema),
+  stalls: z.object({ count: z.number(), totalMs: z.number(), longestMs: z.number() }),
+  votedOut: z.array(z.object({ agoMs: z.number(), stallMs: z.number() })),
+});
+
+const reportSchema = z.object({
+  status: z.object({ node: z.object({ wallet: z.string().nullable() }), uptimeMs: z.number() }),
+  peers: z
+    .array(
+      z.object({
+        name: z.string().optional(),
+        wallet: z.string(),
+        roundTripMs: z.number().nullable(),
+      }),
+    )
+    .nullish(),
+  loopDelayMs: z.number().nullish(),
+  /** Members of earlier releases lack this. */
+  timings: timingsSchema.nullish(),
+});
+
+type Timings = z.infer<typeof timingsSchema>;
+export type SpeedReport = z.infer<typeof reportSchema>;
+type MemberReport = { readonly name: string; readonly report: SpeedReport };
+type Link = { readonly from: string; readonly to: string; readonly ms: number };
+
+/** A member that does not respond is left out, because the check of its client endpoint reports that. */
+export async function checkSpeed(
+  members: readonly { readonly name: string; readonly member: { readonly endpoint: string } }[],
+  timeoutMs: number,
+): Promise<readonly Diagnosis[]> {
+  const reports = members.map(async ({ name, member: { endpoint } }) => {
+    const client = createNodeClient(endpoint, timeoutMs);
+    const fetched = await client.fetchJson(reportSchema, "/ws/metrics");
+    return fetched.kind === "none" ? [] : [{ name, report: fetched.value }];
+  });
+  return diagnoseSpeed((await Promise.all(reports)).flat());
+}
+
+/** A member gets one line for each problem, or else one line with its figures. */
+export function diagnoseSpeed(members: readonly MemberReport[]): readonly Diagnosis[] {
+  const links = listLinks(members);
+  const slowLinks = listSlowLinks(links);
+  return members.flatMap(({ name, report }) => {
+    if (isStarting(report))
+      return [healthy(`${name}: speed`, "not judged yet: it has just started")];
+    const { timings, loopDelayMs } = report;
+    const warnings = [
+      ...(timings == null ? checkLoopDelay(name, loopDelayMs ?? 0) : checkStalls(name, timings)),
+      ...(timings == null ? [] : checkDisk(name, timings)),
+      ...checkLinks(name, slowLinks),
+      ...(timings == null ? [] : checkElections(name, timings)),
+    ];
+    if (warnings.length > 0) return warnings;
+    const fastLinks = links.filter((link) => link.from === name && !isSlow(link));
+    return [healthy(`${name}: speed`, describeFigures(report, fastLinks))];
+  });
+}
+
+function isStarting({ timings, status }: SpeedReport): boolean {
+  return timings?.isStarting ?? status.uptimeMs < startMs;
+}
+
+const loopRemedy =
+  "give the node more processor time or memory, and look for `blocked the leader` in its log";
+
+function checkStalls(name: string, { stalls }: Timings): readonly Diagnosis[] {
+  const { count, totalMs, longestMs } = stalls;
+  if (totalMs <= limits.stalledMs) return [];
+  const detail = count === 1 ? "" : ` in ${count} stalls of up to ${formatMs(longestMs)}`;
+  const found = `stalled for ${formatMs(totalMs)}${detail} in the last 5 minutes (limit: ${formatMs(limits.stalledMs)})`;
+  return [doubtful(`${name}: event loop`, found, loopRemedy)];
+}
+
+/** For members of earlier releases. */
+function checkLoopDelay(name: string, delayMs: number): readonly Diagnosis[] {
+  if (delayMs <= stallMsMin) return [];
+  const found = `delayed by ${formatMs(delayMs)} (p99) in the last 30 seconds (limit: ${formatMs(stallMsMin)})`;
+  return [doubtful(`${name}: event loop`, found, loopRemedy)];
+}
+
+function checkDisk(name: string, { disk }: Timings): readonly Diagnosis[] {
+  if (disk === null || disk.count < countMin) return [];
+  const [measure, ms, limitMs] =
+    disk.medianMs > limits.diskMedianMs
+      ? ["median", disk.medianMs, limits.diskMedianMs]
+      : ["p99", disk.p99Ms, limits.diskP99Ms];
+  if (ms <= limitMs) return [];
+  const found = `syncs took ${formatMs(ms)} (${measure}) in the last minute (limit: ${formatMs(limitMs)})`;
+  const remedy = "stop other load on this disk, or move the member to a faster one";
+  return [doubtful(`${name}: disk`, found, remedy)];
+}
+
+function listLinks(members: readonly MemberReport[]): readonly Link[] {
+  const byWallet = new Map(members.map((member) => [member.report.status.node.wallet, member]));
+  return members.flatMap(({ name: from, report }) =>
+    (report.peers ?? []).flatMap(({ name, wallet, roundTripMs }) => {
+      const peer = byWallet.get(wallet);
+      // A member that is starting responds late, however fast the link is.
+      if (isStarting(report) || (peer !== undefined && isStarting(peer.report))) return [];
+      const ms = report.timings == null ? roundTripMs : findMedianMs(report.timings, wallet);
+      return ms === null ? [] : [{ from, to: peer?.name ?? name ?? wallet, ms }];
+    }),
+  );
+}
+
+function findMedianMs({ roundTrips }: Timings, wallet: string): number | null {
+  const latency = roundTrips[wallet];
+  return latency === undefined || latency.count < countMin ? null : latency.medianMs;
+}
+
+const isSlow = ({ ms }: Link): boolean => ms > limits.roundTripMs;
+
+/** Both ends measure a link. It is listed once, from the end with more slow links, which is the likelier cause. */
+function listSlowLinks(links: readonly Link[]): readonly Link[] {
+  const slow = links.filter(isSlow);
+  const countFrom = (name: string) => slow.filter(({ from }) => from === name).length;
+  const sorted = slow.toSorted((a, b) => countFrom(b.from) - countFrom(a.from));
+  return sorted.filter(
+    (link, index) =>
+      !sorted.slice(0, index).some(({ from, to }) => from === link.to && to === link.from),
+  );
+}
+
+function checkLinks(name: string, slowLinks: readonly Link[]): readonly Diagnosis[] {
+  const times = slowLinks
+    .filter(({ from }) => from === name)
+    .toSorted((a, b) => a.to.localeCompare(b.to))
+    .map(({ to, ms }) => `${formatMs(ms)} to ${to}`);
+  if (times.length === 0) return [];
+  const found = `round trips take ${listNames(times)} (limit: ${formatMs(limits.roundTripMs)})`;
+  const remedy = "check the network between these hosts, or move the members closer together";
+  return [doubtful(`${name}: links`, found, remedy)];
+}
+
+function checkElections(name: string, { votedOut }: Timings): readonly Diagnosis[] {
+  const last = votedOut.at(-1);
+  if (last === undefined) return [];
+  const times = votedOut.length === 1 ? "once" : `${votedOut.length} times`;
+  const ago = last.agoMs < 60_000 ? formatMs(last.agoMs) : `${Math.round(last.agoMs / 60_000)} min`;
+  const found = `voted out ${times} in the last hour while it was running, most recently ${ago} ago (limit: never)`;
+  const remedy =
+    last.stallMs > 0
+      ? `its event loop stalled for ${formatMs(last.stallMs)} then, so check its processor time, memory and disk, or raise SUSPECT_AFTER_MS`
+      : "its event loop did not stall then, so check that the others can reach its PEER_ENDPOINT and ENDPOINT, or raise SUSPECT_AFTER_MS";
+  return [doubtful(`${name}: elections`, found, remedy)];
+}
+
+function describeFigures({ timings }: SpeedReport, links: readonly Link[]): string {
+  const longestMs = Math.max(...links.map(({ ms }) => ms));
+  const roundTrips = links.length === 0 ? [] : [`round trips up to ${formatMs(longestMs)}`];
+  if (timings == null) {
+    return [...roundTrips, "its release does not report its disk or its elections"].join(", ");
+  }
+  const { disk, stalls } = timings;
+  return [
+    disk === null ? "no disk writes in the last minute" : `disk syncs ${formatMs(disk.medianMs)}`,
+    ...roundTrips,
+    stalls.count === 0 ? "no stalls" : `stalled for ${formatMs(stalls.totalMs)}`,
+  ].join(", ");
+}
+
+function formatMs(ms: number): string {
+  if (ms >= 1_000) return `${Number((ms / 1_000).toFixed(1))} s`;
+  return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
+}
