@@ -103,6 +103,24 @@ test("the overview shows each member's name, token and wallet, and that its quot
   expect(await misleading.allTextContents()).toEqual([]);
 });
 
+test("the overview shows the store's size, and each member's version, disk and latency", async () => {
+  const { node } = await getJson<{ node: { version: string } }>(`${url(0)}/status`);
+  const page = await open(0);
+  for (const title of ["Store in memory", "Store on disk"]) {
+    const tile = page.locator(".tile", { hasText: title });
+    await tile.getByText(/^\d+ % of the quota of [\d.,]+ .iB$/).waitFor();
+  }
+  const table = page.getByRole("table", { name: "Versions, disks and latency" });
+  const readColumn = (name: string) => table.locator(`[data-name="${name}"]`).allTextContents();
+  await expect.poll(() => readColumn("Version"), patience).toEqual(Array(3).fill(node.version));
+  const readAfterWrite = async () => {
+    await increment(url(0));
+    const columns = ["Free disk space", "Disk sync", "Write latency"];
+    return (await Promise.all(columns.map(readColumn))).map(([first]) => first).join("; ");
+  };
+  await expect.poll(readAfterWrite, patience).toMatch(/B of .*B(; [\d.,]+ ms, p99 [\d.,]+ ms){2}$/);
+});
+
 test("the console shows the loss of a leader without a reload", async () => {
   const first = await leader();
   const page = await open(pickFollower(first));

@@ -61,6 +61,19 @@ export const ago = (ms) => (ms < 1_000 ? "now" : `${duration(ms)} ago`);
  */
 export const latency = (ms) => `${ms < 10 ? ms.toFixed(1) : count(ms)} ms`;
 
+const byteUnits = ["B", "KiB", "MiB", "GiB", "TiB"];
+
+/**
+ * "512 B", "1.5 MiB", "301 MiB".
+ *
+ * @param {number} value
+ */
+export function bytes(value) {
+  const power = Math.min(byteUnits.length - 1, Math.floor(Math.log2(Math.max(1, value)) / 10));
+  const scaled = value / 1_024 ** power;
+  return `${power > 0 && scaled < 10 ? scaled.toFixed(1) : count(scaled)} ${byteUnits[power]}`;
+}
+
 /**
  * Returns null unless the endpoint is an HTTP or HTTPS URL, because members choose their own endpoints.
  *

@@ -12,9 +12,11 @@ import {
 import { h, pairs, panel, setAttribute, setText, shortHash, syncList, tile } from "./dom.js";
 import { count, duration, formatTime, hostOf, pluralize } from "./format.js";
 import { headline } from "./headline.js";
+import { memberFigures } from "./memberFigures.js";
 import { membersTable } from "./members.js";
 import { mesh } from "./mesh.js";
 import { sparkline } from "./sparkline.js";
+import { storageTiles } from "./storage.js";
 
 /** @import { Mandate, Member, Report, Reports, Status } from "../../browser/responses.ts" */
 /** @import { Panel, View } from "./dom.js" */
@@ -26,7 +28,7 @@ import { sparkline } from "./sparkline.js";
  */
 export function overview(reports) {
   const top = summary();
-  const parts = [top, tiles(), membersTable(reports), mesh()];
+  const parts = [top, tiles(), storageTiles(), membersTable(reports), memberFigures(), mesh()];
   const lower = [changes(), chainPanel(), nodePanel()];
   const element = h(
     "div",

@@ -1,0 +1,81 @@
+/** The store's size against its two quotas, and the last backup. */
+import { h, setAttribute, tile } from "./dom.js";
+import { ago, bytes, count } from "./format.js";
+
+/** @import { Report, Status } from "../../browser/responses.ts" */
+/** @import { Panel } from "./dom.js" */
+
+/**
+ * @typedef {{ text: string, note: string, tone: "warn" | "bad" | null, share?: number }} Figure `share` is from 0 to 1.
+ * @typedef {{ time: number, revision: number, bytes: number, location: string | null }} LastBackup
+ * @typedef {{ last: LastBackup | null, schedule: string | null, failure: string | null }} Backup
+ */
+
+/** The same limit as in the alert StoreNearlyFull. */
+const nearlyFullShare = 0.8;
+const notReported = { text: "–", note: "not reported by this node", tone: null };
+
+/** @returns {Panel} */
+export function storageTiles() {
+  const tiles = ["Store in memory", "Store on disk", "Last backup"].map(figureTile);
+  const [memory, disk, backup] = tiles;
+  return {
+    element: h("dl", { class: "tiles" }, ...tiles.map(({ element }) => element)),
+    update({ storage, status, timeMs }) {
+      memory.show(describeQuota(storage?.memory));
+      disk.show(describeQuota(storage?.disk));
+      backup.show(describeBackup(status, timeMs));
+    },
+  };
+}
+
+/** @param {string} title */
+function figureTile(title) {
+  const bar = h("dd", { class: "quota", "aria-hidden": "true" });
+  const { element, show } = tile(title, bar);
+  return {
+    element,
+    /** @param {Figure} figure */
+    show({ text, note, tone, share }) {
+      show(text, note);
+      setAttribute(element, "data-tone", tone);
+      bar.hidden = share === undefined;
+      bar.style.setProperty("--share", `${Math.min(1, share ?? 0) * 100}%`);
+    },
+  };
+}
+
+/**
+ * @param {NonNullable<Report["storage"]>["memory"] | undefined} usage
+ * @returns {Figure}
+ */
+export function describeQuota(usage) {
+  if (usage === undefined) return notReported;
+  const { usedBytes, quotaBytes } = usage;
+  const text = bytes(usedBytes);
+  if (quotaBytes === null) return { text, note: "no quota", tone: null };
+  const share = usedBytes / quotaBytes;
+  const quota = `the quota of ${bytes(quotaBytes)}`;
+  if (share > 1) return { text, note: `over ${quota}: puts fail`, tone: "bad", share };
+  const tone = share >= nearlyFullShare ? "warn" : null;
+  return { text, note: `${Math.floor(share * 100)} % of ${quota}`, tone, share };
+}
+
+/**
+ * @param {Status & { backup?: Backup }} status members of earlier releases do not report backups
+ * @param {number} nowMs the cluster time, because the browser's clock may be wrong
+ * @returns {Figure}
+ */
+export function describeBackup({ backup }, nowMs) {
+  if (backup === undefined) return notReported;
+  const { last, schedule, failure } = backup;
+  const plan = schedule === null ? "no schedule" : `schedule ${schedule}`;
+  const outlook = failure === null ? plan : `the last scheduled attempt failed: ${failure}`;
+  if (last === null) return { text: "No backup yet", note: outlook, tone: "warn" };
+  const place = last.location === null ? "downloaded" : `at ${last.location}`;
+  return {
+    text: ago(nowMs - last.time),
+    note: `revision ${count(last.revision)}, ${bytes(last.bytes)}, ${place}; ${outlook}`,
+    tone: failure === null ? null : "warn",
+  };
+}

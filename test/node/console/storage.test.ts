@@ -1,0 +1,50 @@
+/** What the console's overview says about the store's size, backups and each member's figures. */
+import { expect, test } from "vitest";
+
+type Figure = { readonly text: string; readonly note: string; readonly tone: string | null };
+
+// The console is type-checked separately, with the browser's types.
+const folder = "../../../node/src/console";
+const { describeQuota, describeBackup, memberFigureColumns } = {
+  ...(await import(`${folder}/storage.js`)),
+  ...(await import(`${folder}/memberFigures.js`)),
+} as {
+  describeQuota(usage: object | undefined): Figure;
+  describeBackup(status: object, nowMs: number): Figure;
+  memberFigureColumns: Record<string, (row: object) => string>;
+};
+
+const mebibyte = 1_024 ** 2;
+
+test.each([
+  [1.5, "1.5 MiB", "1 % of the quota of 100 MiB", null],
+  [80, "80 MiB", "80 % of the quota of 100 MiB", "warn"],
+  [2_048, "2.0 GiB", "over the quota of 100 MiB: puts fail", "bad"],
+])("a store of %d MiB is shown against its quota", (used, text, note, tone) => {
+  const usage = { usedBytes: used * mebibyte, quotaBytes: 100 * mebibyte };
+  expect(describeQuota(usage)).toMatchObject({ text, note, tone });
+});
+
+test("the last backup is shown with its age, and a missing or failed one is a warning", () => {
+  const show = (backup: object) =>
+    describeBackup({ backup: { last: null, schedule: null, failure: null, ...backup } }, 180_000);
+  const last = { time: 60_000, revision: 1_234, bytes: 512, location: null };
+  expect(show({})).toEqual({ text: "No backup yet", note: "no schedule", tone: "warn" });
+  expect(show({ last: { ...last, location: "s3://b/k" }, schedule: "0 3 * * *" })).toEqual({
+    text: "2 min ago",
+    note: "revision 1,234, 512 B, at s3://b/k; schedule 0 3 * * *",
+    tone: null,
+  });
+  expect(show({ last, failure: "status 403" })).toMatchObject({
+    note: "revision 1,234, 512 B, downloaded; the last scheduled attempt failed: status 403",
+    tone: "warn",
+  });
+});
+
+test("a member of an earlier release shows its version, and no warning for what it lacks", () => {
+  const own = { status: { node: { version: "0.2.0" } } };
+  const cells = Object.values(memberFigureColumns).map((show) => show({ name: "node1", own }));
+  expect(cells).toEqual(["node1", "0.2.0", "–", "–", "–", "–"]);
+  expect(describeBackup(own.status, 0)).toMatchObject({ text: "–", tone: null });
+  expect(describeQuota(undefined)).toMatchObject({ text: "–", tone: null });
+});
