@@ -130,6 +130,8 @@ export type Config = {
     readonly address: string;
     readonly rpcUrls: readonly string[] | undefined;
   } | null;
+  /** The age recipients to which backups are encrypted. */
+  readonly backupRecipients: readonly string[];
   readonly coldStart: "all" | "majority";
   /**
    * Ids of the cases of disk damage for which an operator has accepted data loss. Each new case of damage gets a new
@@ -284,6 +286,7 @@ function toConfig(variables: Variables): Config {
     snapshotEvery: variables.SNAPSHOT_EVERY,
     storeMemoryQuotaBytes: variables.STORE_MEMORY_QUOTA ?? null,
     storeDiskQuotaBytes: variables.STORE_DISK_QUOTA ?? null,
+    backupRecipients: variables.BACKUP_RECIPIENTS,
     coldStart: variables.COLD_START,
     acceptedDamageIds: variables.ACCEPT_DATA_LOSS,
     maxChainLagMs: variables.MAX_CHAIN_LAG_MS ?? null,

@@ -146,6 +146,10 @@ export const schema = z.object({
   SNAPSHOT_EVERY: wholeNumber(100, 10_000_000).default(20_000),
   STORE_MEMORY_QUOTA: size(mebibyte).optional(),
   STORE_DISK_QUOTA: size(mebibyte).optional(),
+  BACKUP_RECIPIENTS: secret(
+    "public keys of age, such as age1…, separated by commas",
+    readRecipients,
+  ).default([]),
   COLD_START: oneOf(["all", "majority"]).default("all"),
   ACCEPT_DATA_LOSS: text(
     "the ids that /health reports, 16 hex digits each, separated by commas",
@@ -172,6 +176,13 @@ export function readTcbPolicy(value: string): TcbStatus[] | undefined {
 export function readDamageIds(value: string): string[] | undefined {
   const ids = value.split(",").map((id) => id.trim());
   return ids.every((id) => /^[0-9a-f]{16}$/.test(id)) ? ids : undefined;
+}
+
+function readRecipients(value: string): string[] | undefined {
+  const recipients = value.split(",").map((recipient) => recipient.trim());
+  return recipients.every((recipient) => /^age1[0-9a-z]{58,}$/.test(recipient))
+    ? recipients
+    : undefined;
 }
 
 /** Also accepts Python's level names, `warning` and `critical`. */

@@ -26,6 +26,8 @@ export type AnyService = {
     { readonly schema: z.ZodType; run(context: AnyContext): void }
   >;
   readonly daemons: ReadonlyMap<string, (memberContext: AnyContext) => Promise<void>>;
+  /** Holds the function that the service has declared with `restored`, if any. */
+  readonly restoring: { run: ((context: AnyContext) => readonly string[] | undefined) | null };
   /** Holds the handler for requests from other members, if the service has declared one with `answer`. */
   readonly answering: {
     run: ((request: Uint8Array, memberContext: AnyContext) => Promise<Uint8Array>) | null;

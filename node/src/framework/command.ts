@@ -3,17 +3,18 @@
  *
  * A command is JSON: `["call", route, params, query, body]`, `["timer", id]`, `["effect", id, result]`, `["report",
  * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation]` for a
- * transaction that an effect is about to send.
+ * transaction that an effect is about to send. At the end of a restore, the leader itself runs `["restored", origin]`.
  *
  * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
  * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
  */
+import { z } from "zod";
+import type { RestoreOrigin } from "../stateMachine/backup/progress.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
-import type { Handlers } from "../stateMachine/handlers.ts";
-import type { Handler } from "../stateMachine/handlerTypes.ts";
+import type { Handler, Handlers } from "../stateMachine/handlerTypes.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
 import type { Request } from "../stateMachine/request.ts";
-import type { Transaction } from "../stateMachine/transaction.ts";
+import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Interval, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import {
@@ -48,6 +49,7 @@ export type Command =
   /** As the client sent it: the route may be an alias, and there is no body if the client sent none. */
   | readonly ["call", route: string, params: CallInputs["params"], query: unknown, body?: unknown]
   | readonly ["timer", id: string]
+  | readonly ["restored", origin: RestoreOrigin]
   | readonly ["report", name: string, input: unknown]
   | readonly [
       "sent",
@@ -94,9 +96,9 @@ export function createHandlers(
   return Object.fromEntries(handlers);
 }
 
-/** The keys of all fields that are `guarded` (written by services only) or `provable` (anyone gets proofs of them). */
+/** The keys of all fields that have this option. */
 export function listKeysWithOption(
-  option: "guarded" | "provable",
+  option: "guarded" | "provable" | "automatic",
   services: readonly Pick<AnyService, "name" | "fields">[],
 ): readonly Interval[] {
   return services.flatMap(({ name, fields }) =>
@@ -162,7 +164,11 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
     const description = command[0] === "call" ? command[1] : `a ${command[0]}`;
     const startMs = host.nowMs();
     const { draft, write, end } = createDraft(transaction, service.name);
-    const context = createCommandContext(service, { draft, position: transaction.position }, host);
+    const context = createCommandContext(
+      service,
+      { draft, position: transaction.position, sequence: readSequence(transaction) },
+      host,
+    );
     try {
       const response = host.runInServiceScope(service, () =>
         executeCommand(service, findCommand, { transaction, draft, context }, command),
@@ -252,6 +258,11 @@ function executeCommand(
     const report = { input: declared.schema.parse(input), member: transaction.caller };
     requireSynchronous(declared.run(Object.assign(context, { ...report, refuse })), name);
     return "204";
+  }
+  if (command[0] === "restored") {
+    const notes = service.restoring.run?.(Object.assign(context, { origin: command[1] }));
+    requireSynchronous(notes, `${service.name}: restored`);
+    return encodeResult(z.array(z.string()).parse(notes ?? []), service.name);
   }
   const [kind, id] = command;
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);

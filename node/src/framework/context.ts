@@ -23,17 +23,22 @@ type Host = {
 
 export function createCommandContext(
   service: AnyService,
-  { draft, position }: { readonly draft: Draft; readonly position: EntryPosition },
+  {
+    draft,
+    position,
+    sequence,
+  }: { readonly draft: Draft; readonly position: EntryPosition; readonly sequence: number },
   host: Host,
 ): object {
   let dutyCount = 0;
   const addDuty = (duty: Omit<Duty, "id">): string => {
     dutyCount += 1;
-    return createDuty(draft, duty, `${padDigits(position.index, 16)}-${padDigits(dutyCount, 6)}`);
+    return createDuty(draft, duty, `${padDigits(sequence, 16)}-${padDigits(dutyCount, 6)}`);
   };
   const context = {
     now: position.timeMs,
-    index: position.index,
+    index: sequence,
+    logIndex: position.index,
     term: position.term,
     leader: host.leader(),
     cluster: host.cluster(),

@@ -1,5 +1,6 @@
 /** The types that a service's declarations and the code that runs them share. Authors import them from `service.ts`. */
 import type { z } from "zod";
+import type { Steps } from "../store/steps.ts";
 import type { AddedFieldsByRoute } from "./addedFields.ts";
 
 export type ServiceOptions = {
@@ -10,6 +11,18 @@ export type ServiceOptions = {
   readonly endsSurely?: boolean;
   /** Further fields in responses, for the clients of a system that this service replaces. */
   readonly addedFields?: AddedFieldsByRoute;
+  /** Only for the service that stores uploaded files, which are outside the replicated state. */
+  readonly uploads?: Uploads;
+};
+
+/** How uploaded files get into a backup and out of one. `context` is the service's context at a member. */
+export type Uploads = {
+  /** The names of the files that have not expired. */
+  list(tables: never, nowMs: number): Steps<readonly string[]>;
+  /** Rejects if no member can supply the file. */
+  read(name: string, context: never): Promise<readonly Uint8Array[]>;
+  /** Resolves once the file survives the loss of this member. No report can be made meanwhile. */
+  restore(name: string, parts: readonly Uint8Array[], context: never): Promise<void>;
 };
 
 /** Describes one call. The route, the schemas and `about` are also used to generate the call's page in `/docs`. */

@@ -4,6 +4,7 @@ import type { Alias } from "../framework/alias.ts";
 import type { AnyService } from "../framework/service.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
 import type { Sha256 } from "../store/stateTree.ts";
+import type { SignedStateOptions } from "./backup/signedState.ts";
 import type { Calls } from "./calls/calls.ts";
 import type { ServingLeader } from "./calls/currentLeader.ts";
 import type { ForwardedCalls } from "./calls/forwardedCalls.ts";
@@ -98,6 +99,8 @@ export type Member = {
   readonly execute: Execute;
   readonly receipts: Receipts;
   readonly proofs: Proofs;
+  /** What a backup needs in order to find a signed state. */
+  readonly signing: Omit<SignedStateOptions, "requestCheckpoint">;
   readonly peerEvents: PeerEvents;
   attach(peers: Peers): void;
   peers(): Peers | null;

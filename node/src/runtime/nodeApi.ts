@@ -5,6 +5,7 @@ import type { Election } from "../consensus/message.ts";
 import type { BootKey, MemberId, Term } from "../consensus/state/ids.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import type { ReadPoint } from "../framework/service.ts";
+import type { LastBackup } from "../stateMachine/backup/lastBackup.ts";
 import type { Lookup } from "../stateMachine/etcd/rights.ts";
 import type { Usage } from "../stateMachine/quota.ts";
 import type { Request } from "../stateMachine/request.ts";
@@ -96,6 +97,13 @@ export type NodeStatus = {
    * The root certificate that this node checks quotes against. With any root other than Intel's, quotes are simulated.
    */
   readonly attestationRoot: "intel" | "other" | null;
+  readonly backup: {
+    readonly last: LastBackup | null;
+    /** The cron expression of scheduled backups; null if there are none. */
+    readonly schedule: string | null;
+    /** Why this member's last scheduled attempt failed; null if it did not. */
+    readonly failure: string | null;
+  };
   readonly uptimeMs: number;
   /** The external dependencies that are unreachable, if there are any. */
   readonly away?: readonly Outage[];

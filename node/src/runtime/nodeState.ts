@@ -63,6 +63,8 @@ export type NodeState = {
   attestation: string | null;
   /** The root certificate against which quotes are checked. */
   attestationRoot: "intel" | "other" | null;
+  /** The cron expression of scheduled backups, and why this member's last attempt failed; each null if there is none. */
+  backupSchedule: { readonly schedule: string | null; readonly failure: string | null };
   stopping: boolean;
 };
 
@@ -103,6 +105,7 @@ export function newNodeState(
     waitingFor: "the guest agent",
     attestation: null,
     attestationRoot: null,
+    backupSchedule: { schedule: null, failure: null },
     stopping: false,
   };
 }

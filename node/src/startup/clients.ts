@@ -1,11 +1,13 @@
 import { hasStreams } from "../config/sharedPorts.ts";
 import { type HttpServer, httpLimits, startHttp } from "../http/server.ts";
+import type { Backups } from "../runtime/backup/backups.ts";
 import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import { aliases, replaceableRoutes, summaries } from "../services/load.ts";
 import { withCallLogging } from "../telemetry/debugLog.ts";
 import { certifyClient } from "../transport/certificate.ts";
 import { admitWorkload, getAttestation } from "./attestation.ts";
+import { createBackupParts } from "./backups.ts";
 import type { CertificateMonitor } from "./certificates.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import { readAppSecret } from "./secrets.ts";
@@ -15,9 +17,13 @@ const drainMs = 1_500;
 const limitsWithStreams = { ...httpLimits, gatewayConnectionsMax: 1_000 };
 
 /** The node's API for clients, and the server that provides it. */
-export type Clients = { readonly service: NodeApi; readonly http: HttpServer };
+export type Clients = {
+  readonly service: NodeApi;
+  readonly http: HttpServer;
+  readonly backups: Backups;
+};
 
-/** @throws ListenError */
+/** @throws ListenError, RecipientError */
 export async function serveClients(
   context: NodeContext,
   { tls, listStatuses }: CertificateMonitor,
@@ -38,7 +44,10 @@ export async function serveClients(
     loopDelayMs: metrics.loopDelayMs,
   });
   const service = isDebug ? withCallLogging(nodeApi, log.child({ part: "calls" })) : nodeApi;
+  const { backups, restores } = await createBackupParts(context, service);
   const http = await startHttp({
+    backups,
+    restores,
     service,
     services,
     aliases,
@@ -64,5 +73,5 @@ export async function serveClients(
     observe,
     drainMs,
   });
-  return { service, http };
+  return { service, http, backups };
 }

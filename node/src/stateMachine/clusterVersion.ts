@@ -5,7 +5,7 @@
  *
  * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller. 3:
  * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
- * chain, and the entries of forwarded writes carry their responses.
+ * chain, and the entries of forwarded writes carry their responses. 5: entries may restore keys from a backup.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -14,7 +14,7 @@ import { createLookup } from "./etcd/rights.ts";
 import { encodeRequest } from "./request.ts";
 
 /** The newest version that this program supports. */
-export const newestVersion = 4;
+export const newestVersion = 5;
 /** From this version on, entries name their author. */
 export const authorsVersion = 2;
 /** From this version on, two callers may use the same idempotency key. */
@@ -30,6 +30,8 @@ export const manifestsVersion = 3;
 export const unrecordedLeadersVersion = 4;
 /** From this version on, a follower can find the outcome of a forwarded write in the log (forwardedWrites.ts). */
 export const forwardedWritesVersion = 4;
+/** From this version on, every member can apply the entries of a restore, and refuses its clients meanwhile. */
+export const restoreVersion = 5;
 
 export const versionKey = toBytes("clusterVersion");
 

@@ -6,17 +6,18 @@
 
 import { getErrorMessage } from "../errors.ts";
 import { encodeLatin1 } from "../store/codec.ts";
-import type { Sha256 } from "../store/stateTree.ts";
 import type { Steps } from "../store/steps.ts";
 import { ValueUnavailableError } from "../store/storedValues.ts";
+import { isRestoring, restoringReason } from "./backup/progress.ts";
+import { type RestoreOptions, runsDuringRestore } from "./backup/restore.ts";
 import { EtcdError, isDenial } from "./etcd/errors.ts";
 import { allRights } from "./etcd/rights.ts";
 import { MalformedError } from "./etcd/wire.ts";
-import { type Handlers, handle } from "./handlers.ts";
+import { handle } from "./handlers.ts";
 import { findOutcome, rememberOutcome } from "./idempotency.ts";
 import type { Applied, CommandFault, Outcome } from "./outcome.ts";
 import type { Request } from "./request.ts";
-import type { Transaction } from "./transaction.ts";
+import { readSequence, type Transaction } from "./transaction.ts";
 
 /**
  * How an earlier release stored a request under its idempotency key, in a format that differs from the current format.
@@ -28,12 +29,9 @@ export type LegacyRecord = {
   readonly convertResult: (outcome: Applied) => string;
 };
 
-export type ExecuteOptions = {
-  readonly sha256: Sha256;
+export type ExecuteOptions = RestoreOptions & {
   /** How many idempotency keys are remembered; defaults to `keysMax` in idempotency.ts. */
   readonly keysMax?: number | undefined;
-  /** The handlers of services added to etcd's API. */
-  readonly handlers?: Handlers;
   /** @returns null if earlier releases stored this request in the current format */
   readonly findLegacyRecord?: ((request: Request) => LegacyRecord | null) | undefined;
 };
@@ -41,19 +39,21 @@ export type ExecuteOptions = {
 export function* executeRequest(
   transaction: Transaction,
   request: Request,
-  { sha256, keysMax, handlers, findLegacyRecord }: ExecuteOptions,
+  options: ExecuteOptions,
 ): Steps<Outcome> {
+  // Members refuse these requests themselves, but one may not know of the restore yet.
+  if (isRestoring(transaction.lookup) && !runsDuringRestore(request.service)) {
+    return { kind: "refused", fault: { code: "command.failed", reason: restoringReason } };
+  }
+  const { sha256, keysMax, findLegacyRecord } = options;
   const { idempotencyKey: key } = request;
-  if (key === null) return yield* runHandler(transaction, request, { added: handlers });
+  if (key === null) return yield* runHandler(transaction, request, options);
   const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
   const earlier = findOutcome(transaction, key);
   if (earlier !== null) {
     // Return the earlier outcome only to a caller who may still make this request.
     if (transaction.rights !== allRights) {
-      const repeated = yield* runHandler(transaction, request, {
-        added: handlers,
-        isRepeated: true,
-      });
+      const repeated = yield* runHandler(transaction, request, options, true);
       yield* transaction.undo();
       if (repeated.kind === "refused" && repeated.fault.code === "command.denied") return repeated;
     }
@@ -67,10 +67,10 @@ export function* executeRequest(
       ? outcome
       : { ...outcome, result: legacy.convertResult(outcome) };
   }
-  const outcome = yield* runHandler(transaction, request, { added: handlers });
+  const outcome = yield* runHandler(transaction, request, options);
   // A request that failed with an internal error, or was denied, may succeed on a retry, so its outcome is not stored.
   if (outcome.kind === "applied" || outcome.fault.code === "command.refused") {
-    const { index } = transaction.position;
+    const index = readSequence(transaction);
     try {
       rememberOutcome(transaction, key, { index, fingerprint, outcome }, keysMax);
     } catch (error) {
@@ -86,10 +86,11 @@ export function* executeRequest(
 function* runHandler(
   transaction: Transaction,
   request: Request,
-  options: { readonly added: Handlers | undefined; readonly isRepeated?: boolean },
+  options: ExecuteOptions,
+  isRepeated = false,
 ): Steps<Outcome> {
   try {
-    const started = handle(transaction, request, options);
+    const started = handle(transaction, request, options, isRepeated);
     const handled = "kind" in started ? started : yield* started;
     if (handled.kind === "applied") {
       transaction.requireWritesFit();

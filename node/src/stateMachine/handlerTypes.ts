@@ -19,3 +19,6 @@ export type Handler = (
   command: string,
   isRepeated: boolean,
 ) => Outcome | Steps<Outcome>;
+
+/** Handlers by the service name in requests. */
+export type Handlers = Readonly<Record<string, Handler>>;

@@ -1,18 +1,19 @@
 /** Finds the handler for a command: in etcd's API, or in the services that the node was started with. */
 import type { Steps } from "../store/steps.ts";
+import { restoreService } from "./backup/commands.ts";
+import { recordBackup, recordBackupService } from "./backup/lastBackup.ts";
+import { type RestoreOptions, restore } from "./backup/restore.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
-import type { Handler, Outcome } from "./handlerTypes.ts";
+import type { Handlers, Outcome } from "./handlerTypes.ts";
 import { increment } from "./legacyCounter.ts";
 import { raiseVersion } from "./raiseVersion.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Handlers by the service name in requests. */
-export type Handlers = Readonly<Record<string, Handler>>;
-
 const builtInHandlers: Handlers = {
   counter: increment,
   "cluster-version": raiseVersion,
+  [recordBackupService]: recordBackup,
   ...storeHandlers,
   ...authHandlers,
 };
@@ -20,11 +21,11 @@ const builtInHandlers: Handlers = {
 export function handle(
   transaction: Transaction,
   { service, command }: { readonly service: string; readonly command: string },
-  {
-    added = {},
-    isRepeated = false,
-  }: { readonly added?: Handlers | undefined; readonly isRepeated?: boolean },
+  options: RestoreOptions,
+  isRepeated: boolean,
 ): Outcome | Steps<Outcome> {
+  if (service === restoreService) return restore(transaction, command, options);
+  const { handlers: added = {} } = options;
   const candidates = Object.hasOwn(builtInHandlers, service) ? builtInHandlers : added;
   const handler = Object.hasOwn(candidates, service) ? candidates[service] : undefined;
   if (handler === undefined) {
@@ -34,7 +35,7 @@ export function handle(
   return handler(transaction, command, isRepeated);
 }
 
-/** Whether the command belongs to an added service and not to the node itself. */
-export function isService({ service }: { readonly service: string }): boolean {
+/** Whether the command belongs to an added service or a restore, which may write the services' guarded keys. */
+export function mayWriteGuardedKeys({ service }: { readonly service: string }): boolean {
   return !Object.hasOwn(builtInHandlers, service);
 }

@@ -142,6 +142,7 @@ function createLegacyTransaction(
         onChange(space, { ...version, value: null, version: 0 });
       }
     },
+    restore: notInLegacyLogs,
     deleteInSteps: notInLegacyLogs,
     visitInSteps: notInLegacyLogs,
     compact: () => undefined,

@@ -39,7 +39,7 @@ import {
 import type { ExternalAuth } from "./etcd/rights.ts";
 import { type ExecuteOptions, executeRequest } from "./executeRequest.ts";
 import { createResponseWrite, withFirstSalt } from "./forwardedWrites.ts";
-import { isService } from "./handlers.ts";
+import { mayWriteGuardedKeys } from "./handlers.ts";
 import { applyLegacyEntry, decodeLegacySnapshot } from "./legacyState.ts";
 import type { CommandFault, Outcome, UnloggedFault } from "./outcome.ts";
 import { findCompaction, type Quota } from "./quota.ts";
@@ -119,6 +119,11 @@ export type StateMachine = {
    */
   listClientData(): Steps<Listing>;
   /**
+   * Keeps all history from the committed moment on.
+   * @returns a function that lets it be freed again
+   */
+  holdHistory(): () => void;
+  /**
    * Frees some compacted versions, as each commit does.
    * @returns true if nothing more can be freed now
    */
@@ -182,7 +187,7 @@ type MachineState = StateMachineOptions & {
   /** The term of the last applied command or snapshot, and the most recent earlier term that had one. */
   terms: { readonly last: Term | null; readonly before: Term | null };
   /** Snapshots in progress. The history that they read must not be freed. */
-  readonly activeCaptures: Set<Steps<unknown>>;
+  readonly activeCaptures: Set<object>;
 };
 
 export function createStateMachine(options: StateMachineOptions): StateMachine {
@@ -219,6 +224,11 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
       capture(machine, (fullStore, moment) =>
         listStore({ ...fullStore, system: emptyStore().system }, moment),
       ),
+    holdHistory() {
+      const hold = {};
+      machine.activeCaptures.add(hold);
+      return () => void machine.activeCaptures.delete(hold);
+    },
     freeCompacted: () =>
       machine.activeCaptures.size > 0 || collectCompacted(machine.store, machine.committed),
     restore: (state, index, term) =>
@@ -256,7 +266,8 @@ function* propose(
     externalAuth: machine,
     quota: machine,
     sha256,
-    guardedIntervals: decoded !== null && isService(decoded) ? [] : (machine.guarded ?? []),
+    guardedIntervals:
+      decoded !== null && mayWriteGuardedKeys(decoded) ? [] : (machine.guarded ?? []),
   });
   const outcome: Outcome =
     decoded === null

@@ -16,7 +16,14 @@ import {
   splitDeletion,
 } from "../store/store.ts";
 import type { Version } from "../store/version.ts";
-import { estimateWriteSize, hashValue, type SpaceName, type Write } from "../store/writes.ts";
+import {
+  estimateWriteSize,
+  hashValue,
+  type KeyRevisions,
+  type SpaceName,
+  type Write,
+} from "../store/writes.ts";
+import { readIndexOffset } from "./backup/progress.ts";
 import { EtcdError } from "./etcd/errors.ts";
 import {
   createLookup,
@@ -57,6 +64,8 @@ export type Transaction = {
   /** The number of keys, including deleted keys until they are compacted. Takes about 1 µs per 100,000 keys. */
   count(space: SpaceName, interval: Interval): number;
   put(space: SpaceName, key: Bytes, value: Bytes, lease?: Bytes): void;
+  /** Puts a client's key with the revisions that it has in a backup. No other change of clients' keys may follow. */
+  restore(key: Bytes, value: Bytes, lease: Bytes, revisions: KeyRevisions): void;
   /** Deletes an interval that holds only a few keys. */
   delete(space: SpaceName, interval: Interval): void;
   /**
@@ -128,6 +137,14 @@ export type TransactionOptions = {
   /** The clients' keys that this command may not change, whoever the caller is. */
   readonly guardedIntervals: readonly Interval[];
 };
+
+/** The command's index, as ids and fencing tokens use it. Unlike the index in the log, it goes on after a restore. */
+export function readSequence({
+  position,
+  lookup,
+}: Pick<Transaction, "position" | "lookup">): number {
+  return position.index + readIndexOffset(lookup);
+}
 
 export function beginTransaction(
   store: Store,
@@ -219,6 +236,12 @@ export function beginTransaction(
       const salt = makeSalt();
       const valueHash = hashValue({ salt, value }, sha256);
       write({ kind: "put", space, key, value, lease, salt, valueHash });
+    },
+    restore(key, value, lease, restored) {
+      if (isFull(store, quota)) throw new EtcdError("noSpace");
+      const salt = makeSalt();
+      const valueHash = hashValue({ salt, value }, sha256);
+      write({ kind: "put", space: "data", key, value, lease, salt, valueHash, restored });
     },
     delete: (space, interval) => write({ kind: "delete", space, ...interval }),
     deleteInSteps,

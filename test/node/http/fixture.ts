@@ -58,6 +58,7 @@ export const status: NodeStatus = {
     disagreeing: [],
   },
   attestationRoot: "intel",
+  backup: { last: null, schedule: null, failure: null },
   uptimeMs: 5_000,
 };
 

@@ -4,6 +4,12 @@ import { termToConfirm } from "../../consensus/replication/reads.ts";
 import type { Boot } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { ReadPoint } from "../../framework/service.ts";
+import {
+  isRestoring,
+  readIndexOffset,
+  restoringReason,
+} from "../../stateMachine/backup/progress.ts";
+import { runsDuringRestore } from "../../stateMachine/backup/restore.ts";
 import { forwardedWritesVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { encodeRequest, type Request } from "../../stateMachine/request.ts";
 import { clientWork } from "../lib/clientWork.ts";
@@ -87,7 +93,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
       subscribe: (listener) => requireCaughtUp(nodeState).replicated.subscribe(listener),
       leaseEndMs: (lease) => requireCaughtUp(nodeState).leaseEndMs(lease),
       size: () => requireCaughtUp(nodeState).replicated.size(),
-      copy: async () => requireCaughtUp(nodeState).replicated.copy(),
+      copy: async () => refuseDuringRestore(requireCaughtUp(nodeState)).replicated.copy(),
     },
     command(request, forward, client) {
       const attempt = (signal?: CallSignal) =>
@@ -101,7 +107,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
       const isLocal = consistency === "local";
       const member = isLocal ? requireCaughtUp(nodeState) : await catchUp();
       return await clientWork.run(() => {
-        const readPoint = getReadPoint(member, consistency);
+        const readPoint = getReadPoint(refuseDuringRestore(member), consistency);
         return member.replicated.read((...store) => query(...store, readPoint));
       });
     },
@@ -120,7 +126,13 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
       const member = requireCaughtUp(nodeState);
       return member.replicated.readLogPage(member.runner.replica(), { from, limit, mayRead });
     },
-    receipt: async (index, mayRead) => requireCaughtUp(nodeState).receipts.get(index, mayRead),
+    async receipt(index, mayRead) {
+      const { receipts, replicated } = requireCaughtUp(nodeState);
+      // After a restore, a service may have responded with its own `index`, which is far above the log's.
+      const offset = replicated.read((_store, _moment, lookup) => readIndexOffset(lookup));
+      const isShifted = index > Math.max(offset, replicated.appliedIndex());
+      return await receipts.get(isShifted ? index - offset : index, mayRead);
+    },
     async proof(key) {
       // The proof must include keys that were written on other members before this call.
       const { proofs } = await catchUp();
@@ -172,6 +184,7 @@ async function executeOrForward(
 ): Promise<CommandResult> {
   const member = requireMember(options.nodeState);
   refuseOnChainLag(options, member);
+  if (!runsDuringRestore(request.service)) refuseDuringRestore(member);
   if (leads(member.runner.replica())) return await member.execute(request, signal);
   if (forwardAs !== undefined) return await forwardAs(request);
   const replica = member.runner.replica();
@@ -260,7 +273,7 @@ function queryUncommitted<Value>(options: NodeApiOptions, query: Query<Value>): 
   const member = requireMember(options.nodeState);
   // Uncommitted entries cannot be read on top of a half-applied entry, and the state before that entry may be very old.
   if (!member.replicated.isFullyApplied()) requireCaughtUp(options.nodeState);
-  const replica = member.runner.replica();
+  const replica = refuseDuringRestore(member).runner.replica();
   const { index, term } = replica.log.last;
   const readPoint = { ...getReadPoint(member, "uncommitted"), index, term };
   return member.replicated.readUncommitted(replica, (...store) => query(...store, readPoint));
@@ -372,6 +385,11 @@ function requireCaughtUp(nodeState: NodeState): Member {
       ? "this boot has not applied its log yet"
       : "this boot has not rejoined yet, so it does not know how much of its log is committed",
   );
+}
+
+function refuseDuringRestore(member: Member): Member {
+  if (!member.replicated.read((_store, _moment, lookup) => isRestoring(lookup))) return member;
+  throw unavailableError(restoringReason);
 }
 
 function refuseOnChainLag({ chainLagMsMax, nowMs }: NodeApiOptions, member: Member): void {

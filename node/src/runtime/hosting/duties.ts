@@ -11,6 +11,7 @@ import type { AnyService } from "../../framework/anyService.ts";
 import { type Host, toRequest } from "../../framework/command.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
 import type { EffectContext } from "../../framework/service.ts";
+import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { ServingLeader } from "../calls/currentLeader.ts";
 import type { Log } from "../ports.ts";
@@ -64,6 +65,7 @@ export function createDuties(options: DutiesOptions): Duties {
   const byName = new Map(services.map((service) => [service.name, service]));
   let dutyQueue = createDutyQueue();
   let leaderTerm: Term | null = null;
+  let indexOffset = 0;
   let leadershipAbort = new AbortController();
   const inFlight = new Set<Promise<void>>();
 
@@ -103,12 +105,17 @@ export function createDuties(options: DutiesOptions): Duties {
   return {
     sweep(serving) {
       const term = serving?.isSelf === true ? serving.term : null;
-      if (term !== leaderTerm) {
+      const [isPaused, offset] = replicated().read(
+        (_store, _moment, lookup) => [isRestoring(lookup), readIndexOffset(lookup)] as const,
+      );
+      // A restore replaces all duties.
+      if (term !== leaderTerm || offset !== indexOffset) {
+        indexOffset = offset;
         leadershipAbort.abort();
         [leadershipAbort, dutyQueue] = [new AbortController(), createDutyQueue()];
         leaderTerm = term;
       }
-      if (term === null || !options.isTermApplied()) return;
+      if (term === null || isPaused || !options.isTermApplied()) return;
       const dueDuties = replicated().read(({ system }, moment) => {
         dutyQueue.refresh(system, moment.system, wallMs());
         return dutyQueue

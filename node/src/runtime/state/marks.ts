@@ -9,6 +9,7 @@ import type { StateMachine } from "../../stateMachine/stateMachine.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { StateProof } from "../../store/stateHash.ts";
 import type { Steps } from "../../store/steps.ts";
+import type { Moment } from "../../store/store.ts";
 import { runInTurns } from "../lib/runInTurns.ts";
 
 /** A checkpoint is appended soon after its mark, and signed soon after that, so keeping a few hashes is enough. */
@@ -28,7 +29,7 @@ export type Proven = { readonly stateHash: Hash; readonly proof: StateProof };
 export type HashCallback = (ownHash: Hash | undefined) => void;
 
 export function createMarks(machine: StateMachine) {
-  const hashes = new Map<number, Hash>();
+  const hashes = new Map<number, { readonly stateHash: Hash; readonly moment: Moment }>();
   /** Marks whose hashing has not begun, oldest first. */
   let waiting: Hashing[] = [];
   /** At most one of `hashing` and `building` is in progress. */
@@ -44,9 +45,10 @@ export function createMarks(machine: StateMachine) {
     runInTurns(next.steps, (bytes) => finish(next, hash(toHex(bytes))), { isWanted });
   }
 
-  function finish({ index, callbacks }: Hashing, stateHash: Hash): void {
+  function finish({ index, moment, callbacks }: Hashing, stateHash: Hash): void {
     hashing = null;
-    storeHash(hashes, index, stateHash);
+    hashes.set(index, { stateHash, moment });
+    for (const oldest of hashes.keys()) if (hashes.size > hashesMax) hashes.delete(oldest);
     for (const callback of callbacks) callback(stateHash);
     hashNext();
   }
@@ -64,7 +66,7 @@ export function createMarks(machine: StateMachine) {
       const callbacks: HashCallback[] = [
         (ownHash) => ownHash !== undefined && onHashed(index, ownHash),
       ];
-      waiting.push({ index, steps: machine.hash(), callbacks });
+      waiting.push({ index, moment: machine.committed(), steps: machine.hash(), callbacks });
       if (waiting.length > waitingMax) {
         machine.skipHash();
         abandon(waiting.splice(0, 1));
@@ -74,8 +76,13 @@ export function createMarks(machine: StateMachine) {
     /** Calls `callback` with the hash, at once or when it is computed. */
     hashAt(index: number, callback: HashCallback): void {
       const mark = unfinished().find((candidate) => candidate.index === index);
-      if (mark === undefined) callback(hashes.get(index));
+      if (mark === undefined) callback(hashes.get(index)?.stateHash);
       else mark.callbacks.push(callback);
+    },
+    /** The moment of one of the last marks; null unless the state at that mark has this hash. */
+    findMoment(index: number, stateHash: Hash): Moment | null {
+      const hashed = hashes.get(index);
+      return hashed?.stateHash === stateHash ? hashed.moment : null;
     },
     isBuildingTree: (): boolean => building !== null,
     /** Proves a key at the last mark; null if that mark's tree was discarded, or the next mark is being hashed. */
@@ -104,17 +111,10 @@ function abandon(marks: readonly Hashing[]): void {
 
 type Hashing = {
   readonly index: number;
+  readonly moment: Moment;
   readonly steps: Steps<string>;
   readonly callbacks: HashCallback[];
 };
-
-function storeHash(hashes: Map<number, Hash>, index: number, stateHash: Hash): void {
-  hashes.set(index, stateHash);
-  for (const oldest of hashes.keys()) {
-    if (hashes.size <= hashesMax) return;
-    hashes.delete(oldest);
-  }
-}
 
 function toHex(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString("hex");

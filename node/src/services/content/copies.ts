@@ -10,11 +10,12 @@ const repairIntervalMs = 10_000;
 
 /**
  * `part` requests the bytes of that file from the offset `at`. `take` asks the receiver to fetch a copy of that file
- * from the member `from`.
+ * from the member `from`. `keep` does the same during a restore, when the receiver cannot report its copy yet.
  */
 const request = z.union([
   z.strictObject({ part: cid, at: z.int().min(0) }),
   z.strictObject({ take: cid, from: z.string() }),
+  z.strictObject({ keep: cid, from: z.string() }),
 ]);
 const encodeRequest = (message: z.output<typeof request>): Uint8Array =>
   Buffer.from(JSON.stringify(message));
@@ -35,7 +36,8 @@ export async function handlePeerRequest(
     await sendQueue;
     return part;
   }
-  await fetchCopy(parsed.take, context, [parsed.from]);
+  if ("take" in parsed) await fetchCopy(parsed.take, context, [parsed.from]);
+  else await storeCopy(parsed.keep, context, [parsed.from]);
   return new Uint8Array(0);
 }
 
@@ -47,14 +49,16 @@ export async function replicate(
   name: string,
   copies: number,
   context: MemberContext,
+  kind: "take" | "keep" = "take",
 ): Promise<number> {
+  const from = context.member;
+  const message = encodeRequest(kind === "take" ? { take: name, from } : { keep: name, from });
   let copyCount = 1;
   for (const member of rankMembers(name, context).filter(
     (candidate) => candidate !== context.member,
   )) {
     if (copyCount >= copies) break;
-    const copyRequest = context.ask(member, encodeRequest({ take: name, from: context.member }));
-    copyCount += await copyRequest.then(
+    copyCount += await context.ask(member, message).then(
       () => 1,
       () => 0,
     );
@@ -132,20 +136,31 @@ async function fetchCopy(
   context: MemberContext,
   preferredMembers?: readonly string[],
 ): Promise<void> {
-  if (!(await isIntact(name, context))) {
-    const parts: Uint8Array[] = [];
-    await readFromAnyHolder(
-      name,
-      context,
-      (readPart) => {
-        parts.length = 0;
-        return verifyFile(name, readPart, (part) => parts.push(part));
-      },
-      preferredMembers,
-    );
-    await context.files.write(name, parts);
-  }
+  await storeCopy(name, context, preferredMembers);
   await reportHolding(name, true, context);
+}
+
+async function storeCopy(
+  name: string,
+  context: MemberContext,
+  preferredMembers?: readonly string[],
+): Promise<void> {
+  if (await isIntact(name, context)) return;
+  await context.files.write(name, await readVerifiedParts(name, context, preferredMembers));
+}
+
+/** Reads a whole file into memory. @throws Error if no member can send it */
+export function readVerifiedParts(
+  name: string,
+  context: MemberContext,
+  preferredMembers?: readonly string[],
+): Promise<readonly Uint8Array[]> {
+  async function readAll(readPart: ReadPart): Promise<readonly Uint8Array[]> {
+    const parts: Uint8Array[] = [];
+    await verifyFile(name, readPart, (part) => parts.push(part));
+    return parts;
+  }
+  return readFromAnyHolder(name, context, readAll, preferredMembers);
 }
 
 /** @throws Error if this member's file store is not available */

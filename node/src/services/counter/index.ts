@@ -26,12 +26,12 @@ export const counter = service(
         })
         .default({ by: 1 }),
     },
-    ({ total, body, term, index, leader, refuse }) => {
+    ({ total, body, term, logIndex, leader, refuse }) => {
       const newValue = (total.get() ?? 0) + body.by;
       if (newValue > counterMax)
         refuse(409, "counter.full", { detail: `it holds at most ${counterMax}` });
       total.set(newValue);
-      return { value: newValue, term, index, leader };
+      return { value: newValue, term, index: logIndex, leader };
     },
   )
   .query("GET /counter", { about: "the counter's value" }, ({ total, seen }) => ({

@@ -195,7 +195,7 @@ export const deploymentTables = {
   volumes: table(volume, guarded),
   /** Keyed by `NAME/ID`. */
   replicas: table(replica, guarded),
-  members: table(member, guarded),
+  members: table(member, { ...guarded, automatic: true }),
   /** The deployments' event history, keyed by `NAME/` and the log index. */
   happenings: table(deploymentEvent, guarded),
   /** Undo records, keyed by contract event, newest last: what each event changed, in case the chain reverts it. */

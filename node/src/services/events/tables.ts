@@ -4,6 +4,7 @@ import { table, value, z } from "../../framework/service.ts";
 const sharedFieldOptions = (name: string) => ({
   key: `dstack-cluster/events/${name}`,
   guarded: true,
+  automatic: true,
 });
 
 export const chainEvent = z.object({

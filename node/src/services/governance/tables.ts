@@ -8,7 +8,8 @@ import { suspectAfterKey } from "../../stateMachine/suspicionTimeout.ts";
 import { onChain } from "../events/handlers.ts";
 
 const amount = z.string();
-const guarded = { guarded: true } as const;
+/** All of these tables follow the chain. */
+const guarded = { guarded: true, automatic: true } as const;
 
 const stake = z.object({
   /** The staked amount, which has voting power and earns rewards. */

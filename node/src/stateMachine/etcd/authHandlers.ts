@@ -1,7 +1,7 @@
 /** Users, roles and permissions, as etcd manages them. */
 import { type Bytes, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
 import type { Handler } from "../handlerTypes.ts";
-import type { Transaction } from "../transaction.ts";
+import { readSequence, type Transaction } from "../transaction.ts";
 import { EtcdError } from "./errors.ts";
 import type { Message } from "./message.ts";
 import {
@@ -100,7 +100,7 @@ export const authHandlers = {
       if (name === "") throw new EtcdError("userEmpty");
       if (readUser(transaction.lookup, name) !== null) throw new EtcdError("userExists");
       const hasNoPassword = options?.no_password === true;
-      const since = transaction.position.index;
+      const since = readSequence(transaction);
       writeRecord(transaction, userPrefix, name, {
         password: hasNoPassword ? "" : password,
         roles: [],

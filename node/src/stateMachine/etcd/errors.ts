@@ -1,4 +1,5 @@
 /** etcd's errors, with the same texts, because clients compare them. */
+import { restoringReason } from "../backup/progress.ts";
 import { entryBytesMax, responseBytesMax, scannedKeysMax, sortedKeyWeight } from "../limits.ts";
 
 /** gRPC status codes. @see https://grpc.io/docs/guides/status-codes/ */
@@ -135,6 +136,8 @@ export const errors = {
   ],
   noLeader: ["etcdserver: no leader", codes.unavailable],
   timeout: ["etcdserver: request timed out", codes.unavailable],
+  /** Not in etcd. */
+  restoring: [`etcdserver: ${restoringReason}`, codes.unavailable],
   stopped: ["etcdserver: server stopped", codes.unavailable],
 } as const;
 

@@ -6,6 +6,7 @@
 import { type Bytes, type Interval, toBytes } from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
 import type { Store } from "../../store/store.ts";
+import { isRestoring } from "../backup/progress.ts";
 import { EtcdError } from "./errors.ts";
 
 export type PermissionType = "READ" | "WRITE" | "READWRITE";
@@ -58,7 +59,7 @@ export const userPrefix = toBytes("auth/user/");
 export const rolePrefix = toBytes("auth/role/");
 /** A virtual prefix. Roles granted by the contract are never stored, because the contract may revoke them. */
 const contractRolesPrefix = toBytes("auth/given/");
-const rootKey = toBytes(userPrefix + JSON.stringify(rootRole));
+export const rootKey = toBytes(userPrefix + JSON.stringify(rootRole));
 
 export const isEnabled = (lookup: Lookup): boolean => lookup(enabledKey) !== null;
 
@@ -192,6 +193,16 @@ export const allRights: Rights = {
 
 /** @param caller the user's name from the token or certificate; null if there is none */
 export function resolveRights(lookup: Lookup, caller: string | null): Rights {
+  const rights = resolveGrantedRights(lookup, caller);
+  if (!isRestoring(lookup)) return rights;
+  // A client must not take half of the keys for all of them.
+  const refuse = (): never => {
+    throw new EtcdError("restoring");
+  };
+  return { ...rights, requireRead: refuse, requireWrite: refuse };
+}
+
+function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
   if (!isEnabled(lookup)) return allRights;
   const roles = caller === null ? null : readRoles(lookup, caller);
   if (roles === null) {

@@ -52,7 +52,7 @@ export type StoreDirectoryOptions = StoreFilesOptions & {
  * Minimum size of a value that is stored in a file. A shorter value takes hardly more memory than its hash and its
  * location.
  */
-const storedBytesMin = 256;
+export const storedBytesMin = 256;
 
 export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirectory {
   const { directory, inMemoryKeys: resident } = options;

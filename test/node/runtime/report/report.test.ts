@@ -103,6 +103,7 @@ function createNodeState(
     waitingFor: null,
     attestation: null,
     attestationRoot: "intel",
+    backupSchedule: { schedule: null, failure: null },
     stopping: false,
   };
 }

@@ -1,0 +1,206 @@
+/** The routes that `dstack-cluster backup` and `restore` use. */
+import type { Context } from "hono";
+import { z } from "zod";
+import { getErrorMessage } from "../../errors.ts";
+import type { OpenBackup } from "../../runtime/backup/backups.ts";
+import {
+  downloadFrameKinds,
+  downloadType,
+  encodeFrame,
+  summarySchema,
+} from "../../runtime/backup/format.ts";
+import { type Restorer, restoreRequestSchema } from "../../runtime/backup/restores.ts";
+import { CallError } from "../../runtime/calls/calls.ts";
+import { entryBytesMax } from "../../stateMachine/limits.ts";
+import { createDenialHandler, identifyCaller, readCallerRights } from "../auth/caller.ts";
+import { readBody, readBytes } from "../message/body.ts";
+import { invalid, parseJsonBody } from "../message/jsonBody.ts";
+import { type Query, readInteger, readQuery } from "../message/query.ts";
+import { type HttpResponse, jsonResponse } from "../message/response.ts";
+import { type AppOptions, type Endpoint, getCredentials, getQueryString } from "./endpoint.ts";
+
+/** A client that reads nothing for this long loses its download, which would otherwise keep old values on the disk. */
+const stalledMsMax = 60_000;
+/** The largest file that can be uploaded. */
+const fileBytesMax = 64 * 1_048_576;
+const ticketHeader = "restore-ticket";
+const position = "the number of records and files before these";
+
+export const backupRoutes: readonly Endpoint[] = [
+  {
+    method: "POST",
+    path: "/@cluster/backup",
+    about: "for `dstack-cluster backup`: streams a backup of the whole state; needs root",
+    type: downloadType,
+    handle: download,
+  },
+  {
+    method: "PUT",
+    path: "/@cluster/backup/last",
+    about: "for `dstack-cluster backup`: records that a backup is stored; needs root",
+    body: { time: "as in its summary", revision: "as in its summary", bytes: "as in its summary" },
+    handle: record,
+  },
+  {
+    method: "POST",
+    path: "/@cluster/restore",
+    about: "for `dstack-cluster restore`: begins or resumes a restore; needs root",
+    handle: (options, context) =>
+      restore(options, context, async (restorer) =>
+        requireBackups(options).restores.begin(
+          restorer,
+          await readJson(context, restoreRequestSchema),
+        ),
+      ),
+  },
+  {
+    method: "POST",
+    path: "/@cluster/restore/records",
+    about: "for `dstack-cluster restore`: writes records of the backup",
+    query: { position, count: "the number of records in the body" },
+    handle: writeRecords,
+  },
+  {
+    method: "POST",
+    path: "/@cluster/restore/files",
+    about: "for `dstack-cluster restore`: stores an uploaded file of the backup",
+    query: { position, name: "the file's CID" },
+    handle: writeFile,
+  },
+  {
+    method: "POST",
+    path: "/@cluster/restore/finish",
+    about: "for `dstack-cluster restore`: repeat this until the response has `isFinished`",
+    handle: (options, context) =>
+      restore(options, context, (restorer) => requireBackups(options).restores.finish(restorer)),
+  },
+];
+
+async function download(options: AppOptions, context: Context): Promise<Response> {
+  await requireRoot(options, context);
+  const backup = await requireBackups(options).backups.open();
+  const headers = { "content-type": downloadType, "x-accel-buffering": "no" };
+  return new Response(streamDownload(backup), { headers });
+}
+
+/** The last frame tells a complete download from a cut one, and gives the reason for a failure after the first byte. */
+function streamDownload(backup: OpenBackup): ReadableStream<Uint8Array> {
+  const chunks = backup.chunks[Symbol.asyncIterator]();
+  let stallTimer: NodeJS.Timeout | undefined;
+
+  function close(): void {
+    clearTimeout(stallTimer);
+    backup.close();
+    chunks.return?.().catch(() => undefined);
+  }
+
+  function watchReader(controller: ReadableStreamDefaultController): void {
+    stallTimer = setTimeout(() => {
+      close();
+      controller.error(new Error("the client stopped reading its backup"));
+    }, stalledMsMax).unref();
+  }
+
+  async function readFrame(): Promise<{ readonly frame: Uint8Array; readonly isLast: boolean }> {
+    try {
+      const { done, value } = await chunks.next();
+      if (done !== true)
+        return { frame: encodeFrame(downloadFrameKinds, "part", value), isLast: false };
+      const summary = JSON.stringify(backup.summarize());
+      return { frame: encodeFrame(downloadFrameKinds, "summary", summary), isLast: true };
+    } catch (error) {
+      return {
+        frame: encodeFrame(downloadFrameKinds, "failure", getErrorMessage(error)),
+        isLast: true,
+      };
+    }
+  }
+
+  return new ReadableStream({
+    start: watchReader,
+    async pull(controller) {
+      clearTimeout(stallTimer);
+      const { frame, isLast } = await readFrame();
+      controller.enqueue(frame);
+      if (!isLast) return watchReader(controller);
+      close();
+      controller.close();
+    },
+    cancel: close,
+  });
+}
+
+async function record(options: AppOptions, context: Context): Promise<HttpResponse> {
+  await requireRoot(options, context);
+  const schema = summarySchema.pick({ time: true, revision: true, bytes: true });
+  const backup = { ...(await readJson(context, schema)), location: null };
+  await requireBackups(options).backups.record(backup);
+  return jsonResponse(backup);
+}
+
+function writeRecords(options: AppOptions, context: Context): Promise<HttpResponse> {
+  const query = readQuery(getQueryString(context), ["position", "count"]);
+  const [position, count] = [readCount(query, "position"), readCount(query, "count")];
+  const { restores } = requireBackups(options);
+  return restore(options, context, async (restorer) => {
+    const { buffer, byteOffset, length } = await readBytes(context.req.raw, entryBytesMax);
+    const records = Buffer.from(buffer, byteOffset, length).toString("latin1");
+    return restores.write(restorer, { position, count, records });
+  });
+}
+
+function writeFile(options: AppOptions, context: Context): Promise<HttpResponse> {
+  const query = readQuery(getQueryString(context), ["position", "name"]);
+  const file = { position: readCount(query, "position"), name: query.get("name") ?? "" };
+  return restore(options, context, (restorer) =>
+    requireBackups(options).restores.writeFile(restorer, file, async () => {
+      const parts: Uint8Array[] = [];
+      await readBytes(context.req.raw, fileBytesMax, (part) => parts.push(part));
+      return parts;
+    }),
+  );
+}
+
+/** The leader checks the permission, because a backup may turn permissions on while it is restored. */
+async function restore(
+  options: AppOptions,
+  context: Context,
+  step: (restorer: Restorer) => Promise<object>,
+): Promise<HttpResponse> {
+  const ticket = context.req.header(ticketHeader) ?? "";
+  if (!/^[0-9a-f]{64}$/.test(ticket)) {
+    throw invalid(
+      ticketHeader,
+      `${ticketHeader}: expected 64 hex digits; use \`dstack-cluster restore\``,
+    );
+  }
+  const credentials = getCredentials(context);
+  const caller = await identifyCaller(options.service, credentials);
+  // Strangers must not make a member read large bodies or call the chain.
+  const mayGoOn = await requireBackups(options).restores.acceptsTicket(ticket);
+  if (!mayGoOn) await requireRoot(options, context);
+  return jsonResponse(await step({ caller, ticket }).catch(createDenialHandler(credentials)));
+}
+
+async function requireRoot({ service }: AppOptions, context: Context): Promise<void> {
+  const credentials = getCredentials(context);
+  await readCallerRights(service, credentials, "linearizable")
+    .then((rights) => rights.requireRoot())
+    .catch(createDenialHandler(credentials));
+}
+
+function requireBackups({ backups, restores }: AppOptions) {
+  if (backups !== undefined && restores !== undefined) return { backups, restores };
+  const reason = "this node has no store to back up";
+  throw new CallError({ code: "node.unavailable", reason }, reason);
+}
+
+function readCount(query: Query, name: string): number {
+  return readInteger(query, name, { min: 0, max: Number.MAX_SAFE_INTEGER, defaultValue: 0 });
+}
+
+async function readJson<Value>(context: Context, schema: z.ZodType<Value>): Promise<Value> {
+  const parsed = schema.safeParse(await parseJsonBody(await readBody(context.req.raw)));
+  if (parsed.success) return parsed.data;
+  throw invalid("body", `the body: ${z.prettifyError(parsed.error).replaceAll(/\s+/g, " ")}`);
+}

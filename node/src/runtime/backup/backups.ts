@@ -1,0 +1,183 @@
+/** Takes backups at this member. Any member that reaches a quorum can do so, without stopping any writes. */
+import { createHash } from "node:crypto";
+import type { AnyService } from "../../framework/anyService.ts";
+import { bindReadOnlyTables } from "../../framework/query.ts";
+import {
+  encodeLastBackup,
+  type LastBackup,
+  recordBackupService,
+} from "../../stateMachine/backup/lastBackup.ts";
+import { readIndexOffset } from "../../stateMachine/backup/progress.ts";
+import { readClusterVersion } from "../../stateMachine/clusterVersion.ts";
+import { createLookup, isEnabled } from "../../stateMachine/etcd/rights.ts";
+import type { Sha256 } from "../../store/stateTree.ts";
+import type { Steps } from "../../store/steps.ts";
+import type { Moment, Store } from "../../store/store.ts";
+import { CallError, overloaded } from "../calls/calls.ts";
+import type { NodeApi } from "../nodeApi.ts";
+import type { NodeState } from "../nodeState.ts";
+import { toPrefixedHex } from "../proofs/certificates.ts";
+import { encrypt } from "./encrypt.ts";
+import type { BackupHeader, BackupSummary } from "./format.ts";
+import { listSignedState, type SignedState } from "./signedState.ts";
+import { writeBackup } from "./writeBackup.ts";
+
+export type OpenBackup = {
+  readonly header: BackupHeader;
+  /** The bytes of the file. Read them once. @throws ValueUnavailableError */
+  readonly chunks: AsyncIterable<Uint8Array>;
+  /** Complete once all chunks are read. */
+  summarize(): BackupSummary;
+  /** Always call this. Until then the member keeps the backup's values, even if they are deleted. */
+  close(): void;
+};
+
+export type Backups = {
+  /**
+   * The backup contains every write that was acknowledged before this call. It checks no permission.
+   * @throws CallError; ProofError
+   */
+  open(): Promise<OpenBackup>;
+  /** Call this once a backup is safely stored. @throws CallError */
+  record(backup: LastBackup): Promise<void>;
+};
+
+export type BackupsOptions = {
+  readonly service: Pick<NodeApi, "command" | "query" | "getServiceContext" | "timeMs">;
+  readonly nodeState: NodeState;
+  readonly services: readonly AnyService[];
+  readonly recipients: readonly string[];
+  readonly sha256: Sha256;
+};
+
+/** Each backup keeps a list of all keys in memory, and up to one uploaded file. */
+const openBackupsMax = 2;
+const internal = { caller: null, idempotencyKey: null };
+
+export function createBackups(options: BackupsOptions): Backups {
+  const { service, nodeState, recipients } = options;
+  let openCount = 0;
+  return {
+    async open() {
+      if (recipients.length === 0 && nodeState.attestationRoot !== "other") {
+        const reason =
+          "a backup would leave the enclave unencrypted: create a key with `age-keygen`, and deploy the members with its public key in BACKUP_RECIPIENTS";
+        throw new CallError({ code: "command.refused", reason }, reason);
+      }
+      if (openCount >= openBackupsMax)
+        throw overloaded(`this member is already writing ${openCount} backups`);
+      openCount += 1;
+      try {
+        const state = await readState(options);
+        let isClosed = false;
+        return encodeState(options, state, () => {
+          if (isClosed) return;
+          isClosed = true;
+          openCount -= 1;
+          state.release();
+        });
+      } catch (error) {
+        openCount -= 1;
+        throw error;
+      }
+    },
+    async record(backup) {
+      const command = encodeLastBackup(backup);
+      await service.command({ ...internal, service: recordBackupService, command }, true);
+    },
+  };
+}
+
+type Details = Omit<BackupHeader, "certified"> & { readonly fileNames: readonly string[] };
+
+async function readState(options: BackupsOptions): Promise<SignedState<Details>> {
+  const { service, nodeState, services } = options;
+  const hasPermissions = await service.query("linearizable", (_store, _moment, lookup) =>
+    isEnabled(lookup),
+  );
+  const { member } = nodeState;
+  const view = member?.chainView()?.view;
+  if (member === null || view === undefined) {
+    const reason = "the contract has not been read yet";
+    throw new CallError({ code: "node.unavailable", reason }, reason);
+  }
+  const uploader = services.find((definition) => definition.options.uploads !== undefined);
+  // Every release accepts this command, and it changes nothing.
+  const noChange = { ...internal, service: "cluster-version", command: "0" };
+  const requestCheckpoint = () => service.command(noChange, true);
+
+  function* readDetails(store: Store, moment: Moment): Steps<Details> {
+    const lookup = createLookup(store, moment.system);
+    const time = Math.round(service.timeMs());
+    const tables = uploader && bindReadOnlyTables(uploader, store, moment);
+    return {
+      time,
+      version: nodeState.version,
+      clusterVersion: readClusterVersion(store, moment),
+      revision: moment.data,
+      compacted: moment.compacted,
+      index: readIndexOffset(lookup) + (member?.replicated.appliedIndex() ?? 0),
+      hasPermissions: hasPermissions || isEnabled(lookup),
+      services: services.map(({ name }) => name),
+      genesis: toPrefixedHex(view?.view.beginnings[0] ?? ""),
+      block: Number(view?.block.number),
+      fileNames: yield* uploader?.options.uploads?.list(tables as never, time) ?? listNoFiles(),
+    };
+  }
+
+  return await listSignedState({ ...member.signing, requestCheckpoint }, readDetails);
+}
+
+function* listNoFiles(): Steps<readonly string[]> {
+  yield;
+  return [];
+}
+
+function encodeState(
+  { service, services, recipients, sha256 }: BackupsOptions,
+  { certified, system, data, extra }: SignedState<Details>,
+  close: () => void,
+): OpenBackup {
+  const { fileNames, ...details } = extra;
+  const header = { ...details, certified };
+  const missingFiles: string[] = [];
+  const hash = createHash("sha256");
+  let bytes = 0;
+
+  async function* readFiles() {
+    const uploader = services.find((definition) => definition.options.uploads !== undefined);
+    if (uploader?.options.uploads === undefined) return;
+    const context = service.getServiceContext(uploader);
+    for (const name of fileNames) {
+      // One file whose holders are all down must not cost the backup of everything else.
+      const parts = await uploader.options.uploads.read(name, context as never).catch(() => null);
+      if (parts === null) missingFiles.push(name);
+      else yield { name, parts };
+    }
+  }
+
+  async function* readChunks(): AsyncGenerator<Uint8Array, void> {
+    const plaintext = writeBackup({ header, system, data, files: readFiles(), sha256 });
+    for await (const chunk of recipients.length > 0 ? encrypt(recipients, plaintext) : plaintext) {
+      hash.update(chunk);
+      bytes += chunk.length;
+      yield chunk;
+    }
+  }
+
+  return {
+    header,
+    chunks: readChunks(),
+    summarize: () => ({
+      time: header.time,
+      revision: header.revision,
+      keys: data.length,
+      files: fileNames.length - missingFiles.length,
+      missingFiles,
+      recipients,
+      bytes,
+      sha256: hash.copy().digest("hex"),
+    }),
+    close,
+  };
+}

@@ -1,0 +1,27 @@
+/** Encrypts a backup with age (https://age-encryption.org/v1). The library is loaded only if there are recipients. */
+import { ClusterError, getErrorMessage } from "../../errors.ts";
+
+export class RecipientError extends ClusterError<{ readonly code: "backup.recipient" }> {}
+
+/** @throws RecipientError, for example if a typing mistake has broken a recipient's checksum */
+export async function createEncrypter(recipients: readonly string[]) {
+  const { Encrypter } = await import("age-encryption");
+  const encrypter = new Encrypter();
+  for (const recipient of recipients) {
+    try {
+      encrypter.addRecipient(recipient);
+    } catch (error) {
+      const message = `BACKUP_RECIPIENTS: expected public keys as \`age-keygen\` prints them, got ${recipient}: ${getErrorMessage(error)}`;
+      throw new RecipientError({ code: "backup.recipient" }, message);
+    }
+  }
+  return encrypter;
+}
+
+export async function* encrypt(
+  recipients: readonly string[],
+  plaintext: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void> {
+  const encrypter = await createEncrypter(recipients);
+  yield* await encrypter.encrypt(ReadableStream.from(plaintext));
+}

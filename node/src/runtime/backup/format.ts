@@ -1,0 +1,80 @@
+/**
+ * Backup format 1, before encryption: the line `dstack-cluster backup 1`, and then frames. A frame is a kind (1 byte),
+ * the length of its content (4), and the content. The frames come in the order of `frameKinds`:
+ *
+ * - `header`: JSON.
+ * - `withheld`: a record whose value is replaced by SHA-256(salt ‖ value), which is enough for the state's hash.
+ * - `system` and `data`: records as in store/snapshot.ts. Clients' keys are in the order of their mod revisions.
+ * - `file`: the name of an uploaded file. The `part` frames after it have its content.
+ * - `end`: the SHA-256 of all bytes before this frame.
+ *
+ * The members' signatures cover all records through the state's hash, and all files through their names, which are
+ * hashes too. They do not cover the rest of the header.
+ */
+import { z } from "zod";
+import { secretKey } from "../../stateMachine/etcd/rights.ts";
+import { certifiedShape, hashSchema } from "../proofs/certified.ts";
+
+export const magicPrefix = "dstack-cluster backup ";
+export const magic = `${magicPrefix}1\n`;
+
+export const frameKinds = ["header", "withheld", "system", "data", "file", "part", "end"] as const;
+/** The frames of a download: parts of the file, and then a `BackupSummary` as JSON or the reason for a failure. */
+export const downloadFrameKinds = ["part", "summary", "failure"] as const;
+export const downloadType = "application/vnd.dstack-cluster.backup-download";
+
+export const frameHeadBytes = 5;
+/** A frame of records ends after the record that fills it, and one record is at most a log entry. */
+export const frameBytesMax = 8 * 1_024 * 1_024;
+
+/** The internal keys whose values never leave the enclave. */
+export const withheldKeys: readonly string[] = [secretKey];
+
+const count = z.int().nonnegative();
+
+export const headerSchema = z.object({
+  /** When the state was read, in milliseconds since the Unix epoch. */
+  time: count.max(8.64e15),
+  /** The release of the member that wrote the backup. */
+  version: z.string(),
+  clusterVersion: count,
+  revision: count,
+  compacted: count,
+  /** The checkpoint's index, as services see it. */
+  index: count,
+  hasPermissions: z.boolean(),
+  services: z.array(z.string()).readonly(),
+  /** The contract's first beginning, which tells it from a contract with the same address on another chain. */
+  genesis: hashSchema,
+  /** A block at which the signers were members. */
+  block: count,
+  certified: z.object(certifiedShape),
+});
+export type BackupHeader = Readonly<z.output<typeof headerSchema>>;
+
+/** Describes a complete backup file. */
+export const summarySchema = z.object({
+  time: count,
+  revision: count,
+  /** The number of clients' keys, including the rows of services. */
+  keys: count,
+  files: count,
+  /** Uploaded files that no reachable member could supply. */
+  missingFiles: z.array(z.string()).readonly(),
+  /** The age recipients that can open the file; none if it is not encrypted. */
+  recipients: z.array(z.string()).readonly(),
+  bytes: count,
+  /** Of the file as it is stored, in hex. */
+  sha256: z.string(),
+});
+export type BackupSummary = Readonly<z.output<typeof summarySchema>>;
+
+export function encodeFrame<Kind extends string>(
+  kinds: readonly Kind[],
+  kind: NoInfer<Kind>,
+  content: Uint8Array | string,
+): Uint8Array {
+  const head = Buffer.alloc(frameHeadBytes, kinds.indexOf(kind));
+  head.writeUInt32BE(Buffer.byteLength(content), 1);
+  return Buffer.concat([head, typeof content === "string" ? Buffer.from(content) : content]);
+}

@@ -1,0 +1,161 @@
+/** Passes the steps of a restore to the leader, and does the checks that need the chain or this member's disk. */
+import { z } from "zod";
+import { getErrorMessage } from "../../errors.ts";
+import type { AnyService } from "../../framework/anyService.ts";
+import {
+  encodeRestoreCommand,
+  type RestoreCommand,
+  type RestoreStatus,
+  restoreService,
+} from "../../stateMachine/backup/commands.ts";
+import {
+  finishedKey,
+  type RestoreOrigin,
+  readProgress,
+} from "../../stateMachine/backup/progress.ts";
+import { newestVersion, restoreVersion } from "../../stateMachine/clusterVersion.ts";
+import type { Sha256 } from "../../store/stateTree.ts";
+import { fromUtf8 } from "../../store/utf8.ts";
+import { CallError } from "../calls/calls.ts";
+import type { NodeApi } from "../nodeApi.ts";
+import type { NodeState } from "../nodeState.ts";
+import { hashSchema, hexSchema } from "../proofs/certified.ts";
+import { requireClusterVersion } from "../state/membersBehind.ts";
+
+/** Revisions are stored in 6 bytes. This leaves room for the sum of two such numbers, and for later writes. */
+const count = z.int().min(0).max(1e14);
+
+/** Describes a backup that has been checked. */
+export const restoreRequestSchema = z.strictObject({
+  revision: count,
+  index: count,
+  bump: count,
+  itemCount: count,
+  clusterVersion: count,
+  services: z.array(z.string().max(64)).max(1_000).readonly(),
+  permissions: z.enum(["off", "stored", "external"]),
+  /** The old cluster; null for a snapshot of etcd's API. */
+  cluster: z
+    .strictObject({ chainId: z.int(), contract: hexSchema(20), genesis: hashSchema })
+    .nullable(),
+  /** What the keys count towards the two quotas. */
+  memoryBytes: count,
+  diskBytes: count,
+  startsOver: z.boolean(),
+});
+export type RestoreRequest = Readonly<z.output<typeof restoreRequestSchema>>;
+
+/** Who restores which backup. */
+export type Restorer = { readonly caller: string | null; readonly ticket: string };
+
+/** All functions throw CallError, and `begin` also throws MembersBehindError. */
+export type Restores = {
+  /** Whether this is the ticket of the cluster's restore. The leader decides whether that is enough. */
+  acceptsTicket(ticket: string): Promise<boolean>;
+  begin(restorer: Restorer, request: RestoreRequest): Promise<RestoreStatus>;
+  /** @param records one character per byte */
+  write(
+    restorer: Restorer,
+    batch: { readonly position: number; readonly count: number; readonly records: string },
+  ): Promise<RestoreStatus>;
+  /** @param read called only if the caller may restore, and this file comes next */
+  writeFile(
+    restorer: Restorer,
+    file: { readonly position: number; readonly name: string },
+    read: () => Promise<readonly Uint8Array[]>,
+  ): Promise<RestoreStatus>;
+  finish(restorer: Restorer): Promise<RestoreStatus>;
+};
+
+export type RestoresOptions = {
+  readonly service: Pick<NodeApi, "command" | "getServiceContext" | "store">;
+  readonly nodeState: NodeState;
+  readonly services: readonly AnyService[];
+  readonly sha256: Sha256;
+  /** Whether the membership contract at this address began with that hash. Rejects if the chain is unreachable. */
+  readonly hasGenesis: (contract: string, genesis: string) => Promise<boolean>;
+};
+
+export function createRestores(options: RestoresOptions): Restores {
+  const { service, nodeState, services } = options;
+
+  async function send(caller: string | null, command: RestoreCommand, records?: string) {
+    const text = encodeRestoreCommand(command, records);
+    const request = { caller, service: restoreService, command: text, idempotencyKey: null };
+    const { result } = await service.command(request, true);
+    return JSON.parse(fromUtf8(result) ?? "") as RestoreStatus;
+  }
+
+  return {
+    acceptsTicket: (ticket) =>
+      service.store.read("linearizable", (_store, _moment, lookup) => {
+        const progress = readProgress(lookup) ?? readProgress(lookup, finishedKey);
+        return progress?.ticketHash === options.sha256(Buffer.from(ticket, "latin1"));
+      }),
+    async begin({ caller, ticket }, request) {
+      const { revision, index, bump, itemCount, permissions, startsOver } = request;
+      const { member, names } = nodeState;
+      if (member !== null) requireClusterVersion({ ...member, names }, restoreVersion, "a restore");
+      const obstacle = findObstacle(service.store, request);
+      if (obstacle !== null)
+        throw new CallError({ code: "command.refused", reason: obstacle }, obstacle);
+      const origin = await compareClusters(options, request.cluster);
+      const plan = { revision, index, bump, itemCount, services: request.services, origin };
+      return await send(caller, { ticket, step: "begin", plan, permissions, startsOver });
+    },
+    write: ({ caller, ticket }, { position, count, records }) =>
+      send(caller, { ticket, step: "write", position, count }, records),
+    async writeFile({ caller, ticket }, { position, name }, read) {
+      const status = await send(caller, { ticket, step: "write", position, count: 0 });
+      if (status.position !== position || status.isFinished) return status;
+      const uploader = services.find((definition) => definition.options.uploads !== undefined);
+      const parts = await read();
+      // Without that service, a note at the end says that its data is not used.
+      await uploader?.options.uploads
+        ?.restore(name, parts, service.getServiceContext(uploader) as never)
+        .catch((error: unknown) => {
+          const reason = `the file ${name} could not be stored: ${getErrorMessage(error)}`;
+          throw new CallError({ code: "node.unavailable", reason }, reason);
+        });
+      return await send(caller, { ticket, step: "write", position, count: 1 });
+    },
+    finish: ({ caller, ticket }) => send(caller, { ticket, step: "finish" }),
+  };
+}
+
+/** @returns why this cluster cannot hold the backup; null if it can */
+function findObstacle(store: NodeApi["store"], request: RestoreRequest): string | null {
+  if (request.clusterVersion > newestVersion) {
+    return `the backup is from cluster version ${request.clusterVersion}, and this cluster supports versions up to ${newestVersion}: expected a cluster of the release that wrote it, or of a later one`;
+  }
+  const { memory, disk } = store.size();
+  const quotas = [
+    ["STORE_MEMORY_QUOTA", request.memoryBytes, memory.quotaBytes],
+    ["STORE_DISK_QUOTA", request.diskBytes, disk.quotaBytes],
+  ] as const;
+  const exceeded = quotas.find(([, neededBytes, quotaBytes]) => neededBytes > quotaBytes);
+  if (exceeded === undefined) return null;
+  const [name, neededBytes, quotaBytes] = exceeded;
+  const mebibyte = 1_048_576;
+  return `the backup needs ${Math.ceil(neededBytes / mebibyte)} MiB of ${name}, and this cluster has ${Math.floor(quotaBytes / mebibyte)} MiB: expected larger members, or a larger quota`;
+}
+
+async function compareClusters(
+  { nodeState, hasGenesis }: RestoresOptions,
+  old: RestoreRequest["cluster"],
+): Promise<RestoreOrigin> {
+  const { chain, member } = nodeState;
+  if (old === null || old.chainId !== chain?.id) {
+    return { contract: old?.contract ?? null, isSameChain: false, isSameContract: false };
+  }
+  const { contract, genesis } = old;
+  if (contract === chain.contract) {
+    const isSame = `0x${member?.chainView()?.view.view.beginnings[0]}` === genesis;
+    return { contract, isSameChain: isSame, isSameContract: isSame };
+  }
+  const isSameChain = await hasGenesis(contract, genesis).catch((error: unknown) => {
+    const reason = `the chain is needed to look for the old contract: ${getErrorMessage(error)}`;
+    throw new CallError({ code: "node.unavailable", reason }, reason);
+  });
+  return { contract, isSameChain, isSameContract: false };
+}

@@ -1,0 +1,32 @@
+/** Connects backups and restores to the node's API and to the chain. */
+import * as AbiFunction from "ox/AbiFunction";
+import { membershipAbi } from "../chain/abi/membership.abi.ts";
+import { type Backups, createBackups } from "../runtime/backup/backups.ts";
+import { createEncrypter } from "../runtime/backup/encrypt.ts";
+import { createRestores, type Restores } from "../runtime/backup/restores.ts";
+import type { NodeApi } from "../runtime/nodeApi.ts";
+import { sha256Bytes } from "../storage/digest.ts";
+import type { NodeContext } from "./nodeContext.ts";
+
+/** @throws RecipientError, so that a mistake shows at the start, and not at the first backup */
+export async function createBackupParts(
+  context: NodeContext,
+  service: NodeApi,
+): Promise<{ readonly backups: Backups; readonly restores: Restores }> {
+  const { config, services, nodeState } = context;
+  const { backupRecipients: recipients } = config;
+  if (recipients.length > 0) await createEncrypter(recipients);
+
+  async function hasGenesis(contract: string, genesis: string): Promise<boolean> {
+    const cluster = AbiFunction.fromAbi(membershipAbi, "cluster");
+    const result = await context.callContract?.(contract, AbiFunction.encodeData(cluster));
+    // Searching needs no decoding, so it works with every version of the contract, and with any other code there.
+    return result?.toLowerCase().includes(genesis.slice(2)) ?? false;
+  }
+
+  const shared = { service, nodeState, services, sha256: sha256Bytes };
+  return {
+    backups: createBackups({ ...shared, recipients }),
+    restores: createRestores({ ...shared, hasGenesis }),
+  };
+}

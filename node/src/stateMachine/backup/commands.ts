@@ -1,0 +1,40 @@
+/** The commands of a restore, in the form in which a member sends them to the leader. */
+import type { RestorePlan, RestoreProgress } from "./progress.ts";
+
+export const restoreService = "restore";
+
+export type RestoreCommand = {
+  /** A hash of the whole backup, which identifies it. */
+  readonly ticket: string;
+} & (
+  | {
+      readonly step: "begin";
+      readonly plan: RestorePlan;
+      /** Whether permissions were on in the old cluster, and whether the backup can turn them on here. */
+      readonly permissions: "off" | "stored" | "external";
+      /** Whether to discard an unfinished restore, even that of another backup. */
+      readonly startsOver: boolean;
+    }
+  /** Writes the records that follow the command. With a `count` and no records, it notes files that are stored. */
+  | { readonly step: "write"; readonly position: number; readonly count: number }
+  /** Repeat this until the status is `isFinished`. Each command does a part of the work. */
+  | { readonly step: "finish" }
+);
+
+/** The result of every command. A `write` at another position changes nothing, so it can be repeated. */
+export type RestoreStatus = Pick<RestoreProgress, "position" | "renumbered" | "notes"> & {
+  readonly isFinished: boolean;
+  /** The cluster's revision. */
+  readonly revision: number;
+};
+
+/** @param records for a `write`: each is its keyspace (1 byte) and a record as in snapshot.ts, one character per byte */
+export function encodeRestoreCommand(command: RestoreCommand, records = ""): string {
+  return `${encodeURIComponent(JSON.stringify(command))}\n${records}`;
+}
+
+export function decodeRestoreCommand(text: string): RestoreCommand & { readonly records: string } {
+  const end = text.indexOf("\n");
+  const command = JSON.parse(decodeURIComponent(text.slice(0, end))) as RestoreCommand;
+  return { ...command, records: text.slice(end + 1) };
+}

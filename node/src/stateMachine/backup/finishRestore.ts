@@ -1,0 +1,101 @@
+/**
+ * The last steps of a restore, one per command: raise the revision, let each service adapt its tables, and open the
+ * cluster. They cannot share a command, because each service may fill a whole log entry.
+ */
+import { getErrorMessage } from "../../errors.ts";
+import { noBytes, prefixInterval, toBytes } from "../../store/bytes.ts";
+import type { Steps } from "../../store/steps.ts";
+import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
+import type { Handlers } from "../handlerTypes.ts";
+import type { Transaction } from "../transaction.ts";
+import type { RestoreProgress } from "./progress.ts";
+
+/** A client's key that records the restore. Writing it raises the revision. */
+export const restoredKey = toBytes("dstack-cluster/restored");
+const servicePrefix = "service/";
+
+/** @returns the progress after this step, and whether it was the last one */
+export function* finishRestore(
+  transaction: Transaction,
+  progress: RestoreProgress,
+  handlers: Handlers,
+): Steps<{ readonly progress: RestoreProgress; readonly isFinished: boolean }> {
+  const { adaptedServices, notes } = progress;
+  const services = Object.keys(handlers).map((name) => name.slice(servicePrefix.length));
+  if (adaptedServices === null) {
+    raiseRevision(transaction, progress);
+    const allNotes = listGeneralNotes(transaction, progress, services);
+    return { progress: { ...progress, adaptedServices: [], notes: allNotes }, isFinished: false };
+  }
+  const service = services.find((name) => !adaptedServices.includes(name));
+  if (service === undefined) {
+    // Watches from older revisions now fail, which makes their clients list the keys again.
+    transaction.compact(transaction.store.data.revision);
+    return { progress, isFinished: true };
+  }
+  const serviceNotes = yield* adaptService(transaction, progress, handlers, service);
+  const next = {
+    adaptedServices: [...adaptedServices, service],
+    notes: [...notes, ...serviceNotes],
+  };
+  return { progress: { ...progress, ...next }, isFinished: false };
+}
+
+function raiseRevision(
+  transaction: Transaction,
+  { revision, bump, origin }: RestoreProgress,
+): void {
+  const record = { revision, contract: origin.contract, time: transaction.position.timeMs };
+  const modRevision = Math.max(revision + bump, transaction.revision);
+  const revisions = { createRevision: modRevision, modRevision, version: 1 };
+  transaction.restore(restoredKey, toBytes(JSON.stringify(record)), noBytes, revisions);
+}
+
+/** A service that fails must not keep the cluster closed, so its failure becomes a note. */
+function* adaptService(
+  transaction: Transaction,
+  { origin }: RestoreProgress,
+  handlers: Handlers,
+  service: string,
+): Steps<readonly string[]> {
+  try {
+    const command = toUtf8(JSON.stringify(["restored", origin]));
+    const outcome = handlers[servicePrefix + service]?.(transaction, command, false);
+    const result = outcome !== undefined && "result" in outcome ? outcome.result : "";
+    if (!result.startsWith("200")) throw new Error(fromUtf8(result) ?? "");
+    return JSON.parse(fromUtf8(result.slice(3)) ?? "") as string[];
+  } catch (error) {
+    yield* transaction.undo();
+    return [
+      `The service ${service} could not adapt its tables to this cluster, so they are as in the backup: ${getErrorMessage(error)}`,
+    ];
+  }
+}
+
+function listGeneralNotes(
+  transaction: Transaction,
+  { origin, keptUsers, services: oldServices }: RestoreProgress,
+  services: readonly string[],
+): readonly string[] {
+  const missingServices = oldServices.filter((name) => !services.includes(name));
+  let effectCount = 0;
+  transaction.visit("system", prefixInterval(toBytes("service/effect/")), () => {
+    effectCount += 1;
+    return true;
+  });
+  const notes = [
+    keptUsers !== null &&
+      `Permissions stay on, and these users keep the passwords that they have in this cluster: ${keptUsers.join(", ")}. Clients have to sign in again.`,
+    missingServices.length > 0 &&
+      `This cluster does not run these services of the old one: ${missingServices.join(", ")}. Their data is restored, and is used once you add them to SERVICES.`,
+    effectCount > 0 &&
+      `Effects that were pending at the time of the backup run again, with the same ids: ${effectCount}. If the old cluster finished one later, its receiver must recognize the id.`,
+    origin.contract !== null &&
+      !origin.isSameContract &&
+      "Services have other secrets and wallets here, because those derive from the app's key. Fund the new wallets, and give them the roles of the old ones. Only CVMs of the old app can spend from the old wallets, or open what the old secrets encrypted.",
+    origin.contract !== null &&
+      !origin.isSameContract &&
+      "Roles that the old contract's owner gave to workloads are on the chain, not in the backup. Give them again with `dstack-cluster workload`.",
+  ];
+  return notes.filter((note) => note !== false);
+}

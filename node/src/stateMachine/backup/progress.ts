@@ -1,0 +1,76 @@
+/** The internal keys that record a restore. While one is in progress, the cluster serves nothing else. */
+import { type Bytes, toBytes } from "../../store/bytes.ts";
+import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
+
+type Lookup = (key: Bytes) => Bytes | null;
+
+/** Where a backup comes from, compared with the cluster that it is restored into. */
+export type RestoreOrigin = {
+  /** The old membership contract, in lower case; null for a snapshot of etcd's API, which names none. */
+  readonly contract: string | null;
+  /** Whether the old contract is on this cluster's chain. A chain that was started again with the same id is not. */
+  readonly isSameChain: boolean;
+  /** If it is, the secrets and wallets that derive from the app's key are the same too. */
+  readonly isSameContract: boolean;
+};
+
+/** What is known about a backup before its first record is written. */
+export type RestorePlan = {
+  /** The revision of the backup. */
+  readonly revision: number;
+  /** The highest index that the old cluster's services had seen. */
+  readonly index: number;
+  /** Added to both numbers, to get past those that the old cluster issued after the backup. */
+  readonly bump: number;
+  /** The number of records and files. */
+  readonly itemCount: number;
+  /** The services that the old cluster ran. */
+  readonly services: readonly string[];
+  readonly origin: RestoreOrigin;
+};
+
+export type RestoreProgress = RestorePlan & {
+  /** SHA-256 of the ticket, a secret that only the holders of this backup know. */
+  readonly ticketHash: string;
+  /** The users that the backup does not replace; null if permissions were off when the restore began. */
+  readonly keptUsers: readonly string[] | null;
+  /** The number of records and files that are written. */
+  readonly position: number;
+  /** How many keys got a higher mod revision, because this cluster had already used theirs. */
+  readonly renumbered: number;
+  /** The services that have adapted their tables; null until all records are written. */
+  readonly adaptedServices: readonly string[] | null;
+  /** What did not come along, and what the operator should do about it. */
+  readonly notes: readonly string[];
+};
+
+export const restorePrefix = toBytes("restore/");
+/** Holds a `RestoreProgress`, and exists only during a restore. */
+export const progressKey = toBytes("restore/progress");
+/** Holds the last `RestoreProgress` of a finished restore. */
+export const finishedKey = toBytes("restore/finished");
+export const indexOffsetKey = toBytes("restore/indexOffset");
+
+export const restoringReason =
+  "a restore is in progress: wait for it, or run `dstack-cluster restore` again if it was interrupted";
+
+export function isRestoring(lookup: Lookup): boolean {
+  return lookup(progressKey) !== null;
+}
+
+export function readProgress(lookup: Lookup, key = progressKey): RestoreProgress | null {
+  const stored = lookup(key);
+  return stored === null ? null : (JSON.parse(fromUtf8(stored) ?? "") as RestoreProgress);
+}
+
+export function encodeProgress(progress: RestoreProgress): Bytes {
+  return toBytes(toUtf8(JSON.stringify(progress)));
+}
+
+/**
+ * A restored cluster has a new log. Ids and fencing tokens that are made from a log index get this number added, so
+ * that they go on above those of the old log. It is 0 in a cluster that was never restored.
+ */
+export function readIndexOffset(lookup: Lookup): number {
+  return Number(lookup(indexOffsetKey) ?? 0);
+}

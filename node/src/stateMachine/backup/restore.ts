@@ -1,0 +1,130 @@
+/**
+ * Restores a backup into an empty cluster, as a series of ordinary log entries.
+ *
+ * The keys arrive in the order of their mod revisions, so each is an ordinary change that keeps its revisions. The
+ * progress is part of the state. So a restore survives elections and restarts, and a repeated command does no harm.
+ * From the first command to the last, the cluster refuses its clients, and runs no timers, effects or lease expiries.
+ */
+import { type Interval, singleKey } from "../../store/bytes.ts";
+import { encodeLatin1 } from "../../store/codec.ts";
+import type { Sha256 } from "../../store/stateTree.ts";
+import type { Steps } from "../../store/steps.ts";
+import { toUtf8 } from "../../store/utf8.ts";
+import { readClusterVersion, restoreVersion } from "../clusterVersion.ts";
+import { isEnabled } from "../etcd/rights.ts";
+import type { Handlers, Outcome } from "../handlerTypes.ts";
+import type { Transaction } from "../transaction.ts";
+import { beginRestore, describeContent } from "./beginRestore.ts";
+import {
+  decodeRestoreCommand,
+  type RestoreCommand,
+  type RestoreStatus,
+  restoreService,
+} from "./commands.ts";
+import { finishRestore } from "./finishRestore.ts";
+import {
+  encodeProgress,
+  finishedKey,
+  progressKey,
+  type RestoreProgress,
+  readProgress,
+} from "./progress.ts";
+import { writeRecords } from "./writeRecords.ts";
+
+export type RestoreOptions = {
+  readonly sha256: Sha256;
+  /** The handlers of services added to etcd's API. */
+  readonly handlers?: Handlers | undefined;
+  /** The keys that services write without any client. A cluster with only those counts as empty. */
+  readonly automaticKeys?: readonly Interval[] | undefined;
+};
+
+/** The operator has to be able to sign in, and members to finish an upgrade. */
+const servicesDuringRestore = [
+  restoreService,
+  "etcd/auth-secret",
+  "cluster-version",
+  "member-formats",
+];
+
+export function runsDuringRestore(service: string): boolean {
+  return servicesDuringRestore.includes(service);
+}
+
+export function* restore(
+  transaction: Transaction,
+  text: string,
+  options: RestoreOptions,
+): Steps<Outcome> {
+  const command = decodeRestoreCommand(text);
+  const ticketHash = options.sha256(encodeLatin1(command.ticket));
+  const progress = readProgress(transaction.lookup);
+  const finished = readProgress(transaction.lookup, finishedKey);
+  const current = progress ?? finished;
+  const isSameBackup = current?.ticketHash === ticketHash;
+  const startsOver = command.step === "begin" && command.startsOver && progress !== null;
+  // If the backup has turned permissions on, the operator who began without them goes on by the ticket.
+  if (!isSameBackup || current.keptUsers !== null || startsOver) transaction.rights.requireRoot();
+  if (isSameBackup && progress === null) return report(transaction, current, true);
+  if (command.step === "begin" && (!isSameBackup || startsOver)) {
+    const refusal = yield* findRefusal(transaction, command, progress, options);
+    if (refusal !== null) return refuse(refusal);
+    return save(transaction, yield* beginRestore(transaction, command, ticketHash));
+  }
+  if (progress === null || !isSameBackup) {
+    return refuse("this backup is not being restored: another restore has replaced it");
+  }
+  if (command.step === "write" && command.position === progress.position) {
+    const position = progress.position + command.count;
+    if (position > progress.itemCount) return refuse("the backup has more items than it declared");
+    const renumbered = yield* writeRecords(transaction, command.records, progress);
+    if (renumbered === null) return refuse("expected the records of a backup");
+    const next = { position, renumbered: progress.renumbered + renumbered };
+    return save(transaction, { ...progress, ...next });
+  }
+  if (command.step !== "finish") return report(transaction, progress, false);
+  if (progress.position < progress.itemCount) {
+    return refuse(`only ${progress.position} of ${progress.itemCount} items are written`);
+  }
+  const next = yield* finishRestore(transaction, progress, options.handlers ?? {});
+  if (!next.isFinished) return save(transaction, next.progress);
+  transaction.delete("system", singleKey(progressKey));
+  transaction.put("system", finishedKey, encodeProgress(next.progress));
+  return report(transaction, next.progress, true);
+}
+
+function* findRefusal(
+  transaction: Transaction,
+  { permissions, startsOver }: Extract<RestoreCommand, { readonly step: "begin" }>,
+  unfinished: RestoreProgress | null,
+  { automaticKeys = [] }: RestoreOptions,
+): Steps<string | null> {
+  if (readClusterVersion(transaction.store) < restoreVersion) {
+    return `a restore needs cluster version ${restoreVersion}: upgrade all members first`;
+  }
+  if (permissions === "external" && !isEnabled(transaction.lookup)) {
+    return "the old cluster had permissions on, and its root password is not in the backup, so anybody could read the restored keys: turn permissions on first, with `etcdctl user add root && etcdctl auth enable`";
+  }
+  if (unfinished !== null) {
+    if (startsOver) return null;
+    return `the restore of another backup, of revision ${unfinished.revision}, is unfinished: repeat it with that file, or discard it with --start-over`;
+  }
+  const content = yield* describeContent(transaction, automaticKeys);
+  return content && `the cluster is not empty, because ${content}: expected a new cluster`;
+}
+
+function save(transaction: Transaction, progress: RestoreProgress): Outcome {
+  transaction.put("system", progressKey, encodeProgress(progress));
+  return report(transaction, progress, false);
+}
+
+function report({ store }: Transaction, progress: RestoreProgress, isFinished: boolean): Outcome {
+  const { position, renumbered, notes } = progress;
+  const { revision } = store.data;
+  const status: RestoreStatus = { position, renumbered, notes, isFinished, revision };
+  return { kind: "applied", result: toUtf8(JSON.stringify(status)) };
+}
+
+function refuse(reason: string): Outcome {
+  return { kind: "refused", reason };
+}
