@@ -15,7 +15,10 @@ const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
  *
  * @throws UsageError if the file exists, or cannot be created; Error if it cannot be written
  */
-export async function writeNewFile(file: string, content: AsyncIterable<string>): Promise<void> {
+export async function writeNewFile(
+  file: string,
+  content: AsyncIterable<string | Uint8Array>,
+): Promise<void> {
   requireUnused(file);
   const partial = join(dirname(file), `.${randomBytes(6).toString("hex")}.partial`);
   const explain = (error: unknown) => describeError(error).replace(partial, file);
@@ -40,6 +43,7 @@ export async function writeNewFile(file: string, content: AsyncIterable<string>)
   }
 }
 
-function requireUnused(file: string): void {
+/** @throws UsageError */
+export function requireUnused(file: string): void {
   if (existsSync(file)) throw new UsageError(`expected a new file: ${file}: it already exists`);
 }

@@ -1,9 +1,9 @@
 /** Defines and checks the options of `store`. */
-import { type Command, InvalidArgumentError, Option } from "commander";
-import { tokenOption } from "../../lib/arguments.ts";
+import { type Command, Option } from "commander";
 import { newCommand } from "../../lib/command.ts";
 import type { ConflictPolicy } from "../../operations/store/restore.ts";
-import { type LocalOptions, type MemberOptions, withClusterOptions } from "../../target/options.ts";
+import { withClusterOptions } from "../../target/options.ts";
+import { type StoreAccessOptions, withStoreAccessOptions } from "../shared/storeAccess.ts";
 
 export type Task =
   | {
@@ -24,16 +24,7 @@ export type Task =
       readonly acceptLoss: boolean;
     };
 
-export type StoreOptions = LocalOptions &
-  MemberOptions & {
-    readonly task: Task;
-    readonly user?: string;
-    readonly token?: string;
-    readonly pin?: string;
-    readonly cacert?: string;
-    readonly cert?: string;
-    readonly key?: string;
-  };
+export type StoreOptions = StoreAccessOptions & { readonly task: Task };
 
 const notes = `
 The file holds all values unencrypted, each key on a line of its own as JSON; only you may read it. To keep it,
@@ -81,17 +72,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
     exitMeanings: ["done", "it failed; the output shows the progress"],
   });
   // No chain options: the server may be a plain etcd, which has no chain.
-  withClusterOptions(store, { rpc: null, contract: null })
-    .option("--user <name>", "the user to sign in as")
-    .addOption(tokenOption("a login token, in place of --user").conflicts("user"))
-    .option(
-      "--pin <key>",
-      "sha256//…, the node's TLS key as `verify` prints it, or several separated by ;",
-      parsePin,
-    )
-    .option("--cacert <file>", "the authority that signed an https URL's certificate")
-    .option("--cert <file>", "a client certificate, if the server requires one")
-    .option("--key <file>", "the certificate's private key");
+  withStoreAccessOptions(withClusterOptions(store, { rpc: null, contract: null }));
   store
     .command("save")
     .description("write all keys of one revision to a file")
@@ -143,8 +124,3 @@ const lossOption = [
   "use a damaged log up to the damage, and skip damaged values",
   false,
 ] as const;
-
-function parsePin(text: string): string {
-  if (text.split(";").every((pin) => /^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(pin))) return text;
-  throw new InvalidArgumentError("Expected sha256// and a hash in base64.");
-}

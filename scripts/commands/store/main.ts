@@ -4,17 +4,14 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import { isDirectory, readDirectory } from "../../operations/store/directory.ts";
 import { type DirectoryKeys, listKeys } from "../../operations/store/directoryKeys.ts";
-import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
+import type { Etcd } from "../../operations/store/etcd.ts";
 import { readSaved, writeSaved } from "../../operations/store/file.ts";
 import { formatKeyCount, formatLeftOut, type LeftOut } from "../../operations/store/leftOut.ts";
 import { type LegacyCounter, restoreCounter } from "../../operations/store/legacyCounter.ts";
 import { type RestoreResult, restoreKeys } from "../../operations/store/restore.ts";
 import { readKeys } from "../../operations/store/save.ts";
 import { createSelection, type Selection } from "../../operations/store/selection.ts";
-import { verifyAndNameFailures } from "../../operations/verify/verifyTarget.ts";
-import { findMembers } from "../../target/find.ts";
-import { getNamedMembers, type LocalOptions, requireHttpsForPin } from "../../target/options.ts";
-import { localVerifyOptions } from "../shared/verifyOptions.ts";
+import { withStore } from "../shared/openStore.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 
 /** etcd's API cannot write guarded keys, so a saved file is not a backup of those keys. */
@@ -37,23 +34,11 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (task.kind === "restore" && isDirectory(task.file)) {
     return await restoreDirectory(task, options);
   }
-  return await withEtcd(options, async (etcd) =>
+  return await withStore(options, async (etcd) =>
     task.kind === "save"
       ? await save(await readKeys(etcd, task.prefix), task)
       : await restoreFile(etcd, task),
   );
-}
-
-async function withEtcd(
-  options: Omit<StoreOptions, "task">,
-  use: (etcd: Etcd) => Promise<Result>,
-): Promise<Result> {
-  const etcd = await openEtcd(await resolveAccess(options));
-  try {
-    return await use(etcd);
-  } finally {
-    etcd.close();
-  }
 }
 
 async function saveDirectory(from: string, task: TaskOfKind<"save">): Promise<Result> {
@@ -78,10 +63,10 @@ async function restoreDirectory(
   const { directory, revision, counter } = stored;
   printError(`${directory} contains data up to revision ${revision}`);
   if (counter !== null)
-    return await withEtcd(options, (etcd) => restoreLegacyCounter(etcd, counter));
+    return await withStore(options, (etcd) => restoreLegacyCounter(etcd, counter));
   const selection = createSelection(task.prefix, task.leased);
   const keys = listKeys(stored, selection, task.acceptLoss);
-  const restored = await withEtcd(options, async (etcd) =>
+  const restored = await withStore(options, async (etcd) =>
     describeRestored(await restoreKeys(etcd, keys, task.onConflict), selection),
   );
   return withDamagedKeys(restored, keys);
@@ -159,40 +144,4 @@ function describeRestored({ put, there, kept }: RestoreResult, { counts }: Selec
     serviceKeysLeftOut: Object.fromEntries(serviceKeys),
   };
   return { exitCode: exitCodes.success, document, text };
-}
-
-async function resolveAccess(options: Omit<StoreOptions, "task">): Promise<Access> {
-  const { url: _url, cluster: _cluster, user, dataDir, compose, ...rest } = options;
-  const { ETCDCTL_PASSWORD: password } = process.env;
-  if (user !== undefined && password === undefined) {
-    throw new UsageError(`--user ${user}: expected the password in ETCDCTL_PASSWORD`);
-  }
-  const urls = await findMembers(options);
-  requireHttpsForPin(urls, rest.pin);
-  const needsPins = getNamedMembers(options) === undefined && rest.pin === undefined;
-  const [first, ...others] =
-    needsPins && urls.some((url) => url.startsWith("https:"))
-      ? await findVerifiedMembers(urls, { dataDir, compose })
-      : urls.map((url) => ({ url, pin: rest.pin ?? null }));
-  if (first === undefined) {
-    throw new Error(`no member passes \`dstack-cluster verify --root dev\`: ${urls.join(", ")}`);
-  }
-  return {
-    ...rest,
-    ...first,
-    others,
-    user: user === undefined ? null : { name: user, password: password ?? "" },
-  };
-}
-
-/** The local cluster's members that pass `verify`, with their TLS keys. A node has a new key after each start. */
-async function findVerifiedMembers(
-  urls: readonly string[],
-  local: LocalOptions,
-): Promise<readonly Member[]> {
-  const { verdict } = await verifyAndNameFailures({ ...localVerifyOptions(), ...local });
-  return urls.flatMap((url) => {
-    const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
-    return member === undefined ? [] : [{ url, pin: member.pin }];
-  });
 }

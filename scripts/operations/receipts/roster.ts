@@ -62,13 +62,20 @@ export type SavedRoster = Readonly<z.infer<typeof rosterSchema>>;
 const blockSchema = z.object({ number: hexNumber, hash: hexText });
 const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
 
-/** @throws Error when the chain does not respond, or there is no membership contract at the address */
-export async function readRoster(rpc: Endpoint, contract: string): Promise<SavedRoster> {
+/**
+ * @param blockNumber the latest block if not given
+ * @throws Error when the chain does not respond, or there is no membership contract at the address
+ */
+export async function readRoster(
+  rpc: Endpoint,
+  contract: string,
+  blockNumber?: number,
+): Promise<SavedRoster> {
   const method = "eth_getBlockByNumber";
   const [chainId, block] = await Promise.all([
     rpc.call("eth_chainId", []).then((response) => parseResult(hexNumber, response, "eth_chainId")),
     rpc
-      .call(method, ["latest", false])
+      .call(method, [blockNumber === undefined ? "latest" : `0x${blockNumber.toString(16)}`, false])
       .then((response) => parseResult(blockSchema, response, method)),
   ]);
   const version = await contractVersion(rpc, contract);

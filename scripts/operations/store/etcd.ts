@@ -44,6 +44,19 @@ export type Etcd = {
    * @throws Error with the server's message
    */
   increment(by: number, idempotencyKey: string | null): Promise<void>;
+  /**
+   * Calls one of the node's own routes, which must be safe to repeat.
+   * @throws Error with the server's message
+   */
+  call(path: string, options: Pick<Call, "method" | "body" | "headers">): Promise<JsonObject>;
+  /**
+   * Calls a route that streams its response. If `read` throws MemberError, it is called again for another member.
+   * @throws Error with the server's message; whatever else `read` throws
+   */
+  stream<Result>(
+    path: string,
+    read: (body: AsyncIterable<Uint8Array>, url: string) => Promise<Result>,
+  ): Promise<Result>;
   close(): void;
 };
 
@@ -58,7 +71,11 @@ const unavailableStatuses = [502, 503, 504];
 
 type Call = {
   readonly path: string;
+  readonly method?: "PUT";
+  /** JSON, or bytes. */
   readonly body: object;
+  /** Reads a successful response, which may take any time while bytes arrive. Its result becomes the field `result`. */
+  readonly read?: (body: AsyncIterable<Uint8Array>, url: string) => Promise<unknown>;
   readonly headers?: Readonly<Record<string, string>>;
   /** Whether it does no harm if it is executed twice. */
   readonly isRepeatable: boolean;
@@ -87,22 +104,6 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   let hasServed = false;
   let { token = "" } = access;
 
-  async function post(url: string, call: Call, signal: AbortSignal): Promise<HttpResponse> {
-    const transport = transports.get(url) ?? defaultTransport;
-    const response = await transport.send(new URL(url.replace(/\/*$/, call.path)), {
-      method: "POST",
-      body: JSON.stringify(call.body),
-      headers: {
-        "content-type": "application/json",
-        ...(token && { authorization: token }),
-        ...call.headers,
-      },
-      signal,
-    });
-    const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
-    return { url, status: response.statusCode ?? 0, body: parseJsonObject(text) };
-  }
-
   async function sendTo(url: string, call: Call, signal: AbortSignal): Promise<HttpResponse> {
     function fail(message: string, { cause, isTemporary }: Failure): never {
       if (!hasServed && transports.size === 1) throw new Error(message, { cause });
@@ -112,15 +113,15 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       throw new UnknownOutcomeError(message, { cause });
     }
 
-    const timeout = AbortSignal.timeout(callTimeoutMs);
-    const response = await post(url, call, AbortSignal.any([signal, timeout])).catch(
-      (cause: unknown) => {
-        if (timeout.aborted) return fail(describeTimeout(url), { cause, isTemporary: false });
-        const reason = describeError(signal.aborted ? signal.reason : cause);
-        const isTemporary = hasServed && isDisconnection(cause);
-        return fail(`${url}: ${reason}${pinAdvice(cause)}`, { cause, isTemporary });
-      },
-    );
+    const transport = transports.get(url) ?? defaultTransport;
+    const response = await post({ url, transport, token, signal }, call).catch((cause: unknown) => {
+      if (cause instanceof ReadError) throw cause.cause;
+      if (cause instanceof TimeoutError)
+        return fail(describeTimeout(url), { cause, isTemporary: false });
+      const reason = describeError(signal.aborted ? signal.reason : cause);
+      const isTemporary = hasServed && isDisconnection(cause);
+      return fail(`${url}: ${reason}${pinAdvice(cause)}`, { cause, isTemporary });
+    });
     if (unavailableStatuses.includes(response.status)) {
       fail(describeRefusal(response), { isTemporary: true });
     }
@@ -161,10 +162,72 @@ export async function openEtcd(access: Access): Promise<Etcd> {
         isRepeatable: key !== null,
       });
     },
+    call: (path, options) => sendAuthenticated({ ...options, path, isRepeatable: true }),
+    async stream(path, read) {
+      const { result } = await sendAuthenticated({ path, body: {}, read, isRepeatable: true });
+      return result as Awaited<ReturnType<typeof read>>;
+    },
     close() {
       for (const transport of transports.values()) transport.close();
     },
   };
+}
+
+class TimeoutError extends Error {}
+/** Wraps an error of a call's `read`, which decides by itself whether another member is tried. */
+class ReadError extends Error {}
+
+type Connection = {
+  readonly url: string;
+  readonly transport: Transport;
+  readonly token: string;
+  readonly signal: AbortSignal;
+};
+
+async function post(
+  { url, transport, token, signal }: Connection,
+  call: Call,
+): Promise<HttpResponse> {
+  const { method = "POST", body, read } = call;
+  const timeout = new AbortController();
+  const timer = setTimeout(
+    () => timeout.abort(new TimeoutError(describeTimeout(url))),
+    callTimeoutMs,
+  );
+  const isBytes = body instanceof Uint8Array;
+
+  async function* withIdleTimeout(chunks: AsyncIterable<Uint8Array>) {
+    for await (const chunk of chunks) {
+      timer.refresh();
+      yield chunk;
+    }
+  }
+
+  try {
+    const response = await transport.send(new URL(url.replace(/\/*$/, () => call.path)), {
+      method,
+      body: isBytes ? body : JSON.stringify(body),
+      headers: {
+        "content-type": isBytes ? "application/octet-stream" : "application/json",
+        ...(token && { authorization: token }),
+        ...call.headers,
+      },
+      signal: AbortSignal.any([signal, timeout.signal]),
+    });
+    const status = response.statusCode ?? 0;
+    if (read === undefined || status !== 200) {
+      const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
+      return { url, status, body: parseJsonObject(text) };
+    }
+    const result = await read(withIdleTimeout(response), url)
+      .catch((cause: unknown) => Promise.reject(new ReadError("", { cause })))
+      .finally(() => response.destroy());
+    return { url, status, body: { result } };
+  } catch (error) {
+    throw timeout.signal.aborted && !(error instanceof ReadError) ? timeout.signal.reason : error;
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 function isRead(path: string, body: object): boolean {
@@ -206,9 +269,11 @@ function describeRefusal(response: HttpResponse): string {
   const fields = response.body;
   if (fields === null)
     return `${url} responded with status ${status} and no JSON: is it an etcd client URL?`;
-  const { error, message, detail } = fields;
+  const { error, message, detail, code } = fields;
+  if (code === "request.unknownPath" && String(detail).includes("/@cluster/"))
+    return `${url} runs a release without backups: upgrade that member, or use \`dstack-cluster store\``;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);
-  const isUnauthenticated = reason.includes("user name is empty");
+  const isUnauthenticated = reason.includes("user name is empty") || reason.startsWith("no token");
   return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token" : ""}`;
 }
 

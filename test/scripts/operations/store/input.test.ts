@@ -49,6 +49,8 @@ test("a restore reads no more than one transaction's keys ahead", async () => {
       return { succeeded: true };
     },
     increment: async () => undefined,
+    call: () => Promise.reject(new Error("not used")),
+    stream: () => Promise.reject(new Error("not used")),
     close: () => undefined,
   };
   expect(await restoreKeys(etcd, keys, "overwrite")).toMatchObject({ put: 1_000 });

@@ -1,0 +1,68 @@
+/** Defines and checks the options of `backup`. */
+import type { Command } from "commander";
+import { newCommand, UsageError } from "../../lib/command.ts";
+import {
+  type BackupFileOptions,
+  requireContractWithRpc,
+  withBackupFileOptions,
+} from "../shared/backupOptions.ts";
+
+export type BackupOptions = BackupFileOptions & {
+  readonly check: boolean;
+  readonly saveRoster?: string;
+};
+
+const notes = `
+The file has keys, leases, users, roles, idempotency keys, the tables, timers and effects of services, and uploaded
+files, all at one revision that a quorum of the members has signed. Clients can keep writing meanwhile.
+
+A member encrypts it to the age keys in its BACKUP_RECIPIENTS. Only a cluster with simulated quotes, such as a
+local one, writes a backup without them, unencrypted.
+
+With permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token. Reach a cluster in CVMs through
+\`connect\`. --check needs no cluster and no password.
+`;
+
+export function command(): Command {
+  const backup = newCommand({
+    name: "backup",
+    description: "Writes a cluster's whole state to one file, or checks such a file.",
+    notes,
+    examples: [
+      ["backup today.backup", "backs up the local cluster"],
+      ["backup today.backup --url URL --user root", "backs up another cluster"],
+      ["backup --check today.backup -i key.txt", "checks it against the local cluster's contract"],
+      ["backup --check FILE -i key.txt --rpc URL --contract 0x…", "against another contract"],
+    ],
+    exitMeanings: ["the file is complete, or valid", "it is not"],
+  })
+    .argument("<file>", "a new file; with --check, a backup, or - for standard input")
+    .option("--check", "check the file's content and signatures instead of writing it", false)
+    .option(
+      "--save-roster <file>",
+      "with --check: save the members, to check without the chain later",
+    );
+  return withBackupFileOptions(backup, "with --check: ");
+}
+
+/** @throws UsageError; HelpWanted for `--help` */
+export function parseBackupOptions(args: readonly string[]): BackupOptions {
+  const backup = command().parse(args, { from: "user" });
+  const [file = ""] = backup.args;
+  const options = { file, ...backup.opts<Omit<BackupOptions, "file">>() };
+  const checkOptions = ["--identity", "--roster", "--save-roster", "--rpc", "--contract"];
+  const misplaced = backup.options.find(
+    (option) =>
+      checkOptions.includes(option.long ?? "") &&
+      backup.getOptionValueSource(option.attributeName()) === "cli",
+  );
+  if (options.check) requireContractWithRpc(options);
+  else if (misplaced !== undefined)
+    throw new UsageError(`${misplaced.long} works only with --check`);
+  else if (file === "-") {
+    throw new UsageError(
+      "expected a file: a backup starts again if its member fails, which a pipe cannot do",
+    );
+  }
+  return options;
+}

@@ -1,0 +1,61 @@
+/** Defines and checks the options of `restore`. */
+import type { Command } from "commander";
+import { wholeNumber } from "../../lib/arguments.ts";
+import { newCommand } from "../../lib/command.ts";
+import {
+  type BackupFileOptions,
+  requireContractWithRpc,
+  withBackupFileOptions,
+} from "../shared/backupOptions.ts";
+
+export type RestoreOptions = BackupFileOptions & {
+  readonly bumpRevision?: number;
+  readonly startOver: boolean;
+};
+
+const notes = `
+The cluster must be new and empty, so keep clients away from it until this command has finished. It may have another
+contract, on another chain. The whole file is checked before anything is written. With --contract or --roster, which
+name the old cluster, its signatures are checked too.
+
+Keys keep their revisions. New revisions begin far above them, and watchers are told to list their keys again. At the
+end, the command names what could not come along.
+
+The cluster refuses its clients until the restore is complete. If the command is interrupted, run it again: it goes on
+where it stopped.
+
+If the new cluster has permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
+`;
+
+export function command(): Command {
+  const restore = newCommand({
+    name: "restore",
+    description: "Fills a new cluster from a backup.",
+    notes,
+    examples: [
+      ["restore today.backup", "into the local cluster"],
+      [
+        "restore today.backup -i key.txt --url URL --user root",
+        "an encrypted one, into another cluster",
+      ],
+    ],
+    exitMeanings: ["everything is restored", "it was refused or interrupted"],
+  })
+    .argument("<file>", "a file from `backup`; - for standard input")
+    .option(
+      "--bump-revision <count>",
+      "how far new revisions begin above the backup's (default: a billion)",
+      (text) => wholeNumber(text, 1, 1e12),
+    )
+    .option("--start-over", "discard an unfinished restore, also that of another file", false);
+  return withBackupFileOptions(restore);
+}
+
+/** @throws UsageError; HelpWanted for `--help` */
+export function parseRestoreOptions(args: readonly string[]): RestoreOptions {
+  const restore = command().parse(args, { from: "user" });
+  const [file = ""] = restore.args;
+  const options = { file, ...restore.opts<Omit<RestoreOptions, "file">>() };
+  requireContractWithRpc(options);
+  return options;
+}

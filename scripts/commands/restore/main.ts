@@ -1,0 +1,98 @@
+/** Checks a backup, and writes it into an empty cluster. */
+import { exitCodes, type Result } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
+import { createProgressReporter } from "../../lib/progress.ts";
+import { printProgress } from "../../lib/terminal.ts";
+import type { BackupSource } from "../../operations/backup/backupFile.ts";
+import { withSource } from "../../operations/backup/openSource.ts";
+import { defaultBump, type RestoreResult, restoreSource } from "../../operations/backup/restore.ts";
+import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
+import type { Etcd } from "../../operations/store/etcd.ts";
+import { checkBackupSigners } from "../shared/backupSigners.ts";
+import { withStore } from "../shared/openStore.ts";
+import { parseRestoreOptions, type RestoreOptions } from "./cli.ts";
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const options = parseRestoreOptions(args);
+  // Connect first, so that a wrong password shows before gigabytes are checked.
+  return await withStore(options, (etcd) => {
+    printProgress("Checking the file.");
+    return withSource(options, async (source) => {
+      const signerNotes = await checkOrigin(source, options);
+      return describeResult(source, await restore(etcd, source, options), signerNotes);
+    });
+  });
+}
+
+/** @returns a note if the signatures were not checked */
+async function checkOrigin(
+  source: RestoreSource | BackupSource,
+  options: RestoreOptions,
+): Promise<readonly string[]> {
+  const isAsked = options.contract !== undefined || options.roster !== undefined;
+  if (!("header" in source)) {
+    if (!isAsked) return [];
+    throw new Error(`${source.description} has no signatures: leave out --contract and --roster`);
+  }
+  if (!isAsked) {
+    return [
+      `The file says that it is from the contract ${source.header.certified.contract}. That was not checked: \`dstack-cluster backup --check\` does it.`,
+    ];
+  }
+  const { holds, steps } = await checkBackupSigners(source.header, options);
+  if (holds) return [];
+  const failures = steps
+    .filter(({ result }) => result === "failed")
+    .map(({ step, detail }) => `${step}: ${detail}`);
+  throw new Error(
+    `nothing was written, because the signatures are not confirmed: ${failures.join("; ")}`,
+  );
+}
+
+async function restore(
+  etcd: Etcd,
+  source: RestoreSource,
+  { bumpRevision: bump = defaultBump, startOver: startsOver }: RestoreOptions,
+): Promise<RestoreResult> {
+  const { itemCount } = source.request;
+  const report = createProgressReporter();
+  let written: number | null = null;
+  function onPosition(position: number): void {
+    written = position;
+    report(`${position} of ${itemCount} items written`);
+  }
+  return await restoreSource(etcd, source, { bump, startsOver, onPosition }).catch(
+    (cause: unknown) => {
+      if (written === null) throw cause;
+      throw new Error(
+        `${describeError(cause)}; ${written} of ${itemCount} items are written, and the same command goes on from there`,
+        { cause },
+      );
+    },
+  );
+}
+
+function describeResult(
+  { description, counts, notes: fileNotes, request }: RestoreSource,
+  { revision, renumbered, resumedAt, wasFinished, notes: clusterNotes }: RestoreResult,
+  signerNotes: readonly string[],
+): Result {
+  const notes = [...clusterNotes, ...fileNotes, ...signerNotes];
+  const lines = [
+    wasFinished
+      ? `Nothing was changed: ${description}, was already restored into this cluster.`
+      : `Restored ${description}: ${formatCounts(counts)}.`,
+    `The cluster is at revision ${revision}.`,
+    ...(notes.length === 0 ? [] : ["", "Note:", ...notes.map((note) => `  - ${note}`)]),
+  ];
+  const document = {
+    backupRevision: request.revision,
+    revision,
+    ...counts,
+    renumbered,
+    resumedAt,
+    wasFinished,
+    notes,
+  };
+  return { exitCode: exitCodes.success, document, text: lines.join("\n") };
+}

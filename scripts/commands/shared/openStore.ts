@@ -1,0 +1,59 @@
+/** Connects to the store that a command's options name, and signs in. */
+import { UsageError } from "../../lib/command.ts";
+import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
+import { verifyAndNameFailures } from "../../operations/verify/verifyTarget.ts";
+import { findMembers } from "../../target/find.ts";
+import { getNamedMembers, type LocalOptions, requireHttpsForPin } from "../../target/options.ts";
+import type { StoreAccessOptions } from "./storeAccess.ts";
+import { localVerifyOptions } from "./verifyOptions.ts";
+
+export async function withStore<Result>(
+  options: StoreAccessOptions,
+  use: (etcd: Etcd) => Promise<Result>,
+): Promise<Result> {
+  const etcd = await openEtcd(await resolveAccess(options));
+  try {
+    return await use(etcd);
+  } finally {
+    etcd.close();
+  }
+}
+
+async function resolveAccess(options: StoreAccessOptions): Promise<Access> {
+  const { user, dataDir, compose, token, pin, cacert, cert, key } = options;
+  const { ETCDCTL_PASSWORD: password } = process.env;
+  if (user !== undefined && password === undefined) {
+    throw new UsageError(`--user ${user}: expected the password in ETCDCTL_PASSWORD`);
+  }
+  const urls = await findMembers(options);
+  requireHttpsForPin(urls, pin);
+  const needsPins = getNamedMembers(options) === undefined && pin === undefined;
+  const [first, ...others] =
+    needsPins && urls.some((url) => url.startsWith("https:"))
+      ? await findVerifiedMembers(urls, { dataDir, compose })
+      : urls.map((url) => ({ url, pin: pin ?? null }));
+  if (first === undefined) {
+    throw new Error(`no member passes \`dstack-cluster verify --root dev\`: ${urls.join(", ")}`);
+  }
+  return {
+    token,
+    cacert,
+    cert,
+    key,
+    ...first,
+    others,
+    user: user === undefined ? null : { name: user, password: password ?? "" },
+  };
+}
+
+/** The local cluster's members that pass `verify`, with their TLS keys. A node has a new key after each start. */
+async function findVerifiedMembers(
+  urls: readonly string[],
+  local: LocalOptions,
+): Promise<readonly Member[]> {
+  const { verdict } = await verifyAndNameFailures({ ...localVerifyOptions(), ...local });
+  return urls.flatMap((url) => {
+    const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
+    return member === undefined ? [] : [{ url, pin: member.pin }];
+  });
+}

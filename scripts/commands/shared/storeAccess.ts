@@ -1,0 +1,33 @@
+/** The options with which a command signs in to a cluster's store. */
+import { type Command, InvalidArgumentError } from "commander";
+import { tokenOption } from "../../lib/arguments.ts";
+import type { LocalOptions, MemberOptions } from "../../target/options.ts";
+
+export type StoreAccessOptions = LocalOptions &
+  MemberOptions & {
+    readonly user?: string;
+    readonly token?: string;
+    readonly pin?: string;
+    readonly cacert?: string;
+    readonly cert?: string;
+    readonly key?: string;
+  };
+
+export function withStoreAccessOptions(command: Command): Command {
+  return command
+    .option("--user <name>", "the user to sign in as")
+    .addOption(tokenOption("a login token, in place of --user").conflicts("user"))
+    .option(
+      "--pin <key>",
+      "sha256//…, the node's TLS key as `verify` prints it, or several separated by ;",
+      parsePin,
+    )
+    .option("--cacert <file>", "the authority that signed an https URL's certificate")
+    .option("--cert <file>", "a client certificate, if the server requires one")
+    .option("--key <file>", "the certificate's private key");
+}
+
+function parsePin(text: string): string {
+  if (text.split(";").every((pin) => /^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(pin))) return text;
+  throw new InvalidArgumentError("Expected sha256// and a hash in base64.");
+}

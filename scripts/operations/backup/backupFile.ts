@@ -1,0 +1,178 @@
+/** Reads a decrypted backup (node/src/runtime/backup/format.ts), and checks it against its own checkpoint. */
+import { createHash } from "node:crypto";
+import {
+  type BackupHeader,
+  frameKinds,
+  headerSchema,
+  magic,
+  withheldKeys,
+} from "../../../node/src/runtime/backup/format.ts";
+import { longTexts } from "../../../node/src/runtime/lib/longTexts.ts";
+import { computeCid } from "../../../node/src/services/content/cid.ts";
+import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
+import { enabledKey, rootKey } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { sha256Bytes } from "../../../node/src/storage/digest.ts";
+import { noBytes } from "../../../node/src/store/bytes.ts";
+import { reader, setNativeTextCodec } from "../../../node/src/store/codec.ts";
+import { readRecord } from "../../../node/src/store/snapshot.ts";
+import { createKeyListHasher } from "../../../node/src/store/stateHash.ts";
+import type { Version } from "../../../node/src/store/version.ts";
+import { hashValue, saltBytes } from "../../../node/src/store/writes.ts";
+import { readJson } from "../../lib/readJson.ts";
+import type { Input } from "../store/input.ts";
+import { servicesPrefix } from "../store/leftOut.ts";
+import { createByteReader, DamageError, readFrame } from "./frames.ts";
+import { createItemCounter, type Item, type RestoreSource } from "./source.ts";
+
+export type BackupSource = RestoreSource & {
+  readonly header: BackupHeader;
+  /** Uploaded files that the state lists, and that the backup lacks. */
+  readonly missingFiles: readonly string[];
+};
+
+type Section =
+  | { readonly kind: "header"; readonly header: BackupHeader }
+  | { readonly kind: "withheld"; readonly records: readonly Version[] }
+  | { readonly kind: "items"; readonly items: readonly Item[] }
+  | { readonly kind: "end"; readonly sha256: string };
+
+const fileRowPrefix = `${servicesPrefix}content/files/`;
+
+setNativeTextCodec(longTexts);
+
+/** It does not check who signed the checkpoint: see signers.ts. @throws DamageError */
+export async function checkBackupFile(input: Input): Promise<BackupSource> {
+  const [hasher, counter] = [createKeyListHasher(sha256Bytes), createItemCounter()];
+  const fileRows = new Map<string, string>();
+  const authKeys = new Set<string>([enabledKey, rootKey]);
+  let [header, ticket]: [BackupHeader | null, string] = [null, ""];
+
+  async function checkItem(item: Item): Promise<void> {
+    counter.add(item);
+    if (item.kind === "file") {
+      const isListed = fileRows.delete(item.name);
+      if (isListed && (await computeCid(item.content)) === item.name) return;
+      throw new DamageError(`the uploaded file ${item.name} is not the one that the state lists`);
+    }
+    const { space, record } = item;
+    const { key, salt, value } = record;
+    // Otherwise bytes could move between salt and value without changing the hash.
+    if (value === null || salt.length !== saltBytes) throw new DamageError("a record is invalid");
+    hasher.add(space, record, hashValue({ salt, value }, sha256Bytes));
+    if (space === "system") authKeys.delete(key);
+    else if (key.startsWith(fileRowPrefix)) fileRows.set(key.slice(fileRowPrefix.length), value);
+  }
+
+  for await (const section of readSections(input)) {
+    if (section.kind === "header") header = section.header;
+    else if (section.kind === "end") ticket = section.sha256;
+    else if (section.kind === "items") for (const item of section.items) await checkItem(item);
+    else
+      for (const record of section.records) hasher.add("system", record, record.value ?? noBytes);
+  }
+  if (header === null) throw new DamageError("it has no header");
+  const stateHash = hasher.hash({ data: header.revision, compacted: header.compacted });
+  if (
+    `0x${Buffer.from(stateHash, "latin1").toString("hex")}` !==
+    header.certified.checkpoint.stateHash
+  )
+    throw new DamageError("its keys are not those that the members signed");
+  if (hasher.hasDuplicates()) throw new DamageError("it has a key twice");
+  const { time } = header;
+  const missingFiles = [...fileRows]
+    .filter(([, row]) => readExpiryMs(row) > time)
+    .map(([name]) => name);
+  const permissions = authKeys.size === 0 ? "stored" : header.hasPermissions ? "external" : "off";
+  return {
+    header,
+    missingFiles,
+    ticket,
+    description: `the backup of revision ${header.revision}, taken at ${new Date(time).toISOString()}`,
+    request: { ...describeOrigin(header), ...counter.sizes, permissions },
+    counts: counter.counts,
+    notes: describeMissingFiles(missingFiles),
+    async *readItems() {
+      for await (const section of readSections(input))
+        if (section.kind === "items") yield section.items;
+    },
+  };
+}
+
+export function describeMissingFiles(names: readonly string[]): readonly string[] {
+  if (names.length === 0) return [];
+  const list = `${names.slice(0, 10).join(", ")}${names.length > 10 ? ` and ${names.length - 10} more` : ""}`;
+  return [
+    `The backup lacks uploaded files that no reachable member had: ${list}. After a restore, upload them again.`,
+  ];
+}
+
+function describeOrigin({
+  revision,
+  index,
+  clusterVersion,
+  services,
+  genesis,
+  certified,
+}: BackupHeader) {
+  const cluster = { chainId: certified.chainId, contract: certified.contract, genesis };
+  return { revision, index, clusterVersion, services, cluster };
+}
+
+function readExpiryMs(row: string): number {
+  return Number(/"expiresMs":(\d+)/.exec(row)?.[1] ?? 0);
+}
+
+async function* readSections(input: Input): AsyncGenerator<Section, void> {
+  const bytes = createByteReader(input.read());
+  try {
+    const hash = createHash("sha256").update(await bytes.read(magic.length));
+    let file: { readonly name: string; readonly parts: Buffer[]; bytes: number } | null = null;
+    for (;;) {
+      const { kind, head, content } = await readFrame(bytes, frameKinds);
+      if (file !== null && kind !== "part") {
+        const { name, parts } = file;
+        yield { kind: "items", items: [{ kind: "file", name, content: Buffer.concat(parts) }] };
+        file = null;
+      }
+      if (kind === "end") {
+        if (!hash.digest().equals(content)) throw new DamageError("its checksum is wrong");
+        if ((await bytes.read(1)).length > 0) throw new DamageError("it has bytes after its end");
+        yield { kind, sha256: content.toString("hex") };
+        return;
+      }
+      hash.update(head).update(content);
+      if (kind === "file") file = { name: content.toString(), parts: [], bytes: 0 };
+      else if (kind !== "part") yield parseSection(kind, content);
+      else if (file === null || file.bytes > fileBytesMax)
+        throw new DamageError("a frame is invalid");
+      else {
+        file.parts.push(content);
+        file.bytes += content.length;
+      }
+    }
+  } finally {
+    await bytes.close();
+  }
+}
+
+function parseSection(kind: "header" | "withheld" | "system" | "data", content: Buffer): Section {
+  if (kind === "header") {
+    const parsed = readJson(content.toString(), headerSchema);
+    if (!parsed.ok) throw new DamageError(`its header is invalid: ${parsed.problem}`);
+    return { kind, header: parsed.value };
+  }
+  const input = reader(content);
+  const records: Version[] = [];
+  while (input.offset < content.length && !input.failed) records.push(readRecord(input));
+  const isValid = ({ key, lease, value, version }: Version) =>
+    version > 0 &&
+    (lease === "" || (lease.length === 8 && lease !== "\0".repeat(8))) &&
+    // Any other key could be taken out of a backup by withholding its value.
+    (kind !== "withheld" || (withheldKeys.includes(key) && value?.length === 32));
+  if (input.failed || !records.every(isValid)) throw new DamageError("a record is invalid");
+  if (kind === "withheld") return { kind, records };
+  return {
+    kind: "items",
+    items: records.map((record) => ({ kind: "record", space: kind, record })),
+  };
+}

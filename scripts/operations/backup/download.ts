@@ -1,0 +1,62 @@
+/** Downloads a backup from a member. If that member fails, the download starts again at another one. */
+import { createHash } from "node:crypto";
+import {
+  type BackupSummary,
+  downloadFrameKinds,
+  summarySchema,
+} from "../../../node/src/runtime/backup/format.ts";
+import { describeError } from "../../lib/failure.ts";
+import { writeNewFile } from "../../lib/newFile.ts";
+import { readJson } from "../../lib/readJson.ts";
+import { MemberError } from "../../target/failover.ts";
+import type { Etcd } from "../store/etcd.ts";
+import { createByteReader, readFrame } from "./frames.ts";
+
+/** @param onBytes called with the number of bytes that have arrived */
+export function downloadBackup(
+  etcd: Etcd,
+  file: string,
+  onBytes: (bytes: number) => void = () => undefined,
+): Promise<BackupSummary> {
+  return etcd.stream("/@cluster/backup", async (body, url) => {
+    const result: { summary?: BackupSummary } = {};
+    async function* readFile(): AsyncGenerator<Uint8Array, void> {
+      try {
+        result.summary = yield* readParts(body, onBytes);
+      } catch (cause) {
+        const message = `${url}: the backup broke off: ${describeError(cause)}`;
+        throw new MemberError(message, { cause, isTemporary: true });
+      }
+    }
+    await writeNewFile(file, readFile());
+    return result.summary as BackupSummary;
+  });
+}
+
+async function* readParts(
+  body: AsyncIterable<Uint8Array>,
+  onBytes: (bytes: number) => void,
+): AsyncGenerator<Uint8Array, BackupSummary> {
+  const [input, hash] = [createByteReader(body), createHash("sha256")];
+  for (let bytes = 0; ; ) {
+    const { kind, content } = await readFrame(input, downloadFrameKinds);
+    if (kind === "failure") throw new Error(content.toString());
+    if (kind === "summary") {
+      const summary = readJson(content.toString(), summarySchema);
+      if (summary.ok && summary.value.sha256 === hash.digest("hex")) return summary.value;
+      throw new Error("it changed on its way");
+    }
+    hash.update(content);
+    bytes += content.length;
+    onBytes(bytes);
+    yield content;
+  }
+}
+
+/** Tells the cluster that the file is stored, for its metric and its console. */
+export async function recordBackup(
+  etcd: Etcd,
+  { time, revision, bytes }: BackupSummary,
+): Promise<void> {
+  await etcd.call("/@cluster/backup/last", { method: "PUT", body: { time, revision, bytes } });
+}

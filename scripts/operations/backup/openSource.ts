@@ -1,0 +1,100 @@
+/** Recognises the format of a file, decrypts it if need be, and checks all of it. */
+import { hash } from "node:crypto";
+import { magic, magicPrefix } from "../../../node/src/runtime/backup/format.ts";
+import { UsageError } from "../../lib/command.ts";
+import { describeError } from "../../lib/failure.ts";
+import { isDirectory } from "../store/directory.ts";
+import { type Input, openInput } from "../store/input.ts";
+import { type BackupSource, checkBackupFile } from "./backupFile.ts";
+import { ageMagic, decryptInput } from "./decrypt.ts";
+import { createByteReader, DamageError } from "./frames.ts";
+import type { RestoreSource } from "./source.ts";
+
+export type SourceOptions = {
+  /** `-` is the standard input. */
+  readonly file: string;
+  /** A file with age identities. */
+  readonly identity?: string | undefined;
+};
+
+/**
+ * Calls `use` with the checked file, which stays open until then.
+ * @throws UsageError if the file cannot be opened, or has another format; Error if it is damaged
+ */
+export async function withSource<Result>(
+  options: SourceOptions,
+  use: (source: RestoreSource | BackupSource) => Promise<Result>,
+): Promise<Result> {
+  const { file } = options;
+  if (isDirectory(file)) {
+    throw new UsageError(
+      `${file} is a folder: expected a backup; \`dstack-cluster store restore ${file}\` reads the keys from a member's data directory`,
+    );
+  }
+  const input = await openInput(file).catch((cause: unknown) => {
+    throw new UsageError(describeError(cause), { cause });
+  });
+  try {
+    return await use(await checkSource(requireUnchanged(input), options));
+  } catch (cause) {
+    if (!(cause instanceof DamageError)) throw cause;
+    throw new Error(`${nameFile(file)} is damaged: ${cause.message}; use another backup`, {
+      cause,
+    });
+  } finally {
+    await input.close();
+  }
+}
+
+async function checkSource(
+  input: Input,
+  { file, identity }: SourceOptions,
+): Promise<RestoreSource> {
+  const start = (await readStart(input)).toString("latin1");
+  if (start.startsWith(magic)) return await checkBackupFile(input);
+  if (!start.startsWith(ageMagic))
+    throw new UsageError(`${nameFile(file)}: ${describeFormat(start)}`);
+  if (identity === undefined) {
+    throw new UsageError(
+      `${nameFile(file)} is encrypted: expected --identity, a file with the private key of one of the old cluster's BACKUP_RECIPIENTS`,
+    );
+  }
+  return await checkSource(await decryptInput(input, identity), { file });
+}
+
+async function readStart(input: Input): Promise<Buffer> {
+  const bytes = createByteReader(input.read());
+  return await bytes.read(64).finally(bytes.close);
+}
+
+function describeFormat(start: string): string {
+  if (start === "") return "it is empty; expected a file from `dstack-cluster backup`";
+  if (start.startsWith(magicPrefix))
+    return "it is a backup in a later format, or damaged; expected the release that wrote it";
+  return "it is not a backup, or its start is damaged; expected a file from `dstack-cluster backup`";
+}
+
+/**
+ * A file is checked first, and read again for the restore. If it changed in between, unchecked keys would be written.
+ * Every read of a file has the same chunks, so their hashes can be compared.
+ */
+function requireUnchanged(input: Input): Input {
+  const hashes: string[] = [];
+  return {
+    close: input.close,
+    async *read() {
+      let index = 0;
+      for await (const chunk of input.read()) {
+        const chunkHash = hash("sha256", chunk, "base64");
+        hashes[index] ??= chunkHash;
+        if (hashes[index] !== chunkHash) throw new DamageError("it changed while it was read");
+        index += 1;
+        yield chunk;
+      }
+    },
+  };
+}
+
+function nameFile(file: string): string {
+  return file === "-" ? "the input" : file;
+}

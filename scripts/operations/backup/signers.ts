@@ -1,0 +1,78 @@
+/**
+ * Checks that a quorum of a contract's members signed a backup's checkpoint. Anybody who knows a public key of age can
+ * encrypt a file to it, so only this shows where a backup comes from.
+ */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { isNewestLog } from "../../../node/src/consensus/state/beginning.ts";
+import type { BackupHeader } from "../../../node/src/runtime/backup/format.ts";
+import { sha256Chain } from "../../../node/src/storage/digest.ts";
+import {
+  checkCertificate,
+  checkCluster,
+  failed,
+  ok,
+  toHash,
+  type VerificationStep,
+} from "../receipts/certificate.ts";
+import { readRoster, type SavedRoster } from "../receipts/roster.ts";
+
+export type SignerVerdict = {
+  readonly holds: boolean;
+  readonly steps: readonly VerificationStep[];
+  readonly roster: SavedRoster;
+};
+
+export async function checkSigners(
+  { certified }: BackupHeader,
+  roster: SavedRoster,
+): Promise<SignerVerdict> {
+  const certificateSteps = await checkCertificate(certified, roster);
+  const steps = [
+    checkCluster(certified, roster),
+    ...certificateSteps.filter(({ step }) => step !== "beginning"),
+    checkBeginning(certified.checkpoint.beginning, roster),
+  ];
+  return { holds: steps.every(({ result }) => result !== "failed"), steps, roster };
+}
+
+/**
+ * A backup outlives its signers. If today's members did not sign it, this checks it against the members at the time of
+ * the backup, which needs an endpoint that still has the state of that block.
+ */
+export async function checkSignersOnChain(
+  header: BackupHeader,
+  rpc: Endpoint,
+  contract: string,
+): Promise<SignerVerdict> {
+  const current = await checkSigners(header, await readRoster(rpc, contract));
+  const failures = current.steps.filter(({ result }) => result === "failed");
+  if (failures.length !== 1 || failures[0]?.step !== "quorum") return current;
+  const former = await readRoster(rpc, contract, header.block).catch(() => null);
+  if (former === null) {
+    const detail = `the endpoint lacks block ${header.block}, whose members may have signed: expected an archive node in --rpc, or --roster`;
+    return { ...current, steps: [...current.steps, failed("former members", detail)] };
+  }
+  const revoked = current.roster.members
+    .filter((member) => member.revoked)
+    .map(({ wallet }) => wallet);
+  const members = former.members.map((member) => ({
+    ...member,
+    revoked: member.revoked || revoked.includes(member.wallet),
+  }));
+  return await checkSigners(header, { ...former, members });
+}
+
+/** Unlike a receipt, a backup stays valid after a cold start. */
+function checkBeginning(beginning: string, roster: SavedRoster): VerificationStep {
+  const formerBeginnings = roster.format === 1 ? [] : roster.formerBeginnings;
+  const all = [...formerBeginnings, roster.beginning].map(toHash);
+  const isKnown = all.some((_, index) =>
+    isNewestLog({ beginnings: all.slice(0, index + 1) }, toHash(beginning), sha256Chain),
+  );
+  return isKnown
+    ? ok("beginning", `log origin ${beginning} is the contract's genesis or one of its cold starts`)
+    : failed(
+        "beginning",
+        `expected the contract's genesis or one of its cold starts, got ${beginning}`,
+      );
+}

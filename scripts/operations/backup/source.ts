@@ -1,0 +1,96 @@
+/** What `restore` needs from a file, whatever its format. */
+import type { RestoreRequest } from "../../../node/src/runtime/backup/restores.ts";
+import { storedBytesMin } from "../../../node/src/storage/storeFiles/storeFiles.ts";
+import { locationBytes, versionBytes } from "../../../node/src/store/keyspace.ts";
+import type { Version } from "../../../node/src/store/version.ts";
+import { type SpaceName, saltBytes } from "../../../node/src/store/writes.ts";
+import { servicesPrefix } from "../store/leftOut.ts";
+import { DamageError } from "./frames.ts";
+
+/** A record is a key that has a value. Its salt is not restored. */
+export type Item =
+  | { readonly kind: "record"; readonly space: SpaceName; readonly record: Version }
+  | { readonly kind: "file"; readonly name: string; readonly content: Uint8Array };
+
+/** A file that has been checked from its first byte to its last. */
+export type RestoreSource = {
+  /** For messages, such as "the backup of revision 7, taken at …". */
+  readonly description: string;
+  /** A SHA-256 of the content, in hex. Only somebody who can read the content may be able to know it. */
+  readonly ticket: string;
+  readonly request: Omit<RestoreRequest, "bump" | "startsOver">;
+  readonly counts: ItemCounts;
+  /** What the file lacks, and what to do about it. */
+  readonly notes: readonly string[];
+  /**
+   * Reads the file again, with the same items every time: the internal keys, then the clients' keys in the order of
+   * their mod revisions, then the uploaded files. They come in lists, because there may be millions.
+   */
+  readItems(): AsyncIterable<readonly Item[]>;
+};
+
+export type ItemCounts = {
+  /** Clients' keys, including the rows of services. */
+  readonly keys: number;
+  readonly leases: number;
+  readonly users: number;
+  readonly roles: number;
+  readonly files: number;
+};
+
+export type ItemCounter = {
+  /** @throws DamageError if the items are not in the order that `readItems` promises */
+  add(item: Item): void;
+  readonly counts: ItemCounts;
+  readonly sizes: Pick<RestoreRequest, "itemCount" | "memoryBytes" | "diskBytes">;
+};
+
+const countedPrefixes = [
+  ["lease/record/", "leases"],
+  ["auth/user/", "users"],
+  ["auth/role/", "roles"],
+] as const;
+
+export function createItemCounter(): ItemCounter {
+  const counts = { keys: 0, leases: 0, users: 0, roles: 0, files: 0 };
+  const sizes = { itemCount: 0, memoryBytes: 0, diskBytes: 0 };
+  let lastRank = 0;
+
+  function addRecord(space: SpaceName, { key, value }: Version): void {
+    const valueBytes = value?.length ?? 0;
+    const isInFile =
+      space === "data" && !key.startsWith(servicesPrefix) && valueBytes >= storedBytesMin;
+    sizes.memoryBytes += versionBytes + key.length + (isInFile ? locationBytes : valueBytes);
+    if (isInFile) sizes.diskBytes += saltBytes + valueBytes;
+    const [, name] = countedPrefixes.find(([prefix]) => key.startsWith(prefix)) ?? [];
+    if (space === "data") counts.keys += 1;
+    else if (name !== undefined) counts[name] += 1;
+  }
+
+  return {
+    counts,
+    sizes,
+    add(item) {
+      const rank = rankItem(item);
+      if (rank < lastRank) throw new DamageError("its keys are not in order");
+      lastRank = rank;
+      sizes.itemCount += 1;
+      if (item.kind === "file") counts.files += 1;
+      else addRecord(item.space, item.record);
+    },
+  };
+}
+
+function rankItem(item: Item): number {
+  if (item.kind === "file") return Number.POSITIVE_INFINITY;
+  return item.space === "system" ? 0 : item.record.modRevision;
+}
+
+export function formatCounts(counts: Partial<ItemCounts>): string {
+  return Object.entries(counts)
+    .filter(([name, count]) => name === "keys" || count > 0)
+    .map(
+      ([name, count]) => `${count.toLocaleString("en")} ${count === 1 ? name.slice(0, -1) : name}`,
+    )
+    .join(", ");
+}
