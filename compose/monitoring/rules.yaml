@@ -80,6 +80,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The p99 latency of calls at {{ $labels.instance }} is {{ $value | humanizeDuration }}
+      - alert: BackupOld
+        # For daily backups. A member that is behind may not know the last backup, so the lowest age counts.
+        expr: min by (job) (dstack_cluster_last_backup_age_seconds) > 30 * 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The last backup is {{ $value | humanizeDuration }} old
+          description: Run `dstack-cluster backup`. If backups are scheduled, `backup.failure` in each member's /status gives the cause.
+      - alert: NeverBackedUp
+        expr: max by (job) (dstack_cluster_last_backup_timestamp_seconds) == 0
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has run for a day without a backup
+          description: Run `dstack-cluster backup`, or let the members write backups by a schedule.
 
   - name: machines
     rules:

@@ -63,6 +63,7 @@ withPromtool("Prometheus takes the configuration, the rules and what the board a
 
 withPromtool("alerts fire for what they are about, and not before", () => {
   promtool("test", "rules", join(import.meta.dirname, "rules.yaml"));
+  promtool("test", "rules", join(import.meta.dirname, "dailyRules.yaml"));
 });
 
 test("the manual lists every alert, and troubleshooting names only alerts that exist", () => {

@@ -56,6 +56,14 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
   });
   gauge("wallet_balance_coins", () => nodeState.chain?.funds.balance() ?? null);
   gauge("wallet_leader_changes", () => nodeState.chain?.funds.affordableLeaderChanges() ?? null);
+  gauge("last_backup_timestamp_seconds", () =>
+    nodeState.member === null ? null : (status().backup.last?.time ?? 0) / 1_000,
+  );
+  gauge("last_backup_age_seconds", () => {
+    const { last } = status().backup;
+    if (last === null || nodeState.member === null) return null;
+    return Math.max(0, nodeState.member.clock.nowMs() - last.time) / 1_000;
+  });
   registerStoreGauges(metrics, nodeState);
   registerCallGauges(metrics, nodeState, calls);
 }

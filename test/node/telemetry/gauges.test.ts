@@ -28,7 +28,14 @@ test("a node that waits for the guest agent reports that it is not the leader an
   expect(text).toContain("\ndstack_cluster_writes_allowed 64\n");
   expect(text).toContain("\ndstack_cluster_reads_under_way 5\n");
   // Unknown values are left out, because a zero would look like a loss.
-  for (const unknown of ["chain_age_seconds", "last_index", "mandate", "members"]) {
+  for (const unknown of [
+    "chain_age_seconds",
+    "last_index",
+    "mandate",
+    "members",
+    "last_backup_timestamp_seconds",
+    "last_backup_age_seconds",
+  ]) {
     expect(text).not.toMatch(new RegExp(`\ndstack_cluster_${unknown} \\d`));
   }
   expect(text).not.toMatch(/\netcd_server_proposals_committed_total \d/);

@@ -1,0 +1,32 @@
+# Like rules.yaml, for histories of several days. They would take minutes at its evaluation interval.
+rule_files: [../../compose/monitoring/rules.yaml]
+evaluation_interval: 30m
+tests:
+  - interval: 5m
+    input_series:
+      # The first backup comes after 25 hours, and node2 never learns of the second one.
+      - series: 'dstack_cluster_last_backup_timestamp_seconds{job="dstack-cluster",instance="node1"}'
+        values: "0x299 90000x383 205200x12"
+      - series: 'dstack_cluster_last_backup_age_seconds{job="dstack-cluster",instance="node1"}'
+        values: "_x300 0+300x383 0+300x12"
+      - series: 'dstack_cluster_last_backup_age_seconds{job="dstack-cluster",instance="node2"}'
+        values: "_x300 0+300x396"
+    alert_rule_test:
+      - { eval_time: 23h, alertname: NeverBackedUp, exp_alerts: [] }
+      - eval_time: 24h30m
+        alertname: NeverBackedUp
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dstack-cluster }
+            exp_annotations:
+              summary: The cluster has run for a day without a backup
+              description: Run `dstack-cluster backup`, or let the members write backups by a schedule.
+      - { eval_time: 26h, alertname: NeverBackedUp, exp_alerts: [] }
+      - { eval_time: 54h, alertname: BackupOld, exp_alerts: [] }
+      - eval_time: 56h
+        alertname: BackupOld
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dstack-cluster }
+            exp_annotations:
+              summary: The last backup is 1d 7h 0m 0s old
+              description: Run `dstack-cluster backup`. If backups are scheduled, `backup.failure` in each member's /status gives the cause.
+      - { eval_time: 57h30m, alertname: BackupOld, exp_alerts: [] }
