@@ -7,8 +7,6 @@ import { ago, bytes, count } from "./format.js";
 
 /**
  * @typedef {{ text: string, note: string, tone: "warn" | "bad" | null, share?: number }} Figure `share` is from 0 to 1.
- * @typedef {{ time: number, revision: number, bytes: number, location: string | null }} LastBackup
- * @typedef {{ last: LastBackup | null, schedule: string | null, failure: string | null }} Backup
  */
 
 /** The same limit as in the alert StoreNearlyFull. */
@@ -21,10 +19,11 @@ export function storageTiles() {
   const [memory, disk, backup] = tiles;
   return {
     element: h("dl", { class: "tiles" }, ...tiles.map(({ element }) => element)),
-    update({ storage, status, timeMs }) {
+    update({ storage, status, timeMs }, reports) {
+      const leaderStatus = reports.get(status.leader?.wallet ?? "")?.status;
       memory.show(describeQuota(storage?.memory));
       disk.show(describeQuota(storage?.disk));
-      backup.show(describeBackup(status, timeMs));
+      backup.show(describeBackup(status, timeMs, leaderStatus));
     },
   };
 }
@@ -62,13 +61,15 @@ export function describeQuota(usage) {
 }
 
 /**
- * @param {Status & { backup?: Backup }} status members of earlier releases do not report backups
+ * @param {Partial<Pick<Status, "backup">>} status members of earlier releases do not report backups
  * @param {number} nowMs the cluster time, because the browser's clock may be wrong
+ * @param {Partial<Pick<Status, "backup">>} [leaderStatus] only the member that attempted a backup knows of its failure
  * @returns {Figure}
  */
-export function describeBackup({ backup }, nowMs) {
+export function describeBackup({ backup }, nowMs, leaderStatus) {
   if (backup === undefined) return notReported;
-  const { last, schedule, failure } = backup;
+  const { last, schedule } = backup;
+  const failure = backup.failure ?? leaderStatus?.backup?.failure ?? null;
   const plan = schedule === null ? "no schedule" : `schedule ${schedule}`;
   const outlook = failure === null ? plan : `the last scheduled attempt failed: ${failure}`;
   if (last === null) return { text: "No backup yet", note: outlook, tone: "warn" };

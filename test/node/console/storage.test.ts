@@ -10,7 +10,7 @@ const { describeQuota, describeBackup, memberFigureColumns } = {
   ...(await import(`${folder}/memberFigures.js`)),
 } as {
   describeQuota(usage: object | undefined): Figure;
-  describeBackup(status: object, nowMs: number): Figure;
+  describeBackup(status: object, nowMs: number, leaderStatus?: object): Figure;
   memberFigureColumns: Record<string, (row: object) => string>;
 };
 
@@ -39,6 +39,12 @@ test("the last backup is shown with its age, and a missing or failed one is a wa
     note: "revision 1,234, 512 B, downloaded; the last scheduled attempt failed: status 403",
     tone: "warn",
   });
+});
+
+test("a follower's console shows that the leader's backup failed", () => {
+  const backup = { last: null, schedule: "0 3 * * *", failure: null };
+  const leaderStatus = { backup: { ...backup, failure: "status 403" } };
+  expect(describeBackup({ backup }, 0, leaderStatus).note).toContain("failed: status 403");
 });
 
 test("a member of an earlier release shows its version, and no warning for what it lacks", () => {
