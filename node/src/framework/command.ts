@@ -7,11 +7,12 @@
  *
  * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
  * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
+ * Only the refusal of a feature that some members lack is not stored, because a retry succeeds after their upgrade.
  */
 import { z } from "zod";
 import type { RestoreOrigin } from "../stateMachine/backup/progress.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
-import type { Handler, Handlers } from "../stateMachine/handlerTypes.ts";
+import type { Handler, Handlers, Outcome } from "../stateMachine/handlerTypes.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
 import type { Request } from "../stateMachine/request.ts";
 import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
@@ -28,7 +29,13 @@ import { createCommandContext } from "./context.ts";
 import type { Cluster } from "./declarations.ts";
 import { createDraft, type Draft } from "./draft.ts";
 import { type Duty, findDraftDuty } from "./duties.ts";
-import { createRefuse, formatProblem, isRefusal, refuse } from "./refusal.ts";
+import {
+  type CheckedRequest,
+  MembersBehindRefusal,
+  type OtherMember,
+  requireReadable,
+} from "./formatCheck.ts";
+import { createRefuse, formatProblem, isRefusal, type Refusal, refuse } from "./refusal.ts";
 import { requireCallPermission } from "./rights.ts";
 import { fillRouteParams } from "./route.ts";
 import {
@@ -66,6 +73,8 @@ export type Host = {
   /** The leader's URL. */
   readonly leader: () => string | null;
   readonly cluster: () => Cluster;
+  /** The members whose services differ from the leader's. By default there are none. */
+  readonly listOtherMembers?: (() => readonly OtherMember[]) | undefined;
   /** Processor time in milliseconds, for measuring commands. */
   readonly nowMs: () => number;
   /**
@@ -163,7 +172,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
     }
     const description = command[0] === "call" ? command[1] : `a ${command[0]}`;
     const startMs = host.nowMs();
-    const { draft, write, end } = createDraft(transaction, service.name);
+    const { draft, writes, write, end } = createDraft(transaction, service.name);
     const context = createCommandContext(
       service,
       { draft, position: transaction.position, sequence: readSequence(transaction) },
@@ -173,14 +182,20 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       const response = host.runInServiceScope(service, () =>
         executeCommand(service, findCommand, { transaction, draft, context }, command),
       );
+      const others = host.listOtherMembers?.() ?? [];
+      if (others.length > 0) {
+        requireReadable(others, {
+          request: toCheckedRequest(service, findCommand, command),
+          writes,
+          readStored: (key) => transaction.get("data", key)?.value ?? null,
+        });
+      }
       write();
       const result = toUtf8(response);
       if (result.length > entryBytesMax) throw new EtcdError("responseTooLarge");
       return { kind: "applied", result };
     } catch (error) {
-      if (isRefusal(error)) {
-        return { kind: "applied", result: toUtf8(`${error.status}${formatProblem(error)}`) };
-      }
+      if (isRefusal(error)) return toRefusalOutcome(error, command);
       host.onFailure(service.name, description, error);
       throw error;
     } finally {
@@ -188,6 +203,27 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       host.onDuration(service.name, description, host.nowMs() - startMs);
     }
   };
+}
+
+function toCheckedRequest(
+  { name }: AnyService,
+  findCommand: FindCommand,
+  command: Command,
+): CheckedRequest | null {
+  if (command[0] !== "call") return null;
+  const [, route, , query, sentBody] = command;
+  const { call, body } = findCommand(route, sentBody);
+  if (call.options.worksWithOlderMembers === true) return null;
+  return { service: name, route: call.route, query, body };
+}
+
+function toRefusalOutcome(refusal: Refusal, [kind]: Command): Outcome {
+  const result = toUtf8(`${refusal.status}${formatProblem(refusal)}`);
+  if (!(refusal instanceof MembersBehindRefusal)) return { kind: "applied", result };
+  // The leader retries a timer or an effect only if its command fails.
+  if (kind === "timer" || kind === "effect")
+    return { kind: "refused", reason: String(refusal.message) };
+  return { kind: "applied", result, isTemporary: true };
 }
 
 /**

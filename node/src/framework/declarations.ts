@@ -41,6 +41,11 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
    */
   readonly open?: boolean;
   /**
+   * Accept the command even while some members lack its route or would reject its input. Set this only if it is fine
+   * that those members ignore its effects. The rows that it writes are still checked.
+   */
+  readonly worksWithOlderMembers?: boolean;
+  /**
    * For a command: a check that has to wait for something, such as the chain. The member that receives the request runs
    * it before it passes the command to the leader. It catches a caller's mistakes, but the command cannot rely on it,
    * because that member's host or release may differ.

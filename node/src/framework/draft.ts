@@ -13,6 +13,8 @@ import { estimateWriteSize, type SpaceName } from "../store/writes.ts";
 /** `value` is null if it was deleted. */
 type DraftEntry = { readonly key: Bytes; readonly value: Bytes | null };
 
+export type DraftWrite = DraftEntry & { readonly space: SpaceName };
+
 export type Draft = {
   get(space: SpaceName, key: Bytes): Pick<DraftEntry, "value"> | null;
   /** Visits keys in order, until `visit` returns false. The callback must not write. */
@@ -31,9 +33,9 @@ export type Draft = {
 export function createDraft(
   transaction: Transaction,
   owner: string,
-): { readonly draft: Draft; write(): void; end(): void } {
+): { readonly draft: Draft; readonly writes: readonly DraftWrite[]; write(): void; end(): void } {
   const overlay = { data: emptyRuns<DraftEntry>(), system: emptyRuns<DraftEntry>() };
-  const writes: (DraftEntry & { readonly space: SpaceName })[] = [];
+  const writes: DraftWrite[] = [];
   let [bytes, hasEnded] = [0, false];
 
   function requireActive(): void {
@@ -94,6 +96,7 @@ export function createDraft(
   };
   return {
     draft,
+    writes,
     write() {
       requireWithinSizeLimit();
       for (const { space, key, value } of writes) {

@@ -1,6 +1,7 @@
 import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import type { Setup } from "../consensus/state/replica.ts";
 import type { Alias } from "../framework/alias.ts";
+import type { Host } from "../framework/command.ts";
 import type { AnyService } from "../framework/service.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
 import type { Sha256 } from "../store/stateTree.ts";
@@ -57,6 +58,9 @@ export type MemberOptions = {
   readonly services: readonly AnyService[];
   /** Alternative names for the services' calls. */
   readonly aliases: readonly Alias[];
+  readonly listOtherMembers?: Host["listOtherMembers"];
+  /** Further periodic work. */
+  readonly sweepers?: readonly Sweeper[];
   readonly findLegacyRecord?: ReplicatedOptions["findLegacyRecord"];
   /** Handles a service's request from another member. */
   readonly handleMemberRequest: (

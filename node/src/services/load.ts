@@ -2,6 +2,7 @@
 import type { AnyService } from "../framework/anyService.ts";
 import { service, table, z } from "../framework/service.ts";
 import { serviceKey } from "../framework/tables.ts";
+import { type EarlierRelease, identifyRelease, readEarlierFormats } from "./earlierFormats.ts";
 import type { ReputationBook } from "./reputation/index.ts";
 
 // biome-ignore lint/performance/noBarrelFile: the rest of the node imports only this file of the services
@@ -112,6 +113,20 @@ export function validateDisabledServices(
     : `${unmetDependencies.join(", ")}: expected both to be off, or neither`;
 }
 
+const builtInServices = new WeakSet<AnyService>();
+
+/** What members of 0.1.0 and 0.2.0 can read. That is not known for users' services, which may replace built-in ones. */
+export function createEarlierFormats(services: readonly AnyService[]) {
+  const names = services.filter((each) => builtInServices.has(each)).map(({ name }) => name);
+  const read = (release: EarlierRelease) =>
+    readEarlierFormats(release).filter((format) => names.includes(format.service));
+  return {
+    identify: async (fetchError: Parameters<typeof identifyRelease>[0]) =>
+      read(await identifyRelease(fetchError)),
+    readLast: () => read("0.2.0"),
+  };
+}
+
 /** @param disabled names that `validateDisabledServices` accepts */
 export async function loadBuiltIn(
   external: ExternalSystems,
@@ -122,6 +137,7 @@ export async function loadBuiltIn(
   for (const [name, { load }] of Object.entries(builtIn)) {
     if (!disabled.includes(name)) services.push(await load(external));
   }
+  for (const loaded of services) builtInServices.add(loaded);
   if (external.databaseUrl !== null) {
     services.push((await import("./mirror/index.ts")).createMirrorService(external.databaseUrl));
   }

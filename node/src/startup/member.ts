@@ -17,11 +17,13 @@ import { requireMemberServices } from "../runtime/nodeState.ts";
 import { toProofJson } from "../runtime/proofs/proof.ts";
 import { explainRecordingDelay } from "../runtime/report/unrecordedLeader.ts";
 import { secretsService } from "../runtime/secrets/secretExchange.ts";
+import { formatsService } from "../runtime/state/memberFormats.ts";
 import { aliases, formerIncrementAt } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createWallet } from "../tee/own/wallet.ts";
 import type { Clients } from "./clients.ts";
+import { createMemberFormats } from "./memberFormats.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import type { NodeSecrets } from "./secrets.ts";
 
@@ -46,7 +48,8 @@ export async function createMember(
     treeHash: sha256Tree,
   };
   const url = fillPlaceholders(config.endpoint, enclave);
-  const member = await startMember({
+  const formats = createMemberFormats(context, () => member);
+  const member: Member = await startMember({
     setup,
     journal,
     chain,
@@ -61,10 +64,13 @@ export async function createMember(
     rootPassword: config.rootPassword,
     services,
     aliases,
-    handleMemberRequest: async (service, payload, from) =>
-      service === secretsService
-        ? secrets.handleRequest(from, payload)
-        : requireMemberServices(context.nodeState).handleRequest(service, payload),
+    listOtherMembers: formats.listOthers,
+    sweepers: [formats],
+    async handleMemberRequest(service, payload, from) {
+      if (service === formatsService) return formats.encodeOwn();
+      if (service === secretsService) return secrets.handleRequest(from, payload);
+      return requireMemberServices(context.nodeState).handleRequest(service, payload);
+    },
     findLegacyRecord: formerIncrementAt(url),
     url,
     secrets: secrets.shared,

@@ -69,7 +69,9 @@ export function* executeRequest(
   }
   const outcome = yield* runHandler(transaction, request, options);
   // A request that failed with an internal error, or was denied, may succeed on a retry, so its outcome is not stored.
-  if (outcome.kind === "applied" || outcome.fault.code === "command.refused") {
+  if (
+    outcome.kind === "applied" ? !outcome.isTemporary : outcome.fault.code === "command.refused"
+  ) {
     const index = readSequence(transaction);
     try {
       rememberOutcome(transaction, key, { index, fingerprint, outcome }, keysMax);
@@ -95,7 +97,8 @@ function* runHandler(
     if (handled.kind === "applied") {
       transaction.requireWritesFit();
       const { index, term } = transaction.position;
-      return { kind: "applied", index, term, result: handled.result };
+      const applied = { kind: "applied", index, term, result: handled.result } as const;
+      return handled.isTemporary ? { ...applied, isTemporary: true } : applied;
     }
     yield* transaction.undo();
     return { kind: "refused", fault: { code: "command.refused", reason: handled.reason } };

@@ -5,8 +5,13 @@ import type { Steps } from "../store/steps.ts";
 import type { Transaction } from "./transaction.ts";
 
 export type Outcome =
-  /** In the service's own encoding, with one character per byte. */
-  | { readonly kind: "applied"; readonly result: string }
+  | {
+      readonly kind: "applied";
+      /** In the service's own encoding, with one character per byte. */
+      readonly result: string;
+      /** Nothing was written, and a retry may have another result. So it is not stored under the idempotency key. */
+      readonly isTemporary?: true;
+    }
   | { readonly kind: "refused"; readonly reason: string };
 /**
  * @param isRepeated this command already has a result, which its caller gets unless the handler throws a denial. All

@@ -7,6 +7,7 @@ import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
 import type { Handlers, Outcome } from "./handlerTypes.ts";
 import { increment } from "./legacyCounter.ts";
+import { recordFormats } from "./memberFormats.ts";
 import { raiseVersion } from "./raiseVersion.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -14,6 +15,7 @@ const builtInHandlers: Handlers = {
   counter: increment,
   "cluster-version": raiseVersion,
   [recordBackupService]: recordBackup,
+  "member-formats": recordFormats,
   ...storeHandlers,
   ...authHandlers,
 };

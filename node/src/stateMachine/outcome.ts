@@ -12,6 +12,8 @@ export type Outcome =
       readonly term: Term;
       /** The service's response, with one character per byte. */
       readonly result: string;
+      /** Set if the result is not stored under the idempotency key. */
+      readonly isTemporary?: true;
     }
   | { readonly kind: "refused"; readonly fault: CommandFault };
 

@@ -64,11 +64,13 @@ function isStoreFull(error: unknown): boolean {
 export function createServiceHost({
   url,
   cluster,
+  listOtherMembers,
   log,
   count,
 }: {
   readonly url: string;
   readonly cluster: Host["cluster"];
+  readonly listOtherMembers?: Host["listOtherMembers"];
   readonly log: Pick<Log, "warn" | "error">;
   readonly count: Count;
 }): Host {
@@ -80,6 +82,7 @@ export function createServiceHost({
   return {
     leader: () => url,
     cluster,
+    listOtherMembers,
     nowMs: readProcessorMs,
     runInServiceScope: runWithServiceDeadline,
     onFailure(service, what, error) {
