@@ -1,6 +1,8 @@
 /**
  * Updates a cluster of earlier releases, one node after the other, while clients write. The older release's own launcher
  * starts it, so its contracts, guest agents and data are the released ones too. The sources come from git's history.
+ *
+ * The cluster goes from 0.1.0 to 0.2.0, and then to the current sources. New features are tried after each step.
  */
 
 import { hash } from "node:crypto";
@@ -34,15 +36,18 @@ import {
 import { temporaryFolder } from "../support/folders.ts";
 import { readManifest } from "../support/manifests.ts";
 import { hasCommit, unpackRelease } from "../support/releasedSources.ts";
+import { type Build, send, tryNewFeatures } from "./newFeatures.ts";
 
 /** The versions that the releases report, by their commits. */
 const releases = { e48c7c7e: "0.1.0", "4838b3b4": "0.2.0" } as const;
-type Release = keyof typeof releases;
-type Build = Release | "current";
 const [olderRelease, lastRelease] = ["e48c7c7e", "4838b3b4"] as const;
 const hasHistory = [olderRelease, lastRelease].every(hasCommit);
 /** Members of both versions compare their states at each checkpoint, and a restarted one needs a snapshot. */
 const nodeEnvironment = { CHECKPOINT_EVERY: "50", SNAPSHOT_EVERY: "100" };
+
+const shopFile = resolve("test/cluster/programs/shop.ts");
+/** This node runs the first version of a user's service, and the other upgraded nodes run the second. */
+const oldShopNode = 1;
 
 type Disk = "intact" | "damaged" | "empty";
 type NodeStatus = Status & { readonly node: { readonly version: string } };
@@ -56,10 +61,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
     current: resolve("."),
   };
   const builds: Build[] = [olderRelease, olderRelease, olderRelease];
-  const adaptNode: AdaptNode = (number, command) => {
-    const main = join(roots[builds[number - 1] ?? "current"], "node/src/main.ts");
-    return { ...command, args: command.args.with(-1, main) };
-  };
+  const adaptNode = createNodeAdapter(roots, builds);
   const startReleased = loadLauncher(roots[olderRelease]);
   const dataDir = join(folder, "cluster");
   const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3), nodeEnvironment };
@@ -86,6 +88,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
     await cluster.waitUntilServing(120_000);
     await expectProgress();
     await expectLargeValues(urls[position] ?? "", largePuts.acknowledged());
+    await tryFeatures(cluster, builds);
   }
   async function expectProgress(): Promise<void> {
     const [incrementsBefore, flagsBefore] = [increments.acknowledged(), flagWrites.acknowledged()];
@@ -97,12 +100,6 @@ test("nodes of the last release are replaced one by one under load, and nothing 
       builds.map((build) => (build === "current" ? manifest.version : releases[build])),
     );
   }
-  /** A restarted member's log begins at its snapshot, so that it has to send this to an empty member. */
-  async function leadWithSnapshot(position: number): Promise<void> {
-    await moveLeader(cluster, position);
-    const log = await getJson<{ readonly firstIndex: number }>(`${urls[position]}/log?limit=1`);
-    expect(log.firstIndex).toBeGreaterThan(1);
-  }
   await expectProgress();
   const leader = await findLeader(cluster);
   const [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
@@ -112,15 +109,20 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   await expect.poll(() => listDataFiles(getDataDir(second))).not.toEqual([]);
   await replace(second, lastRelease);
   // An old leader sends its snapshot to a new member, then a new leader to an old member.
-  await leadWithSnapshot(second);
+  await leadWithSnapshot(cluster, second);
   await replace(leader, "current", "empty");
-  await leadWithSnapshot(leader);
+  await leadWithSnapshot(cluster, leader);
+  await tryFeatures(cluster, builds);
   await replace(third, lastRelease, "empty");
+  // Now all members run the last release, and are upgraded one by one.
+  await replace(leader, lastRelease);
+  await replace(leader, "current");
   await replace(second, "current");
   const findVersions = () => builds.map((_, position) => readManifestVersion(getDataDir(position)));
   expect(findVersions()).toEqual([null, null, null]);
   await replace(third, "current");
   await expect.poll(findVersions).toEqual([4, 4, 4]);
+  await expectShopWaitsForOldVersion(cluster);
 
   const putCount = await largePuts.stop();
   const [{ acknowledged }, flagCount] = await Promise.all([increments.stop(), flagWrites.stop()]);
@@ -154,7 +156,46 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   await expect.poll(findVersions).toEqual([4, 4, 4]);
 }, 600_000);
 
-/** Unpacks a release into a folder of its own, where it runs with today's packages. @returns that folder */
+/** Starts each node from the sources of the build that it has at that time. */
+function createNodeAdapter(roots: Record<Build, string>, builds: readonly Build[]): AdaptNode {
+  return (number, command) => {
+    const build = builds[number - 1] ?? "current";
+    const args = command.args.with(-1, join(roots[build], "node/src/main.ts"));
+    if (build !== "current") return { ...command, args };
+    const shop = { SERVICES: shopFile, SHOP_VERSION: number === oldShopNode ? "1" : "2" };
+    return { ...command, args, env: { ...command.env, ...shop } };
+  };
+}
+
+/** A restarted member's log begins at its snapshot, so that it has to send this to an empty member. */
+async function leadWithSnapshot(cluster: Cluster, position: number): Promise<void> {
+  await moveLeader(cluster, position);
+  const log = await getJson<{ readonly firstIndex: number }>(
+    `${cluster.nodes[position]?.url}/log?limit=1`,
+  );
+  expect(log.firstIndex).toBeGreaterThan(1);
+}
+
+function tryFeatures(cluster: Cluster, builds: readonly Build[]): Promise<void> {
+  const members = builds.map((build, position) => ({
+    name: `node${position + 1}`,
+    url: cluster.nodes[position]?.url ?? "",
+    build,
+  }));
+  return tryNewFeatures(members, () => findLeader(cluster));
+}
+
+async function expectShopWaitsForOldVersion(cluster: Cluster): Promise<void> {
+  const isOldLeader = (await findLeader(cluster)) === oldShopNode - 1;
+  if (isOldLeader) await moveLeader(cluster, oldShopNode % 3);
+  const url = `${cluster.nodes[0]?.url}/items/hat`;
+  expect(await send(url, "PUT", { price: 1, colour: "red" })).toMatchObject({
+    status: 409,
+    body: { members: [`node${oldShopNode}`] },
+  });
+  expect((await send(url, "PUT", { price: 1 })).status).toBe(204);
+}
+
 /** Loaded by Node.js itself, as it was when it was released, and not by Vitest. */
 function loadLauncher(root: string): typeof startCluster {
   const launcher = createRequire(import.meta.url)(join(root, "scripts/testbed/cluster/launch.ts"));
