@@ -1,4 +1,7 @@
-/** A program that was written for a release finds the same names in every later one. */
+/**
+ * A program that was written for a release finds the same names in every later one. `test/node/http/released` compares
+ * the requests that routes accept, and the shapes of their responses.
+ */
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
 import { variableNames } from "../../node/src/config/config.ts";

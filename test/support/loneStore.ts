@@ -13,6 +13,7 @@ import {
   type ExternalAuth,
   withExternalAuth,
 } from "../../node/src/stateMachine/etcd/rights.ts";
+import type { Handlers } from "../../node/src/stateMachine/handlers.ts";
 import { encodeRequest } from "../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../node/src/store/steps.ts";
@@ -42,10 +43,14 @@ const ownHandlers = createHandlers(services, loneHost, aliases);
  * @param others used instead of the node's services
  */
 export function loneStore(
-  options: ExternalAuth & { readonly quotaBytes?: number } = {},
+  options: ExternalAuth & {
+    readonly quotaBytes?: number;
+    readonly handlers?: Handlers;
+    readonly nowMs?: () => number;
+  } = {},
   others: readonly AnyService[] | null = null,
 ): StoreAccess {
-  const { quotaBytes = Number.POSITIVE_INFINITY } = options;
+  const { quotaBytes = Number.POSITIVE_INFINITY, nowMs = () => 1_000 } = options;
   const handlers = others === null ? ownHandlers : createHandlers(others, loneHost);
   const machine = createStateMachine({ ...storeOptions, handlers, ...options });
   const listeners = new Set<() => void>();
@@ -53,7 +58,7 @@ export function loneStore(
   return {
     async executeRequest(request) {
       index += 1;
-      const position = { index, term: term(1), timeMs: 1_000 };
+      const position = { index, term: term(1), timeMs: nowMs() };
       const encoded = encodeRequest({ idempotencyKey: null, ...request });
       const proposed = machine.propose(encoded, position);
       if (proposed.payload === null) throw new CallError(proposed.fault, "refused");

@@ -1,0 +1,114 @@
+/**
+ * What the runtime gives to the node's own routes, with every list and optional part filled in. The compiler checks
+ * these samples against the runtime's types, so a field cannot leave a type without leaving its sample too.
+ */
+import { hash as toHash } from "../../../../node/src/consensus/state/ids.ts";
+import type { MemberStatus, NodeApi, PeerStatus } from "../../../../node/src/runtime/nodeApi.ts";
+import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
+import { keyProof, live, proof, receipt, status } from "../fixture.ts";
+
+const { wallet, bootKey } = proof;
+const hash = toHash("ab".repeat(32));
+const identity = { name: "node1", slot: 0, wallet, endpoint: "http://node1" };
+const member: MemberStatus = {
+  ...identity,
+  tokenId: "1",
+  instanceId: "ab",
+  bootKey,
+  role: "follower",
+  lastHeardMs: 1,
+  lagEntries: 0,
+  attestation: "verified",
+  attested: {
+    composeHash: hash,
+    osImageHash: hash,
+    deviceId: hash,
+    tcbStatus: "UpToDate",
+    agoMs: 1,
+  },
+};
+const traffic = { append: { messages: 1, bytes: 100 } };
+const peer: PeerStatus = {
+  ...identity,
+  connected: true,
+  roundTripMs: 1,
+  lastHeardMs: 1,
+  sent: traffic,
+  received: traffic,
+  refusals: {},
+};
+const collateral = {
+  tcbInfo: "",
+  tcbInfoSignature: "",
+  tcbInfoIssuerChain: "",
+  qeIdentity: "",
+  qeIdentitySignature: "",
+  qeIdentityIssuerChain: "",
+  pckCrl: "",
+  pckCrlIssuerChain: "",
+  rootCaCrl: "",
+} satisfies Collateral;
+const signatures = [{ slot: 0, wallet: "0x11", signature: "0x55" }] as const;
+const calls = { underWay: 0, allowed: 256 };
+
+export const nodeSamples: Partial<NodeApi> = {
+  status: () => ({ ...status, anchor: { index: 1 } }),
+  members: () => [member],
+  peers: () => [peer],
+  transactions: () => [{ call: "register", outcome: "mined", hash, endedMs: 1 }],
+  live: () => ({
+    ...live,
+    status: { ...status, anchor: { index: 1 } },
+    members: [member],
+    peers: [peer],
+    mandates: [
+      {
+        mandate: 1,
+        leader: 0,
+        leaderName: "node1",
+        reason: "genesis",
+        block: 1,
+        timeMs: 1,
+        transaction: hash,
+        voters: [],
+        voterNames: [],
+      },
+    ],
+    unanchored: { entries: 1, ageMs: 1 },
+    calls: { writes: calls, reads: calls },
+  }),
+  log: () => ({
+    entries: [
+      {
+        index: 1,
+        term: 1,
+        time: 1,
+        kind: "command",
+        content: {},
+        application: "counter",
+        result: 1,
+        hash,
+      },
+    ],
+    firstIndex: 1,
+    lastIndex: 1,
+  }),
+  receipt: async () => ({ ...receipt, signatures }),
+  proof: async () => ({
+    proof: { ...keyProof.proof, siblings: [hash], neighbour: { keyHash: hash, recordHash: hash } },
+    certified: { ...keyProof.certified, signatures },
+  }),
+  dependencyStatuses: async () => [
+    { part: "chain", ok: true, since: "", checked: "", affects: "" },
+  ],
+  attestation: async () => ({
+    ...proof,
+    collateral,
+    checkpoints: [
+      {
+        checkpoint: { beginning: hash, index: 1, logRoot: hash, stateHash: hash },
+        signature: "0x55",
+      },
+    ],
+  }),
+};
