@@ -1,0 +1,252 @@
+/**
+ * A leader and a follower without consensus, behind the real routes for backups and restores. Every entry is committed
+ * at once, unless a test loses it.
+ */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect } from "vitest";
+import { hash, mandate, term } from "../../node/src/consensus/state/ids.ts";
+import type { AnyService } from "../../node/src/framework/anyService.ts";
+import { createHandlers, listKeysWithOption } from "../../node/src/framework/command.ts";
+import { createApp } from "../../node/src/http/app.ts";
+import { paths } from "../../node/src/http/etcd/gateway.ts";
+import { createBackups } from "../../node/src/runtime/backup/backups.ts";
+import { createRestores } from "../../node/src/runtime/backup/restores.ts";
+import { CallError } from "../../node/src/runtime/calls/calls.ts";
+import type { Member } from "../../node/src/runtime/memberTypes.ts";
+import type { NodeApi, StoreReader } from "../../node/src/runtime/nodeApi.ts";
+import { newNodeState } from "../../node/src/runtime/nodeState.ts";
+import { createCertificates } from "../../node/src/runtime/proofs/certificates.ts";
+import { createLeaseClock } from "../../node/src/runtime/state/leaseClock.ts";
+import { createMarks } from "../../node/src/runtime/state/marks.ts";
+import { measureStoreSize } from "../../node/src/runtime/state/replicated.ts";
+import { holdState } from "../../node/src/runtime/state/stateHold.ts";
+import { encodeRaiseVersion, restoreVersion } from "../../node/src/stateMachine/clusterVersion.ts";
+import {
+  createLookup,
+  type ExternalAuth,
+  withExternalAuth,
+} from "../../node/src/stateMachine/etcd/rights.ts";
+import type { Quota } from "../../node/src/stateMachine/quota.ts";
+import type { RequestOrBytes } from "../../node/src/stateMachine/request.ts";
+import { type CommandEntry, createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
+import { recordsAt } from "../../node/src/store/snapshot.ts";
+import { finish } from "../../node/src/store/steps.ts";
+import { withSource } from "../../scripts/operations/backup/openSource.ts";
+import { type RestoreOptions, restoreSource } from "../../scripts/operations/backup/restore.ts";
+import type { Etcd } from "../../scripts/operations/store/etcd.ts";
+import { a } from "../node/consensus/boots.ts";
+import { client } from "../node/http/etcd/client.ts";
+import { fixture } from "../node/http/fixture.ts";
+import { temporaryFolder } from "./folders.ts";
+import { loneHost } from "./loneStore.ts";
+import {
+  cluster,
+  createCheckpoint,
+  createEntries,
+  createTestReplica,
+  genesis,
+  recoverCheckpointSigner,
+  rosterForSlots,
+  signCertificate,
+} from "./signedCheckpoints.ts";
+import { storeOptions } from "./storeCommands.ts";
+
+export type BackupClusterOptions = ExternalAuth &
+  Quota & {
+    readonly services?: readonly AnyService[];
+    readonly recipients?: readonly string[];
+    /** The contract's first beginning, as hex. */
+    readonly genesis?: string;
+  };
+
+export type BackupCluster = ReturnType<typeof createBackupCluster>;
+
+export function createBackupCluster(options: BackupClusterOptions = {}) {
+  const { services = [], recipients = [] } = options;
+  const members = createMembers(options);
+  const { read, commit } = members;
+  const store: NodeApi["store"] = {
+    executeRequest: async (request) => commit({ ...request, idempotencyKey: null }),
+    read: async (_consistency, reader) => read(reader),
+    subscribe: () => () => undefined,
+    size: () => measureStoreSize(members.leader.store(), options),
+    copy: () => Promise.reject(new Error("not used")),
+  };
+  const overrides: Partial<NodeApi> = {
+    store,
+    command: async (request) => commit(request),
+    query: async (consistency, query) =>
+      read((...args) => query(...args, { term: 1, index: 0, consistency, ageMs: 0 })),
+  };
+  const appOptions = fixture(overrides);
+  const { ask } = client(overrides);
+  const nodeState = createNodeState(members, options.genesis ?? genesis);
+  const shared = { ...storeOptions, service: appOptions.service, nodeState, services };
+  const backups = createBackups({ ...shared, recipients });
+  const restores = createRestores({ ...shared, hasGenesis: async () => false });
+  const app = createApp({ ...appOptions, services, backups, restores });
+
+  /** Like the command line's client, without its retries. */
+  function connect(token = ""): Pick<Etcd, "call"> {
+    return {
+      async call(path, { method = "POST", body, headers }) {
+        const response = await app.request(path, {
+          method,
+          headers: { ...headers, ...(token && { authorization: token }) },
+          body: body instanceof Uint8Array ? Buffer.from(body) : JSON.stringify(body),
+        });
+        const document = (await response.json()) as { readonly detail?: string };
+        if (!response.ok) throw new Error(`${response.status} ${document.detail}`);
+        return document;
+      },
+    };
+  }
+
+  async function readBackup(): Promise<Buffer> {
+    const backup = await backups.open();
+    return Buffer.concat(await Array.fromAsync(backup.chunks).finally(backup.close));
+  }
+
+  return {
+    ...members,
+    app,
+    backups,
+    nodeState,
+    connect,
+    readBackup,
+    /** @param path of etcd's JSON API, such as "kv/put" */
+    ask: (path: string, body: object) => ask(paths[path] ?? path, body),
+    /** @returns the path of a new file */
+    backUp: async () => await toFile(await readBackup()),
+    restore: (
+      file: string,
+      more: Partial<RestoreOptions> & { identity?: string; etcd?: Pick<Etcd, "call"> } = {},
+    ) =>
+      withSource({ file, identity: more.identity }, (source) =>
+        restoreSource(more.etcd ?? connect(), source, { bump: 1_000, startsOver: false, ...more }),
+      ),
+    /** All committed keys of a keyspace, without their salts. */
+    list: (space: "data" | "system") =>
+      read((state, moment) =>
+        [...recordsAt(state[space], moment[space])].flatMap((record) => {
+          if (record === null) return [];
+          const { key, value, lease, createRevision, modRevision, version } = record;
+          return { key, value, lease, createRevision, modRevision, version };
+        }),
+      ),
+  };
+}
+
+export async function toFile(content: Uint8Array | string): Promise<string> {
+  const file = join(temporaryFolder(), "file");
+  await writeFile(file, content);
+  return file;
+}
+
+function createMembers(options: BackupClusterOptions) {
+  const { services = [] } = options;
+  const log: CommandEntry[] = [];
+  const clock = { nowMs: 0, term: 1 };
+  const dueRequests: Uint8Array[] = [];
+  const read = <Value>(reader: StoreReader<Value>): Value => {
+    const [store, moment] = [leader.store(), leader.committed()];
+    return reader(store, moment, withExternalAuth(createLookup(store, moment.system), options));
+  };
+  const leaseTimes = createLeaseClock({
+    replicated: () => ({ read }),
+    isTermApplied: () => true,
+    nowMs: () => clock.nowMs,
+    propose: (request) => void dueRequests.push(request),
+  });
+  const leader = createStateMachine({
+    ...storeOptions,
+    ...options,
+    leaseTimes,
+    handlers: createHandlers(services, loneHost),
+    guarded: listKeysWithOption("guarded", services),
+    automaticKeys: listKeysWithOption("automatic", services),
+  });
+  const follower = createStateMachine(storeOptions);
+  let losesNextEntry = false;
+
+  function commit(request: RequestOrBytes) {
+    const position = { index: log.length + 1, term: term(clock.term), timeMs: 1_000 };
+    const proposed = leader.propose(request, position);
+    if (proposed.payload === null) throw new CallError(proposed.fault, "refused");
+    if (losesNextEntry) {
+      [losesNextEntry, clock.term] = [false, clock.term + 1];
+      throw new CallError({ code: "leader.lost" }, "the entry was lost");
+    }
+    const entry = { ...position, payload: proposed.payload.slice() };
+    log.push(entry);
+    follower.apply(entry);
+    const outcome = leader.apply(entry) ?? expect.fail("expected an outcome");
+    if (outcome.kind === "applied") return outcome;
+    throw new CallError(outcome.fault, "refused");
+  }
+
+  commit(encodeRaiseVersion(restoreVersion));
+  return {
+    leader,
+    follower,
+    log,
+    read,
+    commit,
+    /** The leader executes the next request, but another term begins before it is committed. */
+    loseNextEntry() {
+      losesNextEntry = true;
+    },
+    /** Lets leases expire. */
+    async pass(seconds: number) {
+      for (let passed = 0; passed < seconds; passed += 1) {
+        leaseTimes.sweep({ ...a, term: term(clock.term), mandate: mandate(1), isSelf: true });
+        await new Promise(setImmediate);
+        dueRequests.splice(0).forEach(commit);
+        clock.nowMs += 1_000;
+      }
+    },
+  };
+}
+
+/** Two of three members sign the state whenever a backup asks for a certificate. */
+function createNodeState({ leader, read, log }: ReturnType<typeof createMembers>, first: string) {
+  const marks = createMarks(leader);
+  const [entries, roster] = [createEntries(1), rosterForSlots([0, 1, 2])];
+  const replica = createTestReplica({ entries, roster, certificate: null });
+  const { format } = createCertificates({
+    replica: () => replica,
+    recoverCheckpointSigner,
+    cluster,
+  });
+  async function newest() {
+    const index = log.length;
+    const stateHash = await new Promise<string>((resolve) => {
+      marks.add(index, (_index, ownHash) => resolve(ownHash));
+    });
+    const checkpoint = { ...createCheckpoint(entries, 1), index, stateHash: hash(stateHash) };
+    return await signCertificate([0, 1], checkpoint);
+  }
+  const replicated = {
+    read,
+    appliedIndex: () => log.length,
+    hold: () => holdState(leader, marks, undefined),
+  };
+  const timing = { msMax: 1, nowMs: () => 0, pause: async () => undefined };
+  const member = {
+    replicated,
+    runner: { replica: () => replica },
+    signing: { replicated, certificates: { newest, format }, ...timing },
+    chainView: () => ({ view: { view: { beginnings: [first] }, block: { number: 7n } } }),
+  };
+  const nodeState = newNodeState({
+    bootKey: a.bootKey,
+    endpoint: null,
+    version: "1",
+    startedMs: 0,
+  });
+  nodeState.attestationRoot = "other";
+  nodeState.member = member as unknown as Member;
+  nodeState.chain = { id: cluster.chainId, contract: cluster.contract } as typeof nodeState.chain;
+  return nodeState;
+}
