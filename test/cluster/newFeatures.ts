@@ -3,6 +3,7 @@
  * for each new feature that clients can request.
  */
 import { expect } from "vitest";
+import type { RestoreRequest } from "../../node/src/runtime/backup/restores.ts";
 import { getJson } from "../support/clients.ts";
 
 /** Oldest first. Releases are named by their commits. */
@@ -22,6 +23,20 @@ type Feature = {
   };
   /** @returns the first response that is not a success, or else the last one */
   use(url: string): Promise<Outcome>;
+};
+
+const emptyBackup: RestoreRequest = {
+  revision: 1,
+  index: 1,
+  bump: 0,
+  itemCount: 0,
+  clusterVersion: 1,
+  services: [],
+  permissions: "off",
+  cluster: null,
+  memoryBytes: 0,
+  diskBytes: 0,
+  startsOver: false,
 };
 
 const features: readonly Feature[] = [
@@ -59,6 +74,26 @@ const features: readonly Feature[] = [
       return range;
     },
   },
+  {
+    name: "a backup",
+    async use(url) {
+      const response = await fetch(`${url}/@cluster/backup`, { method: "POST" });
+      // A complete download ends with its summary.
+      expect((await response.text()).slice(-500)).toMatch(/"sha256":"[0-9a-f]{64}"/);
+      return { status: response.status, body: null };
+    },
+  },
+  {
+    name: "a restore",
+    needs: { build: "current", refusedBy: "receiving member" },
+    async use(url) {
+      const ticket = { "restore-ticket": "7e".repeat(32) };
+      const outcome = await send(`${url}/@cluster/restore`, "POST", emptyBackup, ticket);
+      // This is as far as a restore can get in a cluster that has data.
+      const isAccepted = JSON.stringify(outcome.body).includes("it has the key");
+      return isAccepted ? { ...outcome, status: 200 } : outcome;
+    },
+  },
   showsFields("the leader's name, and whether the contract has recorded it", "/status", {
     leader: { name: expect.any(String), recorded: expect.any(Boolean) },
   }),
@@ -80,10 +115,15 @@ function showsFields(name: string, path: string, fields: object): Feature {
   };
 }
 
-export async function send(url: string, method: string, body?: object): Promise<Outcome> {
+export async function send(
+  url: string,
+  method: string,
+  body?: object,
+  headers: Readonly<Record<string, string>> = {},
+): Promise<Outcome> {
   const response = await fetch(url, {
     method,
-    headers: { "content-type": "application/json" },
+    headers: { "content-type": "application/json", ...headers },
     body: body === undefined ? null : JSON.stringify(body),
   });
   const text = await response.text();

@@ -13,7 +13,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../../node/client/index.ts";
 import type { flags } from "../../node/src/services/flags/index.ts";
-import { readClusterVersion } from "../../node/src/stateMachine/clusterVersion.ts";
+import { newestVersion, readClusterVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import { listDataFiles } from "../../node/src/storage/storeFiles/dataFile.ts";
 import { readIndex } from "../../node/src/storage/storeFiles/readIndex.ts";
 import { finish } from "../../node/src/store/steps.ts";
@@ -121,7 +121,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   const findVersions = () => builds.map((_, position) => readManifestVersion(getDataDir(position)));
   expect(findVersions()).toEqual([null, null, null]);
   await replace(third, "current");
-  await expect.poll(findVersions).toEqual([4, 4, 4]);
+  await expect.poll(findVersions).toEqual(builds.map(() => newestVersion));
   await expectShopWaitsForOldVersion(cluster);
 
   const putCount = await largePuts.stop();
@@ -153,7 +153,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   const resumed = await startCluster(options);
   onTestFinished(() => resumed.stop());
   await expectAllWrites();
-  await expect.poll(findVersions).toEqual([4, 4, 4]);
+  await expect.poll(findVersions).toEqual(builds.map(() => newestVersion));
 }, 600_000);
 
 /** Starts each node from the sources of the build that it has at that time. */
