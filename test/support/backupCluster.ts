@@ -31,7 +31,6 @@ import type { Quota } from "../../node/src/stateMachine/quota.ts";
 import type { RequestOrBytes } from "../../node/src/stateMachine/request.ts";
 import { type CommandEntry, createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { recordsAt } from "../../node/src/store/snapshot.ts";
-import { finish } from "../../node/src/store/steps.ts";
 import { withSource } from "../../scripts/operations/backup/openSource.ts";
 import { type RestoreOptions, restoreSource } from "../../scripts/operations/backup/restore.ts";
 import type { Etcd } from "../../scripts/operations/store/etcd.ts";

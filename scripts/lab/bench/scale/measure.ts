@@ -138,7 +138,7 @@ export async function measureEndurance(
 }
 
 /** @returns the number of overwrites per second */
-async function fillStore(recorder: Recorder, cluster: Cluster, dataset: Dataset): Promise<number> {
+export async function fillStore(recorder: Recorder, cluster: Cluster, dataset: Dataset): Promise<number> {
   recorder.announce(cluster, `loading ${formatNumber(dataset.keys)} keys`);
   await loadKeys(await leaderEndpoint(recorder, cluster), dataset);
   recorder.announce(cluster, `overwriting ${formatNumber(dataset.overwrites)} keys`);
@@ -234,7 +234,7 @@ export async function measureLeases(
   );
 }
 
-async function waitUntilIdle(recorder: Recorder, cluster: Cluster): Promise<void> {
+export async function waitUntilIdle(recorder: Recorder, cluster: Cluster): Promise<void> {
   if (await becomesIdle(cluster)) return;
   recorder.note(`a member of ${cluster.name} was still busy after a minute without clients.`);
 }
@@ -243,7 +243,7 @@ async function leaderEndpoint(recorder: Recorder, cluster: Cluster): Promise<End
   return getEndpoint(recorder, cluster, await awaitLeader(cluster));
 }
 
-function getEndpoint(recorder: Recorder, cluster: Cluster, position: number): Endpoint {
+export function getEndpoint(recorder: Recorder, cluster: Cluster, position: number): Endpoint {
   return {
     url: cluster.urls[position] ?? "",
     onRetry: (reason) => recorder.countFailedCalls(cluster, reason, 1),

@@ -1,6 +1,6 @@
 /** The parts of `bench --scale`, their sizes, and the disk space that they need. */
 
-export const parts = ["values", "keys", "watchers", "leases", "puts", "large"] as const;
+export const parts = ["values", "keys", "watchers", "leases", "puts", "large", "backup"] as const;
 export type Part = (typeof parts)[number];
 
 export type StoreSize = {
@@ -18,7 +18,7 @@ export type Sizes = {
   readonly leases: number;
 };
 
-/** Each member's memory limit in the `large` part, whatever size is chosen. */
+/** Each member's memory limit in the parts `large` and `backup`, whatever size is chosen. */
 export const memoryLimitBytes = 2 * 1_024 ** 3;
 
 /** @param factor 1 for the sizes that the goals are set for */
@@ -63,6 +63,8 @@ export function checkDiskSpace(
 }
 
 function storeBytes(part: Part, sizes: Sizes): number {
+  // The backup file takes the place of the added member.
+  if (part === "backup") return storeBytes("large", sizes);
   if (part !== "values" && part !== "keys" && part !== "large") return 0;
   const { keys, overwrites, valueBytes } = sizes[part];
   return copies * amplification[part] * (keys + overwrites) * (valueBytes + overheadBytes);

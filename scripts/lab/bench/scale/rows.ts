@@ -53,6 +53,12 @@ export function defineRows(sizes: Sizes) {
     "large.join": row("large", "a new member, s", 1),
     "large.peak": row("large", "peak memory, MiB", 0),
     "large.verified": row("large", "values verified after all that", 0, allKeys),
+    "backup.seconds": row("backup", "backup, s", 0),
+    "backup.size": row("backup", "the encrypted file, MB", 0),
+    "backup.peak": row("backup", "a member's peak memory during the backup, MiB", 0),
+    "backup.restoreSeconds": row("backup", "check and restore, s", 0),
+    "backup.restorePeak": row("backup", "a member's peak memory during the restore, MiB", 0),
+    "backup.verified": row("backup", "values verified after the restore", 0, allKeys),
   };
 }
 
@@ -67,7 +73,8 @@ export function describePart(part: Part, sizes: Sizes): string {
       return `${formatNumber(sizes.leases)} idle leases`;
     case "puts":
       return "100 bytes each, at the leader";
-    case "large": {
+    case "large":
+    case "backup": {
       const { keys, valueBytes, overwrites } = sizes.large;
       const limit = `${memoryLimitBytes / 1_024 ** 3} GiB a member`;
       return `${formatNumber(keys)} keys of ${formatNumber(valueBytes)} bytes, ${formatNumber(overwrites)} overwrites, ${limit}`;

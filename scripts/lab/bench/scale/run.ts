@@ -2,10 +2,11 @@
  * Runs the chosen parts of `bench --scale` one after another. If a part fails, the figures that it has measured so far
  * are kept.
  */
-import { statfsSync } from "node:fs";
+import { mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { describeError, StartError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
+import { measureBackup } from "./backup.ts";
 import { type Cluster, type ClustersOptions, withClusters } from "./clusters.ts";
 import {
   measureEndurance,
@@ -15,7 +16,7 @@ import {
   measureWatchers,
   type Recorder,
 } from "./measure.ts";
-import { createMemoryLimit } from "./memoryLimit.ts";
+import { createMemoryLimit, type MemoryLimit } from "./memoryLimit.ts";
 import { checkDiskSpace, memoryLimitBytes, type Part, scaleSizes } from "./plan.ts";
 import {
   compareFigures,
@@ -107,7 +108,7 @@ async function runPart(part: Part, options: ScaleOptions): Promise<ScaleFigures>
       const subject = overrides.withOurs === false ? "etcd: " : "";
       failures.push({ part, reason: subject + describeError(error) });
     });
-  await measurePart(part, recorder, attempt, etcd !== null);
+  await measurePart(part, recorder, attempt, options);
   for (const [description, count] of failedCalls)
     recorder.note(`${formatNumber(count)} ${description}.`);
   return { size, rows: compareFigures(part, size, figures), failures, notes };
@@ -117,7 +118,7 @@ async function measurePart(
   part: Part,
   recorder: Recorder,
   attempt: Attempt,
-  hasEtcd: boolean,
+  { etcd, dataDir }: ScaleOptions,
 ): Promise<void> {
   switch (part) {
     case "values":
@@ -125,7 +126,7 @@ async function measurePart(
       // One cluster runs at a time, so that each has the machine's memory and disk to itself.
       const work = forEachCluster((cluster) => measureStore(recorder, cluster, part));
       await attempt({ etcd: null }, work);
-      if (hasEtcd) await attempt({ withOurs: false }, work);
+      if (etcd !== null) await attempt({ withOurs: false }, work);
       return;
     }
     case "watchers":
@@ -135,20 +136,38 @@ async function measurePart(
     case "puts":
       return await attempt({}, (clusters) => measurePuts(recorder, clusters));
     case "large": {
-      const { refusal, adaptNode, remove } = createMemoryLimit(memoryLimitBytes, nodeCountMax);
+      const { refusal, adaptNode, remove } = limitMemory(recorder);
       const work = forEachCluster((cluster) =>
         measureEndurance(recorder, cluster, refusal === null),
       );
-      if (refusal !== null) {
-        recorder.note(
-          `the memory limit is not enforced (${refusal}). It needs permission to create cgroups, which root has.`,
-        );
-      }
       return await attempt({ etcd: null, adaptNode }, work).finally(remove);
+    }
+    case "backup": {
+      const limit = limitMemory(recorder);
+      const folder = mkdtempSync(join(dataDir, "backup-file-"));
+      return await measureBackup(recorder, {
+        folder,
+        limitMemory: limit.adaptNode,
+        isLimited: limit.refusal === null,
+        withCluster: (adaptNode, work) => attempt({ etcd: null, adaptNode }, forEachCluster(work)),
+      }).finally(() => {
+        rmSync(folder, { recursive: true });
+        return limit.remove();
+      });
     }
     default:
       return part satisfies never;
   }
+}
+
+function limitMemory(recorder: Recorder): MemoryLimit {
+  const limit = createMemoryLimit(memoryLimitBytes, nodeCountMax);
+  if (limit.refusal !== null) {
+    recorder.note(
+      `the memory limit is not enforced (${limit.refusal}). It needs permission to create cgroups, which root has.`,
+    );
+  }
+  return limit;
 }
 
 function forEachCluster(work: (cluster: Cluster) => Promise<void>) {

@@ -23,7 +23,7 @@ test("benchmark parts run once each, in the given order and size", () => {
 });
 
 test.each([
-  ["--scale lists", "Expected one or more of values, keys, watchers, leases, puts, large."],
+  ["--scale lists", "Expected one or more of values, keys, watchers, leases, puts, large, backup."],
   ["--scale --size 0", "Expected a number from 0.001 to 1"],
   ["--scale --size 2", "Expected a number from 0.001 to 1"],
   ["--scale --size 5%", "Expected a number from 0.001 to 1"],
