@@ -3,20 +3,21 @@
  *
  * A command is JSON: `["call", route, params, query, body]`, `["timer", id]`, `["effect", id, result]`, `["report",
  * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation]` for a
- * transaction that an effect is about to send. At the end of a restore, the leader itself runs `["restored", origin]`.
+ * transaction that an effect is about to send. At the end of a restore, the leader itself runs `["restored", input]`.
  *
  * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
  * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
  * Only the refusal of a feature that some members lack is not stored, because a retry succeeds after their upgrade.
  */
 import { z } from "zod";
-import type { RestoreOrigin } from "../stateMachine/backup/progress.ts";
+import type { AdaptInput, AdaptResult } from "../stateMachine/backup/progress.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import type { Handler, Handlers, Outcome } from "../stateMachine/handlerTypes.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
 import type { Request } from "../stateMachine/request.ts";
 import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Interval, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
+import { currentMoment } from "../store/store.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import {
   type Alias,
@@ -35,6 +36,7 @@ import {
   type OtherMember,
   requireReadable,
 } from "./formatCheck.ts";
+import { bindReadOnlyTables } from "./readOnlyTables.ts";
 import { createRefuse, formatProblem, isRefusal, type Refusal, refuse } from "./refusal.ts";
 import { requireCallPermission } from "./rights.ts";
 import { fillRouteParams } from "./route.ts";
@@ -56,7 +58,7 @@ export type Command =
   /** As the client sent it: the route may be an alias, and there is no body if the client sent none. */
   | readonly ["call", route: string, params: CallInputs["params"], query: unknown, body?: unknown]
   | readonly ["timer", id: string]
-  | readonly ["restored", origin: RestoreOrigin]
+  | readonly ["restored", input: AdaptInput]
   | readonly ["report", name: string, input: unknown]
   | readonly [
       "sent",
@@ -112,8 +114,10 @@ export function listKeysWithOption(
 ): readonly Interval[] {
   return services.flatMap(({ name, fields }) =>
     Object.entries(fields).flatMap(([field, declared]) => {
-      if (declared.options[option] !== true) return [];
+      const setting = declared.options[option] ?? false;
+      if (setting === false) return [];
       const prefix = fieldKey(name, field, declared);
+      if (setting !== true) return setting.map((id) => singleKey(toBytes(prefix + toUtf8(id))));
       return [declared.kind === "table" ? prefixInterval(prefix) : singleKey(prefix)];
     }),
   );
@@ -259,7 +263,7 @@ function findUser({ caller, rights }: Pick<Transaction, "caller" | "rights">): s
 
 type ExecutionContext = {
   /** Nothing is written to the transaction before the service's code has ended. */
-  readonly transaction: Pick<Transaction, "rights" | "caller">;
+  readonly transaction: Pick<Transaction, "rights" | "caller" | "store">;
   readonly draft: Draft;
   readonly context: object;
 };
@@ -296,9 +300,7 @@ function executeCommand(
     return "204";
   }
   if (command[0] === "restored") {
-    const notes = service.restoring.run?.(Object.assign(context, { origin: command[1] }));
-    requireSynchronous(notes, `${service.name}: restored`);
-    return encodeResult(z.array(z.string()).parse(notes ?? []), service.name);
+    return encodeResult(runRestored(service, transaction, context, command[1]), service.name);
   }
   const [kind, id] = command;
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);
@@ -319,6 +321,27 @@ function executeCommand(
     finishEffect(service, duty, Object.assign(context, { result: command[2] }));
   }
   return "204";
+}
+
+function runRestored(
+  service: AnyService,
+  { store }: ExecutionContext["transaction"],
+  context: object,
+  { origin, carried, replacedRevision }: AdaptInput,
+): AdaptResult {
+  let next: unknown;
+  const moment = { ...currentMoment(store), data: replacedRevision };
+  const additions = {
+    origin,
+    carried,
+    replaced: bindReadOnlyTables(service, store, moment),
+    repeat(value: unknown) {
+      next = value ?? null;
+    },
+  };
+  const notes = service.restoring.run?.(Object.assign(context, additions));
+  requireSynchronous(notes, `${service.name}: restored`);
+  return { notes: z.array(z.string()).parse(notes ?? []), carried: next };
 }
 
 function finishTimer(service: AnyService, { name, input }: Duty, context: object): void {

@@ -1,7 +1,7 @@
 /** Takes backups at this member. Any member that reaches a quorum can do so, without stopping any writes. */
 import { createHash } from "node:crypto";
 import type { AnyService } from "../../framework/anyService.ts";
-import { bindReadOnlyTables } from "../../framework/query.ts";
+import { bindReadOnlyTables } from "../../framework/readOnlyTables.ts";
 import {
   encodeLastBackup,
   type LastBackup,

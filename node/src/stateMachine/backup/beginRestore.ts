@@ -14,7 +14,7 @@ import { allLeases } from "../etcd/leases.ts";
 import { authRecordKey, isEnabled, rolePrefix, rootRole, userPrefix } from "../etcd/rights.ts";
 import type { Transaction } from "../transaction.ts";
 import type { RestoreCommand } from "./commands.ts";
-import { indexOffsetKey, type RestoreProgress } from "./progress.ts";
+import { indexOffsetKey, type RestoreProgress, readProgress } from "./progress.ts";
 
 type Begin = Extract<RestoreCommand, { readonly step: "begin" }>;
 
@@ -65,6 +65,8 @@ export function* beginRestore(
   { plan }: Begin,
   ticketHash: string,
 ): Steps<RestoreProgress> {
+  const replacedRevision =
+    readProgress(transaction.lookup)?.replacedRevision ?? transaction.store.data.revision;
   yield* transaction.deleteInSteps("data", allKeys);
   for (const prefix of replacedPrefixes)
     yield* transaction.deleteInSteps("system", prefixInterval(toBytes(prefix)));
@@ -80,6 +82,7 @@ export function* beginRestore(
   return {
     ...plan,
     ticketHash,
+    replacedRevision,
     keptUsers: isEnabled(transaction.lookup) ? listOperators(transaction) : null,
     position: 0,
     renumbered: 0,

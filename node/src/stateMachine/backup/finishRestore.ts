@@ -8,11 +8,13 @@ import type { Steps } from "../../store/steps.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
 import type { Handlers } from "../handlerTypes.ts";
 import type { Transaction } from "../transaction.ts";
-import type { RestoreProgress } from "./progress.ts";
+import type { AdaptInput, AdaptResult, RestoreProgress } from "./progress.ts";
 
 /** A client's key that records the restore. Writing it raises the revision. */
 export const restoredKey = toBytes("dstack-cluster/restored");
 const servicePrefix = "service/";
+/** A round of a service may exceed its time limit only because the machine has paused. */
+const attemptsMax = 5;
 
 /** @returns the progress after this step, and whether it was the last one */
 export function* finishRestore(
@@ -33,10 +35,15 @@ export function* finishRestore(
     transaction.compact(transaction.store.data.revision);
     return { progress, isFinished: true };
   }
-  const serviceNotes = yield* adaptService(transaction, progress, handlers, service);
+  const round = yield* adaptService(transaction, progress, handlers, service);
+  const failureCount = (progress.failureCount ?? 0) + 1;
+  if (round.hasFailed && failureCount < attemptsMax)
+    return { progress: { ...progress, failureCount }, isFinished: false };
   const next = {
-    adaptedServices: [...adaptedServices, service],
-    notes: [...notes, ...serviceNotes],
+    failureCount: 0,
+    adaptedServices: round.carried === undefined ? [...adaptedServices, service] : adaptedServices,
+    carried: round.carried,
+    notes: [...notes, ...round.notes],
   };
   return { progress: { ...progress, ...next }, isFinished: false };
 }
@@ -54,21 +61,22 @@ function raiseRevision(
 /** A service that fails must not keep the cluster closed, so its failure becomes a note. */
 function* adaptService(
   transaction: Transaction,
-  { origin }: RestoreProgress,
+  { origin, carried, replacedRevision }: RestoreProgress,
   handlers: Handlers,
   service: string,
-): Steps<readonly string[]> {
+): Steps<AdaptResult & { readonly hasFailed?: true }> {
   try {
-    const command = toUtf8(JSON.stringify(["restored", origin]));
+    const input: AdaptInput = { origin, carried, replacedRevision };
+    const command = toUtf8(JSON.stringify(["restored", input]));
     const outcome = handlers[servicePrefix + service]?.(transaction, command, false);
     const result = outcome !== undefined && "result" in outcome ? outcome.result : "";
     if (!result.startsWith("200")) throw new Error(fromUtf8(result) ?? "");
-    return JSON.parse(fromUtf8(result.slice(3)) ?? "") as string[];
+    return JSON.parse(fromUtf8(result.slice(3)) ?? "") as AdaptResult;
   } catch (error) {
     yield* transaction.undo();
-    return [
-      `The service ${service} could not adapt its tables to this cluster, so they are as in the backup: ${getErrorMessage(error)}`,
-    ];
+    const extent = carried === undefined ? "they are" : "some rows are";
+    const note = `The service ${service} could not adapt its tables to this cluster, so ${extent} as in the backup: ${getErrorMessage(error)}`;
+    return { notes: [note], hasFailed: true };
   }
 }
 

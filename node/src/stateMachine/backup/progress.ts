@@ -40,9 +40,20 @@ export type RestoreProgress = RestorePlan & {
   readonly renumbered: number;
   /** The services that have adapted their tables; null until all records are written. */
   readonly adaptedServices: readonly string[] | null;
+  /** What the next service has passed on to its next round; absent before its first round. */
+  readonly carried?: unknown;
+  /** How often that round has failed; absent if it has not. */
+  readonly failureCount?: number;
+  /** This cluster's revision before the restore. It stays readable until the restore is finished. */
+  readonly replacedRevision: number;
   /** What did not come along, and what the operator should do about it. */
   readonly notes: readonly string[];
 };
+
+/** The input of one round of a service's `restored` hook. */
+export type AdaptInput = Pick<RestoreProgress, "origin" | "carried" | "replacedRevision">;
+/** The hook runs again if there is `carried`. */
+export type AdaptResult = Pick<RestoreProgress, "notes" | "carried">;
 
 export const restorePrefix = toBytes("restore/");
 /** Holds a `RestoreProgress`, and exists only during a restore. */

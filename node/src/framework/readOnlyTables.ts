@@ -1,0 +1,46 @@
+/** A service's tables for code that only reads them. */
+import { rangeBytesMax } from "../stateMachine/limits.ts";
+import { type Bytes, toBytes } from "../store/bytes.ts";
+import { versionAt, visitKeys } from "../store/keyspace.ts";
+import type { Moment, Store } from "../store/store.ts";
+import type { AnyService } from "./anyService.ts";
+import { bindFields } from "./context.ts";
+import { refuse } from "./refusal.ts";
+import type { WritableCells } from "./tables.ts";
+
+/** The service's tables at the given revision, read-only. */
+export function bindReadOnlyTables(
+  definition: AnyService,
+  store: Store,
+  revisions: Moment,
+): object {
+  return bindFields(definition, createReadOnlyCells(store, revisions));
+}
+
+function createReadOnlyCells({ data }: Store, revisions: Moment): WritableCells {
+  const rejectWrite = (): never => {
+    throw new Error("a query cannot write: expected a command");
+  };
+  let bytes = 0;
+  const countBytes = (value: Bytes | null): Bytes => {
+    bytes += value?.length ?? 0;
+    if (bytes <= rangeBytesMax) return value ?? toBytes("");
+    const detail = `a query reads at most ${rangeBytesMax} bytes: expected one that asks for less`;
+    return refuse(413, "query.tooLarge", { detail });
+  };
+  return {
+    get(key) {
+      const stored = versionAt(data, key, revisions.data)?.value ?? null;
+      return stored === null ? null : countBytes(stored);
+    },
+    page(interval, limit) {
+      const page: { key: Bytes; value: Bytes }[] = [];
+      visitKeys(data, interval, revisions.data, ({ key, value }) => {
+        return page.push({ key, value: countBytes(value) }) < limit;
+      });
+      return page;
+    },
+    put: rejectWrite,
+    delete: rejectWrite,
+  };
+}

@@ -1,0 +1,74 @@
+/** Copies one in-memory store into another, by the commands of a real restore. */
+import type { LocalStore } from "../framework/query.ts";
+import {
+  encodeRestoreCommand,
+  type RestoreCommand,
+  type RestoreStatus,
+  restoreService,
+} from "../stateMachine/backup/commands.ts";
+import { type RestoreOrigin, readIndexOffset } from "../stateMachine/backup/progress.ts";
+import { encodeRaiseVersion, restoreVersion } from "../stateMachine/clusterVersion.ts";
+import { encodeRequest } from "../stateMachine/request.ts";
+import { noBytes } from "../store/bytes.ts";
+import { copyWritten, writeNumber, writer } from "../store/codec.ts";
+import { visitKeys } from "../store/keyspace.ts";
+import { writeRecord } from "../store/snapshot.ts";
+import { fromUtf8 } from "../store/utf8.ts";
+import type { Version } from "../store/version.ts";
+import { spaces } from "../store/writes.ts";
+
+const ticket = "in memory";
+
+/**
+ * @param execute executes a request in the new cluster
+ * @returns the services' notes for the operator
+ */
+export function restoreStore(
+  old: LocalStore,
+  execute: (request: Uint8Array) => string,
+  origin: RestoreOrigin,
+): readonly string[] {
+  function send(step: RestoreCommand, records?: string): RestoreStatus {
+    const command = encodeRestoreCommand(step, records);
+    const request = { caller: null, idempotencyKey: null, service: restoreService, command };
+    return JSON.parse(fromUtf8(execute(encodeRequest(request))) ?? "") as RestoreStatus;
+  }
+
+  const batches = encodeBatches(old);
+  const plan = {
+    revision: old.at.data,
+    index: old.seen.index + readIndexOffset(old.lookup),
+    bump: 1_000,
+    itemCount: batches.length,
+    services: [],
+    origin,
+  };
+  execute(encodeRaiseVersion(restoreVersion));
+  send({ ticket, step: "begin", plan, permissions: "off", startsOver: false });
+  for (const [position, records] of batches.entries())
+    send({ ticket, step: "write", position, count: 1 }, records);
+  let status = send({ ticket, step: "finish" });
+  // The first step adds the notes that are the same for all services.
+  const generalCount = status.notes.length;
+  while (!status.isFinished) status = send({ ticket, step: "finish" });
+  return status.notes.slice(generalCount);
+}
+
+/** One batch for each revision, in their order. */
+function encodeBatches({ store, at }: LocalStore): readonly string[] {
+  return spaces.flatMap((space, spaceNumber) => {
+    const records: Version[] = [];
+    visitKeys(store[space], { from: noBytes, to: null }, at[space], (record) => {
+      return records.push(record) > 0;
+    });
+    records.sort((left, right) => left.modRevision - right.modRevision);
+    return [...Map.groupBy(records, ({ modRevision }) => modRevision).values()].map((batch) => {
+      const output = writer();
+      for (const record of batch) {
+        writeNumber(output, spaceNumber, 1);
+        writeRecord(output, record);
+      }
+      return Buffer.from(copyWritten(output)).toString("latin1");
+    });
+  });
+}
