@@ -145,6 +145,8 @@ test("everything that is new since 0.2.0 is refused while a member lacks it, exc
   expect([...new Set(ignored)].toSorted()).toEqual([
     "dstack-cluster/deployments/members/ .name",
     "dstack-cluster/jobs/book-versions/",
+    // Only a restore writes it, which needs all members to be upgraded.
+    "dstack-cluster/jobs/jobs/ .former",
   ]);
 });
 

@@ -1,6 +1,8 @@
 /** Copies the uploaded files into a backup, and out of one. */
 import type { Uploads } from "../../framework/declarations.ts";
+import type { RestoredContext } from "../../framework/service.ts";
 import type { Readable } from "../../framework/tables.ts";
+import { rowsPerRoundMax } from "../restored.ts";
 import { cid, computeCid } from "./cid.ts";
 import { readVerifiedParts, replicate } from "./copies.ts";
 import type { fields, MemberContext } from "./table.ts";
@@ -11,6 +13,17 @@ type Tables = { readonly files: Readable<(typeof fields)["files"]> };
 const rowsAtOnce = 50;
 /** After the restore, the repair loop makes the further copies that a file's row asks for. */
 const copiesMin = 2;
+
+/** The old holders' disks are gone. The repair loop lists the new holders, and until then all members are asked. */
+export function clearHolders(context: RestoredContext<typeof fields>): undefined {
+  const lastName = context.carried as string | undefined;
+  let count = 0;
+  for (const [name, file] of context.files.entries("", lastName)) {
+    context.files.set(name, { ...file, holders: [] });
+    count += 1;
+    if (count === rowsPerRoundMax) return void context.repeat(name);
+  }
+}
 
 export function createUploads<Context>(toMemberContext: (context: Context) => MemberContext) {
   return {

@@ -203,7 +203,7 @@ export const deploymentTables = {
   /** Results of checks of sealed capacity, keyed by the member and the replica's resource requirements. */
   verdicts: table(verdict, guarded),
   /** Whether a reconciliation is already scheduled. */
-  isLookDue: value(z.boolean(), guarded),
+  isLookDue: value(z.boolean(), { ...guarded, automatic: true }),
 };
 
 export type DeploymentTables = Omit<TimerContext<typeof deploymentTables, unknown>, "input">;

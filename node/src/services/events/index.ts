@@ -11,6 +11,7 @@ import { listUnprocessed } from "./handlers.ts";
 import { requireJobBookCode } from "./jobBookCode.ts";
 import { membershipEvents } from "./membership.ts";
 import { applyLogReport, applyReorgReport, reorgReportSchema, type Source } from "./quorum.ts";
+import { adaptEvents } from "./restored.ts";
 import { logReportSchema } from "./seals.ts";
 import { selectEvents } from "./select.ts";
 import { base, scheduleDeletion, startFollowing, stopFollowing } from "./sources.ts";
@@ -79,6 +80,7 @@ export const reports = {
 const open = true;
 
 export const events = base
+  .restored(adaptEvents)
   .daemon("follow", (memberContext) => followChain(memberContext, reports))
   .query(
     "GET /api/v1/events",

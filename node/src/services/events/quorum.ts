@@ -11,7 +11,7 @@ import { createLogDecoder } from "./abi.ts";
 import { clusterEventTables } from "./clusterEvents.ts";
 import { countDeletedEvents, undoEvents, wakeHandlers } from "./handlers.ts";
 import { computeSeals, type Log, type LogReport, type Seals } from "./seals.ts";
-import { chainWanted, newestFirst, onChain, readPosition } from "./tables.ts";
+import { builtInSources, chainWanted, newestFirst, onChain, readPosition } from "./tables.ts";
 
 export const source = z.object({
   address: z.string(),
@@ -26,7 +26,7 @@ export const tables = {
   ...onChain,
   chainWanted,
   ...clusterEventTables,
-  sources: table(source, { guarded: true, automatic: true }),
+  sources: table(source, { guarded: true, automatic: builtInSources }),
   /** Each member's last report, keyed by source and member. `seals` are the report's digests (see `seals.ts`). */
   told: table(z.object({ version: z.int(), seals: z.record(z.string(), z.string()) }), {
     guarded: true,
@@ -97,7 +97,10 @@ export function applyLogReport(context: WriteContext<LogReport>): void {
     if (report?.version === version)
       updateAlarm(context, { source: name, member }, report.seals, before.seals);
   }
-  if (newest.timestamp > (context.chainTime.get()?.timestamp ?? 0)) context.chainTime.set(newest);
+  const chainTime = context.chainTime.get();
+  // A time without a hash is an estimate from a restore.
+  if (newest.timestamp > (chainTime?.timestamp ?? 0) || chainTime?.hash === "")
+    context.chainTime.set(newest);
   wakeHandlers(context);
 }
 

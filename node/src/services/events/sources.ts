@@ -14,15 +14,10 @@ const deleteSourceInput = z.object({ source: z.string(), again: z.boolean().defa
 
 const deleteSourceTimer = base.timer("drop", deleteSourceInput, (context) => {
   const { source, again } = context.input;
-  let count = 0;
-  for (const rows of [context.chainEvents, context.marks, context.told, context.alarms]) {
-    for (const [id] of rows.entries(`${source}/`)) {
-      if (count === deletedMax)
-        return void context.at(context.now, deleteSourceTimer, context.input);
-      rows.delete(id);
-      count += 1;
-    }
-  }
+  // This timer is from a backup, and the restore has given the name to another contract.
+  if (context.chainCursors.has(source)) return;
+  if (!deleteSourceRows(context, source))
+    return void context.at(context.now, deleteSourceTimer, context.input);
   const followed = context.sources.get(source);
   if (again && followed !== undefined) startFollowing(context, source, followed);
   else context.sources.delete(source);
@@ -63,11 +58,32 @@ export function startFollowing(context: WriteContext, name: string, followed: So
  * rows are deleted
  */
 export function stopFollowing(context: WriteContext, source: string, { again = false } = {}): void {
+  deletePositions(context, source);
+  context.at(context.now, deleteSourceTimer, { source, again });
+}
+
+/** Deletes how far the source was read and handled. */
+export function deletePositions(context: WriteContext, source: string): void {
   context.chainCursors.delete(source);
   for (const [id] of context.chainHandlers.entries()) {
     if (id.endsWith(`/${source}`)) context.chainHandlers.delete(id);
   }
-  context.at(context.now, deleteSourceTimer, { source, again });
+}
+
+/** Deletes as many of a source's rows as one log entry may. @returns whether none is left */
+export function deleteSourceRows(
+  context: Omit<TimerContext<typeof tables, unknown>, "input">,
+  source: string,
+): boolean {
+  let count = 0;
+  for (const rows of [context.chainEvents, context.marks, context.told, context.alarms]) {
+    for (const [id] of rows.entries(`${source}/`)) {
+      if (count === deletedMax) return false;
+      rows.delete(id);
+      count += 1;
+    }
+  }
+  return true;
 }
 
 /** @param reverted events by their `nth` */

@@ -7,6 +7,16 @@ const sharedFieldOptions = (name: string) => ({
   automatic: true,
 });
 
+export const governanceSources = [
+  "clustertoken",
+  "staking",
+  "governor",
+  "timelock",
+  "clusterparams",
+];
+/** The sources of the cluster's own contracts, which are set up together with a cluster. */
+export const builtInSources = ["membership", "jobbook", "deploymentbook", ...governanceSources];
+
 export const chainEvent = z.object({
   /** The name under which its contract is followed. */
   source: z.string(),

@@ -2,11 +2,23 @@
  * Serves the state of the cluster's governance contracts: balances and stakes, proposals, and the current parameters.
  * The service is read-only. To act, a wallet signs a transaction and sends it to the chain.
  */
-import { type QueryContext, type Rows, service } from "../../framework/service.ts";
+import {
+  type QueryContext,
+  type RestoredContext,
+  type Rows,
+  service,
+} from "../../framework/service.ts";
 import type { Steps } from "../../store/steps.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
+import { deleteRows } from "../restored.ts";
 import { address } from "../signed.ts";
-import { onJobBook, onParams, readJobFee, readParameters } from "./parameters.ts";
+import {
+  governedParameters,
+  onJobBook,
+  onParams,
+  readJobFee,
+  readParameters,
+} from "./parameters.ts";
 import { byUrgency, snapshotQuorums, withPhase } from "./phases.ts";
 import { onGovernor, onTimelock } from "./proposals.ts";
 import {
@@ -72,6 +84,42 @@ for (const [source, { handle: applyEvent, tables: listTables }] of Object.entrie
   };
   // Other services need the job book's events untruncated, and must not skip any.
   onEvents(base, source, handle, { byAnyone: source !== "jobbook", forgets: true });
+}
+
+base.restored(adaptGovernance);
+
+/** Deletes the data of the contracts that the restore has stopped following (see `events/restored.ts`). */
+function adaptGovernance(context: RestoredContext<typeof governanceTables>): readonly string[] {
+  if (context.origin.isSameContract) return [];
+  const isDropped = (source: string) => !context.chainHandlers.has(`governance/${source}`);
+  const notes = context.carried === undefined ? describeLosses(context, isDropped) : [];
+  const fields = Object.entries(contracts).flatMap(([source, { tables }]): ClearableField[] =>
+    isDropped(source) ? tables(context) : [],
+  );
+  for (const field of fields) if (!("entries" in field)) field.delete();
+  if (!deleteRows(fields.filter((field) => "entries" in field))) context.repeat(null);
+  return notes;
+}
+
+function describeLosses(context: GovernanceTables, isDropped: (source: string) => boolean) {
+  const { staked, cooling } = readStakeTotals(context);
+  const proposalCount = context.proposals.size;
+  const defaults: Readonly<Record<string, { readonly value: number }>> = governedParameters;
+  const voted = Object.entries(readParameters(context.parameterChanges))
+    .filter(([name, value]) => defaults[name]?.value !== value)
+    .map(([name, value]) => `${name}=${value}`);
+  const notes = [
+    isDropped("staking") &&
+      (staked !== "0" || cooling !== "0") &&
+      `Stakes stay in the old staking contract: ${BigInt(staked) + BigInt(cooling)} in the token's smallest unit. Their owners withdraw them there, and stake again with \`dstack-cluster governance stake\`.`,
+    isDropped("governor") &&
+      proposalCount > 0 &&
+      `Proposals and their votes stay in the old governor: ${proposalCount}. Propose the open ones again.`,
+    isDropped("clusterparams") &&
+      voted.length > 0 &&
+      `The parameters of the old governance no longer apply. To set them again, run \`dstack-cluster governance propose ${voted.slice(0, listedMax).join(" ")}\`.`,
+  ];
+  return notes.filter((note) => note !== false);
 }
 
 type ClearableField =

@@ -61,8 +61,9 @@ type Transfer = { readonly from: "escrowed" | null; readonly to: keyof Row | nul
 function findTransfer({ event, to }: HistoryEntry, { chain }: Job): Transfer | null {
   if (event === "funded") return { from: null, to: "escrowed" };
   if (!isFinal({ status: to })) return null;
-  // After a revert, the contract never had the money.
-  if (event === "reverted" || chain?.isTakenBack) return { from: "escrowed", to: null };
+  // After a revert, the contract never had the money. The reward of a voided job is decided elsewhere.
+  if (event === "reverted" || event === "voided" || chain?.isTakenBack)
+    return { from: "escrowed", to: null };
   return { from: "escrowed", to: to === "confirmed" ? "paid" : "refunded" };
 }
 

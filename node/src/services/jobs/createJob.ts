@@ -109,7 +109,13 @@ export function onJobBook(context: JobTables, event: ChainEvent): void {
       applyEvent(context, existing, { kind: "cancelled" }, existing.creator);
   } else if (existing.chain !== null) {
     const closedIn = state === "confirmed" ? event.transaction : null;
-    saveJob(context, existing, { ...existing, chain: { ...existing.chain, closedIn } });
+    const closed = { ...existing, chain: { ...existing.chain, closedIn } };
+    saveJob(context, existing, closed);
+    // This cluster was restored from a backup that is older than the payment. Nobody could be paid for the job again.
+    if (closedIn !== null && !isFinal(closed)) {
+      const error = `its reward was already paid or refunded, in ${closedIn}`;
+      applyEvent(context, closed, { kind: "voided", error }, null);
+    }
   }
 }
 

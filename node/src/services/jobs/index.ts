@@ -25,6 +25,7 @@ import {
   runPlanningRound,
 } from "./placement.ts";
 import { planningTimer, schedulePlanning } from "./planning.ts";
+import { adaptJobs } from "./restored.ts";
 import { resultPaths } from "./resultNames.ts";
 import { withSchedules } from "./schedules.ts";
 import { cid, order, withKindChecks } from "./schema.ts";
@@ -63,6 +64,7 @@ export const bookVersionReport = base.report("book version", bookVersionSchema, 
   const { book, version } = context.input;
   context.bookVersions.set(`${book}/${context.member}`, version);
 });
+base.restored(adaptJobs);
 base.daemon("disputes", (context) => watchDisputes(context, bookVersionReport));
 
 export const jobs = withSchedules(base)

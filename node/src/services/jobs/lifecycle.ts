@@ -40,7 +40,9 @@ export type Event =
   | { readonly kind: "rejected"; readonly error: string }
   | { readonly kind: "cancelled" }
   /** The chain reverted the block with the job's funding, and has another job in its place. */
-  | { readonly kind: "reverted" };
+  | { readonly kind: "reverted" }
+  /** After a restore: this cluster can no longer decide who gets the reward. */
+  | { readonly kind: "voided"; readonly error: string };
 
 export type Moment = {
   /** The leader's clock. Only leases use it. */
@@ -70,7 +72,7 @@ function statusAfterResult(job: Job): Status {
   if (findAgreeingResults(job) !== null) return "submitted";
   return hasTooMuchDissent(job) ? "failed" : "open";
 }
-const reverted = { reverted: "cancelled" } as const;
+const unfunded = { reverted: "cancelled", voided: "cancelled" } as const;
 
 const transitions: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: Transition }>> = {
   open: {
@@ -78,7 +80,7 @@ const transitions: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: 
     claimed: "preparing",
     cancelled: "cancelled",
     ended: "expired",
-    ...reverted,
+    ...unfunded,
   },
   assigned: {
     claimed: "preparing",
@@ -86,7 +88,7 @@ const transitions: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: 
     lost: "open",
     cancelled: "cancelled",
     ended: "expired",
-    ...reverted,
+    ...unfunded,
   },
   preparing: {
     started: "running",
@@ -96,7 +98,7 @@ const transitions: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: 
     lost: retryOrFail,
     cancelled: "cancelled",
     ended: "expired",
-    ...reverted,
+    ...unfunded,
   },
   running: {
     completed: statusAfterResult,
@@ -105,14 +107,14 @@ const transitions: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: 
     lost: retryOrFail,
     cancelled: "cancelled",
     ended: "expired",
-    ...reverted,
+    ...unfunded,
   },
   // If the creator does not respond within the review period, the result is accepted.
-  submitted: { confirmed: "confirmed", disputed: "disputed", ended: "confirmed", ...reverted },
+  submitted: { confirmed: "confirmed", disputed: "disputed", ended: "confirmed", ...unfunded },
   // If no arbiter decides, it is unknown whether the work deserves payment, so `isHalved` splits the reward. If
   // creators got the whole reward back, they would dispute every result and never pay. If workers got all of it, they
   // would submit worthless results.
-  disputed: { upheld: "confirmed", rejected: "failed", ended: "failed", ...reverted },
+  disputed: { upheld: "confirmed", rejected: "failed", ended: "failed", ...unfunded },
   confirmed: {},
   cancelled: {},
   failed: {},
@@ -239,6 +241,7 @@ function changesForEvent(job: Job, event: Event, moment: Moment): Partial<Job> {
     case "disputed":
       return { quality: event.quality, disputeReason: event.reason };
     case "rejected":
+    case "voided":
       return { lastError: event.error };
     case "reverted":
       return { chain: null, lastError: "the chain took back the block that it was funded in" };

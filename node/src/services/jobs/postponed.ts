@@ -46,7 +46,7 @@ export function applyOrder(
     namedInputs: [],
   };
   context.postponed.set(job.id, row);
-  for (const key of [...indexKeys(job, row), `review/${job.id}`]) context.lookup.set(key, job.id);
+  addToIndex(context, job, row);
   return { ...job, priority: description.priority };
 }
 
@@ -153,7 +153,11 @@ function withResults(description: Description, predecessors: readonly Job[]): De
   return { ...description, inputs, command: takesInputs ? inputs : command };
 }
 
-function removeFromIndex(context: JobTables, job: Job): void {
+export function addToIndex(context: JobTables, job: Job, row: Postponement): void {
+  for (const key of [...indexKeys(job, row), `review/${job.id}`]) context.lookup.set(key, job.id);
+}
+
+export function removeFromIndex(context: JobTables, job: Job): void {
   const row = context.postponed.get(job.id);
   for (const key of row === undefined ? [] : indexKeys(job, row)) context.lookup.delete(key);
   context.lookup.delete(`review/${job.id}`);

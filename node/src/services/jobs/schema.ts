@@ -252,6 +252,11 @@ export const job = z.object({
       closedIn: z.string().nullable().default(null),
     })
     .nullable(),
+  /**
+   * Only for a job that was funded in the job book of the cluster from which this one was restored: its id in that
+   * cluster, and that book. `closedIn` is null if the book still had the money.
+   */
+  former: z.object({ id: z.string(), book: address, closedIn: z.string().nullable() }).optional(),
   createdMs: z.number(),
   /** The job's tier, and the start deadline that follows from it. Both are null until the description is submitted. */
   tier: tier.nullable().default(null),

@@ -112,7 +112,7 @@ export function applyEvent(
   }
   if (event.kind === "lost" && job.status === "assigned") recordIgnoredOffer(context, job);
   if (event.kind === "claimed" && job.status === "assigned") recordClaimLatency(context, job);
-  if (isFinal(changed)) settle(context, changed);
+  if (isFinal(changed) && event.kind !== "voided") settle(context, changed);
   const reason = event.kind === "offered" ? event.reason : undefined;
   return writeWithHistory(context, job, changed, { event: event.kind, by: actor, reason });
 }
@@ -234,7 +234,7 @@ export function applyOverdueEvents(context: JobTables, job: Job): Job {
  * The keys in `lookup` under which a job is found. `held/` lists the jobs that a worker was offered or has claimed,
  * `asks/` lists a creator's unfinished jobs, and `takenBack/` lists unfinished jobs whose funding the chain reverted.
  */
-function indexKeys(job: Job): readonly string[] {
+export function indexKeys(job: Job): readonly string[] {
   const paddedNumber = padDigits(job.number, 12);
   const involvedWorkers = new Set([
     ...listPastWorkers(job),
