@@ -37,6 +37,7 @@ import {
   versionKey,
 } from "./clusterVersion.ts";
 import type { ExternalAuth } from "./etcd/rights.ts";
+import { listSnapshotKeys } from "./etcd/snapshotKeys.ts";
 import { type ExecuteOptions, executeRequest } from "./executeRequest.ts";
 import { createResponseWrite, withFirstSalt } from "./forwardedWrites.ts";
 import { mayWriteGuardedKeys } from "./handlers.ts";
@@ -114,7 +115,7 @@ export type StateMachine = {
   /** Like `capture`, but `read` produces the result. */
   captureWith<Result>(read: (store: Store, moment: Moment) => Steps<Result>): Steps<Result>;
   /**
-   * Lists the committed state without the cluster's internal data, such as password hashes and the secret that signs
+   * Lists the committed state without the cluster's secrets, such as password hashes and the secret that signs
    * tokens.
    */
   listClientData(): Steps<Listing>;
@@ -221,9 +222,9 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
     capture: () => capture(machine, encodeStore),
     captureWith: (read) => capture(machine, read),
     listClientData: () =>
-      capture(machine, (fullStore, moment) =>
-        listStore({ ...fullStore, system: emptyStore().system }, moment),
-      ),
+      capture(machine, function* (store, moment) {
+        return yield* listStore(store, moment, yield* listSnapshotKeys(store, moment, machine));
+      }),
     holdHistory() {
       const hold = {};
       machine.activeCaptures.add(hold);

@@ -10,6 +10,7 @@ import {
 
 export type RestoreOptions = BackupFileOptions & {
   readonly bumpRevision?: number;
+  readonly leaseTtl?: number;
   readonly startOver: boolean;
 };
 
@@ -24,13 +25,17 @@ end, the command names what could not come along.
 The cluster refuses its clients until the restore is complete. If the command is interrupted, run it again: it goes on
 where it stopped.
 
+It also reads the file of \`etcdctl snapshot save\`, from this cluster or from etcd, and etcd's member/snap/db. Those have
+keys, leases, roles and users, but no passwords and no signatures. If permissions were on in the old cluster, turn them
+on in the new one first.
+
 If the new cluster has permissions on, pass --user root and set ETCDCTL_PASSWORD, or pass --token.
 `;
 
 export function command(): Command {
   const restore = newCommand({
     name: "restore",
-    description: "Fills a new cluster from a backup.",
+    description: "Fills a new cluster from a backup, or from a snapshot of etcd.",
     notes,
     examples: [
       ["restore today.backup", "into the local cluster"],
@@ -38,14 +43,20 @@ export function command(): Command {
         "restore today.backup -i key.txt --url URL --user root",
         "an encrypted one, into another cluster",
       ],
+      ["restore etcd.db", "moves in from etcd, after `etcdctl snapshot save etcd.db`"],
     ],
     exitMeanings: ["everything is restored", "it was refused or interrupted"],
   })
-    .argument("<file>", "a file from `backup`; - for standard input")
+    .argument("<file>", "a file from `backup` or `etcdctl snapshot save`; - for standard input")
     .option(
       "--bump-revision <count>",
       "how far new revisions begin above the backup's (default: a billion)",
       (text) => wholeNumber(text, 1, 1e12),
+    )
+    .option(
+      "--lease-ttl <seconds>",
+      "the TTL of leases that a snapshot of an earlier release lacks (default: 60)",
+      (text) => wholeNumber(text, 2, 9e9),
     )
     .option("--start-over", "discard an unfinished restore, also that of another file", false);
   return withBackupFileOptions(restore);

@@ -27,6 +27,9 @@ export type Task =
 export type StoreOptions = StoreAccessOptions & { readonly task: Task };
 
 const notes = `
+These commands copy keys. For a complete backup, use \`dstack-cluster backup\` and \`dstack-cluster restore\`, which also
+reads snapshots of etcd.
+
 The file holds all values unencrypted, each key on a line of its own as JSON; only you may read it. To keep it,
 encrypt it: - is the standard output or input, for gpg, age and the like.
 
@@ -63,7 +66,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
     notes,
     examples: [
       ["store save keys.jsonl", "saves the local cluster's keys"],
-      ["store save keys.jsonl --url http://etcd:2379", "saves an etcd's keys, for a migration"],
+      ["store save keys.jsonl --url http://etcd:2379", "saves an etcd's keys"],
       ["store restore keys.jsonl --user root", "fails if existing keys have other values"],
       ["store restore keys.jsonl --keep", "keeps and lists such keys"],
       ["store save - | age -p > keys.age", "saves them encrypted"],

@@ -17,7 +17,8 @@ import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 /** etcd's API cannot write guarded keys, so a saved file is not a backup of those keys. */
 const guardedKeysNote =
   "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.";
-const usersNote = "Users, roles and leases are not saved.";
+const usersNote =
+  "Users, roles and leases are not saved. `dstack-cluster backup` saves everything.";
 
 type TaskOfKind<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind }>;
 

@@ -5,8 +5,6 @@ import { readArgumentFile } from "../../lib/givenFile.ts";
 import type { Input } from "../store/input.ts";
 import { DamageError } from "./frames.ts";
 
-export const ageMagic = "age-encryption.org/";
-
 /**
  * @param identityFile as `age-keygen` writes it
  * @returns an input whose reads throw DamageError, and UsageError if the identity does not fit

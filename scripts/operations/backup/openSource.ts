@@ -1,16 +1,21 @@
 /** Recognises the format of a file, decrypts it if need be, and checks all of it. */
 import { hash } from "node:crypto";
-import { magic, magicPrefix } from "../../../node/src/runtime/backup/format.ts";
+import { magic } from "../../../node/src/runtime/backup/format.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { isDirectory } from "../store/directory.ts";
 import { type Input, openInput } from "../store/input.ts";
+import { describeOtherFormat, readStart, recogniseFormat } from "../store/otherFormats.ts";
 import { type BackupSource, checkBackupFile } from "./backupFile.ts";
-import { ageMagic, decryptInput } from "./decrypt.ts";
-import { createByteReader, DamageError } from "./frames.ts";
+import { readClusterSnapshot } from "./clusterSnapshot.ts";
+import { decryptInput } from "./decrypt.ts";
+import { readEtcdSnapshot } from "./etcdSnapshot.ts";
+import { DamageError } from "./frames.ts";
+import { withSnapshotFile } from "./snapshotFile.ts";
+import { checkSnapshot, type SnapshotOptions } from "./snapshotSource.ts";
 import type { RestoreSource } from "./source.ts";
 
-export type SourceOptions = {
+export type SourceOptions = SnapshotOptions & {
   /** `-` is the standard input. */
   readonly file: string;
   /** A file with age identities. */
@@ -35,7 +40,7 @@ export async function withSource<Result>(
     throw new UsageError(describeError(cause), { cause });
   });
   try {
-    return await use(await checkSource(requireUnchanged(input), options));
+    return await withCheckedInput(requireUnchanged(input), options, use);
   } catch (cause) {
     if (!(cause instanceof DamageError)) throw cause;
     throw new Error(`${nameFile(file)} is damaged: ${cause.message}; use another backup`, {
@@ -46,42 +51,51 @@ export async function withSource<Result>(
   }
 }
 
-async function checkSource(
+async function withCheckedInput<Result>(
   input: Input,
-  { file, identity }: SourceOptions,
-): Promise<RestoreSource> {
-  const start = (await readStart(input)).toString("latin1");
-  if (start.startsWith(magic)) return await checkBackupFile(input);
-  if (!start.startsWith(ageMagic))
-    throw new UsageError(`${nameFile(file)}: ${describeFormat(start)}`);
+  options: SourceOptions,
+  use: (source: RestoreSource) => Promise<Result>,
+): Promise<Result> {
+  const { file, identity } = options;
+  const start = await readStart(input);
+  const format = recogniseFormat(start);
+  if (start.startsWith(magic)) return await use(await checkBackupFile(input));
+  if (format === "etcdSnapshot" || format === "clusterSnapshot") {
+    const read = format === "etcdSnapshot" ? readEtcdSnapshot : readClusterSnapshot;
+    return await withSnapshotFile(input, async (snapshotFile) =>
+      use(await checkSnapshot(snapshotFile, await read(snapshotFile), options)),
+    );
+  }
+  if (format !== "age") throw new UsageError(`${nameFile(file)}: ${describeFormat(start)}`);
   if (identity === undefined) {
     throw new UsageError(
       `${nameFile(file)} is encrypted: expected --identity, a file with the private key of one of the old cluster's BACKUP_RECIPIENTS`,
     );
   }
-  return await checkSource(await decryptInput(input, identity), { file });
-}
-
-async function readStart(input: Input): Promise<Buffer> {
-  const bytes = createByteReader(input.read());
-  return await bytes.read(64).finally(bytes.close);
+  const decrypted = await decryptInput(input, identity);
+  const name = `the decrypted content of ${nameFile(file)}`;
+  return await withCheckedInput(decrypted, { ...options, file: name, identity: undefined }, use);
 }
 
 function describeFormat(start: string): string {
-  if (start === "") return "it is empty; expected a file from `dstack-cluster backup`";
-  if (start.startsWith(magicPrefix))
+  const expected = "expected a file from `dstack-cluster backup` or `etcdctl snapshot save`";
+  if (start === "") return `it is empty; ${expected}`;
+  if (recogniseFormat(start) === "backup")
     return "it is a backup in a later format, or damaged; expected the release that wrote it";
-  return "it is not a backup, or its start is damaged; expected a file from `dstack-cluster backup`";
+  return (
+    describeOtherFormat(start, "restore") ??
+    `it is not a backup, or its start is damaged; ${expected}`
+  );
 }
 
 /**
  * A file is checked first, and read again for the restore. If it changed in between, unchecked keys would be written.
- * Every read of a file has the same chunks, so their hashes can be compared.
+ * Every read of a file has the same chunks, so their hashes can be compared. snapshotFile.ts checks `readAt`.
  */
 function requireUnchanged(input: Input): Input {
   const hashes: string[] = [];
   return {
-    close: input.close,
+    ...input,
     async *read() {
       let index = 0;
       for await (const chunk of input.read()) {

@@ -9,7 +9,7 @@ import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { writeNewFile } from "../../lib/newFile.ts";
 import { type Input, openInput } from "./input.ts";
-import { describeOtherFormat } from "./otherFormats.ts";
+import { describeOtherFormat, readStart } from "./otherFormats.ts";
 
 /** Key and value in base64, as etcd's JSON has them. */
 export type SavedKey = {
@@ -71,7 +71,7 @@ export async function readSaved(
   });
   const lineOfKey = new Map<string, number>();
   try {
-    const otherFormat = await describeOtherFormat(input);
+    const otherFormat = describeOtherFormat(await readStart(input), "store restore");
     if (otherFormat !== null) throw new UsageError(`${file}: ${otherFormat}`);
     for await (const { saved, number } of readEntries(file, input)) {
       const firstLineNumber = lineOfKey.get(saved.key);

@@ -1,7 +1,7 @@
 /**
  * etcd's Snapshot call: streams a copy of all clients' keys in the framing that etcd's clients expect. It consists of a
  * snapshot in this cluster's own format, zero padding to a multiple of 512 bytes, and the SHA-256 of both, which
- * clients check.
+ * clients check. stateMachine/etcd/snapshotKeys.ts selects the internal keys in it.
  */
 import { createHash } from "node:crypto";
 import { clientWork } from "../../runtime/lib/clientWork.ts";

@@ -93,12 +93,17 @@ export function listLeaseKeysIfFew(
 }
 
 export function attach({ put }: Transaction, lease: Bytes, key: Bytes): void {
-  put("system", toBytes(keyPrefix + lease + key), toBytes(""));
+  put("system", attachmentKey(lease, key), toBytes(""));
+}
+
+/** The internal key that attaches a client's key to a lease. */
+export function attachmentKey(lease: Bytes, key: Bytes): Bytes {
+  return toBytes(keyPrefix + lease + key);
 }
 
 export function detach(transaction: Transaction, lease: Bytes, key: Bytes): void {
   if (lease === "") return;
-  transaction.delete("system", singleKey(toBytes(keyPrefix + lease + key)));
+  transaction.delete("system", singleKey(attachmentKey(lease, key)));
 }
 
 /**
@@ -187,7 +192,7 @@ export function* revoke(transaction: Transaction, lease: Bytes): Steps<boolean> 
   if (firstRemainingKey !== undefined) {
     yield* transaction.deleteInSteps("system", {
       from,
-      to: toBytes(keyPrefix + lease + firstRemainingKey),
+      to: attachmentKey(lease, firstRemainingKey),
     });
     transaction.put("system", leaseRecordKey(lease), endedLease);
     transaction.leaseTimes.renew(lease, 0);

@@ -90,7 +90,7 @@ test("services' keys are skipped unless requested, and both commands report that
     document: { keys: 1, serviceKeysLeftOut: leftOut },
     text: [
       `1 key of revision 5 is in ${file}, unencrypted`,
-      "Users, roles and leases are not saved.",
+      "Users, roles and leases are not saved. `dstack-cluster backup` saves everything.",
       "3 keys below dstack-cluster/, where services keep their data, were left out. " +
         "To save them, run this again with another file and:",
       "  --prefix dstack-cluster/counter  1 key",
@@ -142,12 +142,12 @@ test.each([
   [
     "a snapshot of etcd",
     Buffer.from(`${"00".repeat(8)}04${"00".repeat(7)}edda0ced02`, "hex"),
-    /snapshot of etcd/,
+    /snapshot of etcd; run `dstack-cluster restore FILE`/,
   ],
   [
     "this cluster's snapshot",
     Buffer.from(`02${"000000000001".repeat(3)}`, "hex"),
-    /cannot be restored/,
+    /snapshot save`; run `dstack-cluster restore FILE`/,
   ],
 ])("restore names the format of %s", async (name, bytes, advice) => {
   const file = join(directory, name);

@@ -17,13 +17,17 @@ function useTemporaryFolder(folder: string): void {
 }
 
 test.each([0, 2_500, 10_000])(
-  "a pipe can be read twice with %i bytes of memory, and leaves no file",
+  "a pipe can be read twice and at any position with %i bytes of memory, and leaves no file",
   async (memoryBytesMax) => {
     const folder = temporaryFolder();
     useTemporaryFolder(folder);
     const input = await copyStream(Readable.from(chunks), memoryBytesMax);
     expect(await buffer(input.read())).toEqual(Buffer.concat(chunks));
     expect(await buffer(input.read())).toEqual(Buffer.concat(chunks));
+    for (const position of [0, 1_999, 2_002, 2_019, 4_990]) {
+      const expected = Buffer.concat(chunks).subarray(position, position + 100);
+      expect(input.readAt(position, 100)).toEqual(expected);
+    }
     expect(readdirSync(folder)).toEqual([]);
     await input.close();
   },

@@ -1,0 +1,138 @@
+/** Restores the file that `etcdctl snapshot save` gets from this cluster. */
+import { createHash } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { Encrypter, generateIdentity, identityToRecipient } from "age-encryption";
+import { expect, test } from "vitest";
+import { createInternalRecord } from "../../../../node/src/stateMachine/etcd/snapshotKeys.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
+import { encodeListing, type Listing } from "../../../../node/src/store/snapshot.ts";
+import { finish } from "../../../../node/src/store/steps.ts";
+import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
+import { type BackupCluster, createBackupCluster, toFile } from "../../../support/backupCluster.ts";
+
+const put = ({ ask }: BackupCluster, key: string, value: string, lease = "0") =>
+  ask("kv/put", { key: btoa(key), value: btoa(value), lease });
+const listKeys = ({ list }: BackupCluster) =>
+  list("data").filter(({ key }) => key !== "dstack-cluster/restored");
+const listState = ({ leader }: BackupCluster) => finish(leader.listClientData());
+const readNotes = (file: string) => withSource({ file }, async ({ notes }) => notes.join("\n"));
+
+/** Frames a listing as the Snapshot call does. */
+function encodeSnapshot(listing: Listing): Buffer {
+  const chunks: Buffer[] = [];
+  finish(
+    encodeListing(listing, function* (chunk) {
+      chunks.push(Buffer.from(chunk));
+      yield;
+    }),
+  );
+  const state = Buffer.concat(chunks);
+  const padded = Buffer.concat([state], Math.ceil(state.length / 512) * 512);
+  return Buffer.concat([padded, createHash("sha256").update(padded).digest()]);
+}
+
+async function createFilledCluster(): Promise<BackupCluster> {
+  const cluster = createBackupCluster();
+  const { ask } = cluster;
+  for (const key of ["z", "y", "x", "deleted", "again"]) await put(cluster, key, "old");
+  await put(cluster, "large", "x".repeat(1_200_000));
+  await put(cluster, "\0\xff", "");
+  await ask("kv/compaction", { revision: "8" });
+  for (const key of ["deleted", "again"]) await ask("kv/deleterange", { key: btoa(key) });
+  for (const key of ["again", "y"]) await put(cluster, key, "new");
+  await ask("lease/grant", { ID: "7", TTL: "20" });
+  await put(cluster, "lock", "held", "7");
+  await ask("auth/role/add", { name: "reader" });
+  await ask("auth/role/grant", { name: "reader", perm: { key: btoa("\xff") } });
+  await ask("auth/user/add", { name: "ann", password: "secret" });
+  await ask("auth/user/grant", { user: "ann", role: "reader" });
+  return cluster;
+}
+
+const old = await createFilledCluster();
+const content = encodeSnapshot(listState(old));
+
+test("a snapshot restores keys with their revisions, leases, roles, and users without passwords", async () => {
+  const [cluster, file] = [createBackupCluster(), await toFile(content)];
+  await cluster.restore(file);
+  expect(listKeys(cluster)).toEqual(listKeys(old));
+  const { perm } = await old.ask("auth/role/get", { role: "reader" });
+  expect(await cluster.ask("auth/role/get", { role: "reader" })).toMatchObject({ perm });
+  const user = cluster.list("system").find(({ key }) => key.startsWith("auth/user/"));
+  expect(user?.value).toBe('{"password":"","roles":["reader"]}');
+  expect(await readNotes(file)).toContain("no passwords: ann.");
+  await cluster.pass(25);
+  expect(listKeys(cluster)).toEqual(listKeys(old).filter(({ key }) => key !== "lock"));
+});
+
+test("a snapshot has only the internal keys that root can read anyway", () => {
+  const [internal = []] = listState(old).lists;
+  expect(internal.map(({ key, value, salt }) => [key, value, salt])).toEqual([
+    ['auth/role/"reader"', expect.any(String), ""],
+    ['auth/user/"ann"', '{"password":"withheld","roles":["reader"]}', ""],
+    ["lease/record/\0\0\0\0\0\0\0\x07", "20", ""],
+    ["snapshot/permissions", "off", ""],
+  ]);
+});
+
+test("a snapshot of a cluster with permissions on is refused by a cluster without", async () => {
+  const file = await toFile(encodeSnapshot(listState(createBackupCluster({ rootPassword: "" }))));
+  await expect(createBackupCluster().restore(file)).rejects.toThrow("turn permissions on first");
+});
+
+test("a snapshot of an earlier release gets new leases, which expire, and warns of open access", async () => {
+  const listing = listState(old);
+  const file = await toFile(encodeSnapshot({ ...listing, lists: listing.lists.with(0, []) }));
+  const cluster = createBackupCluster();
+  await cluster.restore(file);
+  await cluster.pass(55);
+  expect(listKeys(cluster)).toEqual(listKeys(old));
+  await cluster.pass(10);
+  expect(listKeys(cluster).map(({ key }) => key)).not.toContain("lock");
+  expect(await readNotes(file)).toMatch(/anyone who reaches it.*leases of 1 key\..*60 seconds/s);
+  const { notes } = await withSource({ file, leaseTtl: 900 }, async (source) => source);
+  expect(notes.join()).toContain("900 seconds");
+});
+
+test("a snapshot that is encrypted with age is restored", async () => {
+  const [identity, encrypter] = [await generateIdentity(), new Encrypter()];
+  encrypter.addRecipient(await identityToRecipient(identity));
+  const cluster = createBackupCluster();
+  await cluster.restore(await toFile(await encrypter.encrypt(content)), {
+    identity: await toFile(identity),
+  });
+  expect(listKeys(cluster)).toEqual(listKeys(old));
+});
+
+test("a flipped bit or a missing end is refused before anything is written", async () => {
+  const cluster = createBackupCluster();
+  const flips = [0, 3, 25, 600_000, content.length - 33, content.length - 1].map((offset) =>
+    content.with(offset, content.readUInt8(offset) ^ 1),
+  );
+  for (const damaged of [...flips, ...[1, 32, 512].map((bytes) => content.subarray(0, -bytes))])
+    await expect(cluster.restore(await toFile(damaged))).rejects.toThrow("damaged");
+  expect(cluster.log).toHaveLength(1);
+});
+
+test("a snapshot that changes after its check is not read", async () => {
+  const file = await toFile(content);
+  const reading = withSource({ file }, async (source) => {
+    await writeFile(file, content.with(600_000, 0));
+    for await (const items of source.readItems()) expect(items).not.toEqual([]);
+  });
+  await expect(reading).rejects.toThrow("it changed while it was read");
+});
+
+test("a value of up to 5 MiB is restored, and a larger one is named before anything is written", async () => {
+  const restore = async (cluster: BackupCluster, bytes: number) => {
+    const record = createInternalRecord(toBytes("huge"), toBytes("x".repeat(bytes - 4)));
+    const at = { data: 1, system: 1, compacted: 0 };
+    return await cluster.restore(
+      await toFile(encodeSnapshot({ at, lists: [[], [record], []], bytes })),
+    );
+  };
+  const cluster = createBackupCluster();
+  await expect(restore(cluster, 5 * 1_048_576 + 1)).rejects.toThrow('the key "huge" is too large');
+  expect(cluster.log).toHaveLength(1);
+  expect(await restore(cluster, 5 * 1_048_576)).toMatchObject({ isFinished: true });
+});
