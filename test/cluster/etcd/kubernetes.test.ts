@@ -11,7 +11,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, describe, expect, test } from "vitest";
+import { call } from "../../../scripts/lab/bench/gateway.ts";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
+import { runCli } from "../../support/commandLine.ts";
+import { startReplacement } from "./replacement.ts";
 
 const programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
 const isInstalled = programs.every((name) => spawnSync(name, ["--version"]).status === 0);
@@ -22,11 +25,73 @@ const apiPortOffset = 450;
 const podCount = 100;
 const configMapCount = 2_500;
 
+type List = {
+  readonly metadata: { readonly resourceVersion: string };
+  readonly items: readonly object[];
+};
+
+const running = new Map<string, ChildProcess>();
+let folder = "";
+let server = "";
+
+function start(name: (typeof programs)[number], ...args: readonly string[]): void {
+  const log = openSync(join(folder, `${name}.log`), "a");
+  running.set(name, spawn(name, args, { cwd: folder, stdio: ["ignore", log, log] }));
+}
+
+async function kill(name: string): Promise<void> {
+  const child = running.get(name);
+  running.delete(name);
+  if (child?.kill("SIGKILL")) await once(child, "exit");
+}
+
+async function callApi(path: string, body?: object): Promise<{ status: number; body: string }> {
+  const outgoing = request(`${server}${path}`, {
+    method: body === undefined ? "GET" : "POST",
+    headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+    ca: readFileSync(join(folder, "apiserver.crt")),
+  }).end(JSON.stringify(body));
+  const [response] = await once(outgoing, "response");
+  return { status: response.statusCode, body: await text(response) };
+}
+
+async function create(path: string, body: object): Promise<void> {
+  const response = await callApi(path, body);
+  expect(response.status, response.body).toBe(201);
+}
+
+async function list(path: string): Promise<List> {
+  return JSON.parse((await callApi(path)).body) as List;
+}
+
+const scheduled = async () =>
+  (await list("/api/v1/pods?fieldSelector=spec.nodeName=machine")).items.length;
+const deploy = (name: string, replicas: number) =>
+  create("/apis/apps/v1/namespaces/default/deployments", describeDeployment(name, replicas));
+
+async function startApiServer(urls: readonly string[]): Promise<void> {
+  const sinceMs = Date.now();
+  start(
+    "kube-apiserver",
+    `--etcd-servers=${urls.join(",")}`,
+    `--secure-port=${new URL(server).port}`,
+    "--bind-address=127.0.0.1",
+    "--advertise-address=127.0.0.1",
+    "--endpoint-reconciler-type=none",
+    "--cert-dir=.",
+    "--token-auth-file=tokens.csv",
+    "--service-account-key-file=accounts.pem",
+    "--service-account-signing-key-file=accounts.pem",
+    "--service-account-issuer=https://127.0.0.1",
+    "--service-cluster-ip-range=10.0.0.0/24",
+    "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition",
+  );
+  await expect.poll(async () => (await callApi("/readyz")).status, patience).toBe(200);
+  console.info(`the API server was ready after ${Date.now() - sinceMs} ms`);
+}
+
 describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, () => {
   const cluster = useCluster();
-  const running = new Map<string, ChildProcess>();
-  let folder = "";
-  const server = () => `https://127.0.0.1:${Number(new URL(urls()[0] ?? "").port) + apiPortOffset}`;
   const urls = () => cluster.nodes.map(({ url }) => url);
 
   afterAll(async () => {
@@ -34,66 +99,16 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     rmSync(folder, { recursive: true, force: true });
   });
 
-  function start(name: (typeof programs)[number], ...args: readonly string[]): void {
-    const log = openSync(join(folder, `${name}.log`), "a");
-    running.set(name, spawn(name, args, { cwd: folder, stdio: ["ignore", log, log] }));
-  }
-
-  async function kill(name: string): Promise<void> {
-    const child = running.get(name);
-    running.delete(name);
-    if (child?.kill("SIGKILL")) await once(child, "exit");
-  }
-
-  async function callApi(path: string, body?: object): Promise<{ status: number; body: string }> {
-    const outgoing = request(`${server()}${path}`, {
-      method: body === undefined ? "GET" : "POST",
-      headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
-      ca: readFileSync(join(folder, "apiserver.crt")),
-    }).end(JSON.stringify(body));
-    const [response] = await once(outgoing, "response");
-    return { status: response.statusCode, body: await text(response) };
-  }
-
-  async function create(path: string, body: object): Promise<void> {
-    const response = await callApi(path, body);
-    expect(response.status, response.body).toBe(201);
-  }
-
-  async function startApiServer(): Promise<void> {
-    const sinceMs = Date.now();
-    start(
-      "kube-apiserver",
-      `--etcd-servers=${urls().join(",")}`,
-      `--secure-port=${new URL(server()).port}`,
-      "--bind-address=127.0.0.1",
-      "--advertise-address=127.0.0.1",
-      "--endpoint-reconciler-type=none",
-      "--cert-dir=.",
-      "--token-auth-file=tokens.csv",
-      "--service-account-key-file=accounts.pem",
-      "--service-account-signing-key-file=accounts.pem",
-      "--service-account-issuer=https://127.0.0.1",
-      "--service-cluster-ip-range=10.0.0.0/24",
-      "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition",
-    );
-    await expect.poll(async () => (await callApi("/readyz")).status, patience).toBe(200);
-    console.info(`the API server was ready after ${Date.now() - sinceMs} ms`);
-  }
-
   test("Kubernetes schedules pods while the store's leader is killed", async () => {
     folder = mkdtempSync(join(tmpdir(), "dstack-kubernetes-"));
-    writeCredentials(folder, server());
-    await startApiServer();
+    server = `https://127.0.0.1:${Number(new URL(urls()[0] ?? "").port) + apiPortOffset}`;
+    writeCredentials(folder, server);
+    await startApiServer(urls());
     const common = ["--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false"];
     start("kube-controller-manager", ...common, "--controllers=deployment,replicaset");
     start("kube-scheduler", ...common);
     await create("/api/v1/nodes", machine);
-    await create("/apis/apps/v1/namespaces/default/deployments", deployment);
-    const scheduled = async () => {
-      const { body } = await callApi("/api/v1/pods?fieldSelector=spec.nodeName=machine");
-      return (JSON.parse(body) as { items: unknown[] }).items.length;
-    };
+    await deploy("web", podCount);
     await expect.poll(scheduled, patience).toBeGreaterThan(0);
 
     const leader = await leaderPosition(cluster);
@@ -117,17 +132,44 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     };
     await Promise.all(Array.from({ length: 8 }, createSome));
     await kill("kube-apiserver");
-    await startApiServer();
+    await startApiServer(urls());
     // Only the cache answers for this version. It has read all objects in one range request.
-    const cached = async () => {
-      const { body } = await callApi(`${path}?resourceVersion=0`);
-      return (JSON.parse(body) as { items?: unknown[] }).items?.length;
-    };
+    const cached = async () => (await list(`${path}?resourceVersion=0`)).items.length;
     await expect.poll(cached, patience).toBe(configMapCount);
     // A consistent list from the cache needs the progress of watches.
     expect((await callApi(path)).status).toBe(200);
     const { body: metrics } = await callApi("/metrics");
     expect(metrics).toMatch(/consistent_read_total\{fallback="false".*resource="configmaps"/);
+  });
+
+  test("Kubernetes goes on without a restart after its store is restored into a new cluster", async () => {
+    const replacement = await startReplacement();
+    const { items: pods } = await list("/api/v1/pods");
+    const file = join(folder, "backup");
+    await runCli(["backup", file, "--url", urls()[0] ?? ""]);
+    await deploy("later", 2);
+    await expect.poll(scheduled, patience).toBe(podCount + 2);
+    const { resourceVersion } = (await list("/api/v1/pods")).metadata;
+
+    await cluster.stop();
+    await runCli(["restore", file, "--url", replacement.url]);
+    await replacement.takeOver(urls());
+    // The cache forgets the later pods. The others keep their UIDs and resource versions.
+    const cachedPods = async () => (await list("/api/v1/pods?resourceVersion=0")).items;
+    await expect.poll(cachedPods, patience).toEqual(pods);
+    // This response makes informers list again.
+    const watched = await callApi(`/api/v1/pods?watch=1&resourceVersion=${resourceVersion}`);
+    expect(watched.body).toContain('"code":410');
+    await deploy("later", 3);
+    await expect.poll(scheduled, patience).toBe(podCount + 3);
+
+    const [key, range_end] = ["/", "0"].map((end) => btoa(`/registry/events/default${end}`));
+    const oldest = { key, range_end, limit: 1, sort_target: "CREATE", sort_order: "ASCEND" };
+    const { kvs } = (await call(replacement.url, "kv/range", oldest)) as {
+      kvs: { lease: string }[];
+    };
+    const lease = await call(replacement.url, "lease/timetolive", { ID: kvs[0]?.lease });
+    expect(lease).toMatchObject({ grantedTTL: "3660" });
   });
 });
 
@@ -150,12 +192,14 @@ const machine = {
   status: { capacity: { cpu: "64", memory: "256Gi", pods: "1000" } },
 };
 
-const labels = { app: "web" };
-const deployment = {
-  metadata: { name: "web" },
-  spec: {
-    replicas: podCount,
-    selector: { matchLabels: labels },
-    template: { metadata: { labels }, spec: { containers: [{ name: "web", image: "web" }] } },
-  },
-};
+function describeDeployment(name: string, replicas: number) {
+  const labels = { app: name };
+  return {
+    metadata: { name },
+    spec: {
+      replicas,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { containers: [{ name: "web", image: "web" }] } },
+    },
+  };
+}
