@@ -4,7 +4,9 @@
  */
 import { firstRevision } from "../store/keyspace.ts";
 import { isCompactionDone, memoryUsage, type Store } from "../store/store.ts";
+import { isRestoring } from "./backup/progress.ts";
 import { manifestsVersion, readClusterVersion } from "./clusterVersion.ts";
+import { createLookup } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
 
 export type Quota = {
@@ -85,7 +87,9 @@ function needsNextRevision(store: Store): boolean {
 export function findCompaction(store: Store, quota: Quota, compacted: number): number {
   const { revision, historyFileBytes } = store.data;
   const retained = revision - Math.max(compacted, firstRevision);
-  if (retained > historyRevisions + compactEvery) return revision - historyRevisions;
+  // During a restore the revision jumps, and services still need to read what the backup has replaced.
+  if (retained > historyRevisions + compactEvery && !isRestoring(createLookup(store, unlimited)))
+    return revision - historyRevisions;
   const shouldCompact =
     isNearlyFull(measureMemory(store, quota)) ||
     isNearlyFull(measureDisk(store, quota)) ||
