@@ -1,5 +1,7 @@
 /** One node of the cluster as a process: its environment, and whether it serves. */
+
 import { z } from "zod";
+import { restoringReason } from "../../node/src/stateMachine/backup/progress.ts";
 import { compileCacheEnvironment } from "../lib/compileCache.ts";
 import { describeError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
@@ -87,6 +89,12 @@ export async function isHealthy(url: string): Promise<boolean> {
   } catch {
     return false;
   }
+}
+
+/** Like `isHealthy`, but also true in the middle of a restore, which can go on only once the cluster has started. */
+export async function hasStarted(url: string): Promise<boolean> {
+  const { problem } = await checkHealth(url);
+  return problem === null || problem.startsWith(restoringReason);
 }
 
 /** Why a node does not serve, for a caller that has just seen it fail. */

@@ -7,7 +7,7 @@ import { nodeName, nodeUrl } from "../target/addresses.ts";
 import { getPccsPort } from "../target/ports.ts";
 import { agentsService, areAgentsListening } from "./agents.ts";
 import type { Context } from "./context.ts";
-import { isHealthy, nodeService, whyNotServing } from "./node.ts";
+import { hasStarted, nodeService, whyNotServing } from "./node.ts";
 
 /** The name of the process that serves the guest agents of the initial nodes. */
 export const agentsName = "simulator";
@@ -81,7 +81,7 @@ export async function waitUntilServing(
       const isServing = () =>
         pollUntil(() => {
           supervisor.requireRunning(name);
-          return isHealthy(url);
+          return hasStarted(url);
         }, timeoutMs);
       let progress = "";
       while (!(await isServing())) {
@@ -130,7 +130,7 @@ async function reportWaiting(
 
 async function describeWaiting(context: Context, number: number): Promise<string | null> {
   const url = nodeUrl(context.record(), number);
-  if (await isHealthy(url)) return null;
+  if (await hasStarted(url)) return null;
   return `${nodeName(number).padEnd(10)} ${describeStarting(await whyNotServing(url))}`;
 }
 

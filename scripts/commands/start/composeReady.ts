@@ -13,7 +13,7 @@ import { describeError } from "../../lib/failure.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { readContractFile } from "../../local/chain/contractFile.ts";
-import { isHealthy, whyNotServing } from "../../local/node.ts";
+import { hasStarted, whyNotServing } from "../../local/node.ts";
 import { get } from "../../target/request.ts";
 import { advanceClockForJobs } from "./clock.ts";
 import { type DevelopmentChain, followDeploymentBook, followGovernance } from "./governance.ts";
@@ -72,7 +72,7 @@ async function main(settings: z.infer<typeof environmentSchema>): Promise<void> 
 async function waitUntilServing(urls: readonly string[]): Promise<void> {
   let lastLoggedAtMs = performance.now();
   for (;;) {
-    const serving = await Promise.all(urls.map(isHealthy));
+    const serving = await Promise.all(urls.map(hasStarted));
     const pendingUrl = urls.find((_, position) => !serving[position]);
     if (pendingUrl === undefined) return;
     if (performance.now() - lastLoggedAtMs > statusLogIntervalMs) {
