@@ -53,6 +53,8 @@ services:
       STORE_DISK_QUOTA: ""
       COLD_START: "all"
       ACCEPT_DATA_LOSS: ""
+      # "on": root may restore a backup into this cluster, once, while it is empty.
+      ALLOW_RESTORE: "off"
       MAX_CHAIN_LAG_MS: ""
       CHAIN_POLL_MS: "60000"
       DURABILITY: "fsync"

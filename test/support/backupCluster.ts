@@ -54,6 +54,7 @@ import { storeOptions } from "./storeCommands.ts";
 export type BackupClusterOptions = ExternalAuth &
   Quota & {
     readonly services?: readonly AnyService[];
+    readonly allowsRestore?: boolean;
     readonly recipients?: readonly string[];
     /** The contract's first beginning, as hex. */
     readonly genesis?: string;
@@ -83,7 +84,11 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
   const nodeState = createNodeState(members, options.genesis ?? genesis);
   const shared = { ...storeOptions, service: appOptions.service, nodeState, services };
   const backups = createBackups({ ...shared, recipients });
-  const restores = createRestores({ ...shared, hasGenesis: async () => false });
+  const restores = createRestores({
+    ...shared,
+    hasGenesis: async () => false,
+    isAllowed: options.allowsRestore ?? null,
+  });
   const app = createApp({ ...appOptions, services, backups, restores });
 
   /** Like the command line's client, without its retries. */

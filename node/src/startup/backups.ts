@@ -27,6 +27,6 @@ export async function createBackupParts(
   const shared = { service, nodeState, services, sha256: sha256Bytes };
   return {
     backups: createBackups({ ...shared, recipients }),
-    restores: createRestores({ ...shared, hasGenesis }),
+    restores: createRestores({ ...shared, hasGenesis, isAllowed: config.allowsRestore }),
   };
 }

@@ -91,6 +91,7 @@ const texts: Readonly<Record<string, fc.Arbitrary<string>>> = {
   CLIENT_CA: fc.constant("MIIB"),
   PCCS_CERTIFICATE: fc.constant("MIIB"),
   COLD_START: fc.constantFrom("all", "majority"),
+  ALLOW_RESTORE: fc.constantFrom("off", "on"),
   ACCEPT_DATA_LOSS: fc.constantFrom("0123456789abcdef", "0123456789abcdef, fedcba9876543210"),
   DURABILITY: fc.constantFrom("fsync", "none"),
   LOG_LEVEL: fc.constantFrom("debug", "silent"),

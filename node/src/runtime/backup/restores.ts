@@ -72,6 +72,11 @@ export type RestoresOptions = {
   readonly nodeState: NodeState;
   readonly services: readonly AnyService[];
   readonly sha256: Sha256;
+  /**
+   * A restore writes guarded tables, which contracts rely on and root cannot write otherwise. So it needs the measured
+   * configuration's consent. With null, it is allowed only if quotes are simulated.
+   */
+  readonly isAllowed: boolean | null;
   /** Whether the membership contract at this address began with that hash. Rejects if the chain is unreachable. */
   readonly hasGenesis: (contract: string, genesis: string) => Promise<boolean>;
 };
@@ -96,7 +101,7 @@ export function createRestores(options: RestoresOptions): Restores {
       const { revision, index, bump, itemCount, permissions, startsOver } = request;
       const { member, names } = nodeState;
       if (member !== null) requireClusterVersion({ ...member, names }, restoreVersion, "a restore");
-      const obstacle = findObstacle(service.store, request);
+      const obstacle = findObstacle(options, request);
       if (obstacle !== null)
         throw new CallError({ code: "command.refused", reason: obstacle }, obstacle);
       const origin = await compareClusters(options, request.cluster);
@@ -123,12 +128,18 @@ export function createRestores(options: RestoresOptions): Restores {
   };
 }
 
-/** @returns why this cluster cannot hold the backup; null if it can */
-function findObstacle(store: NodeApi["store"], request: RestoreRequest): string | null {
+/** @returns why this cluster cannot take the backup; null if it can */
+function findObstacle(
+  { service, nodeState, isAllowed }: RestoresOptions,
+  request: RestoreRequest,
+): string | null {
+  if (!(isAllowed ?? nodeState.attestationRoot === "other")) {
+    return "this member does not allow a restore: deploy the new cluster with ALLOW_RESTORE=on";
+  }
   if (request.clusterVersion > newestVersion) {
     return `the backup is from cluster version ${request.clusterVersion}, and this cluster supports versions up to ${newestVersion}: expected a cluster of the release that wrote it, or of a later one`;
   }
-  const { memory, disk } = store.size();
+  const { memory, disk } = service.store.size();
   const quotas = [
     ["STORE_MEMORY_QUOTA", request.memoryBytes, memory.quotaBytes],
     ["STORE_DISK_QUOTA", request.diskBytes, disk.quotaBytes],

@@ -109,6 +109,9 @@ function* findRefusal(
     if (startsOver) return null;
     return `the restore of another backup, of revision ${unfinished.revision}, is unfinished: repeat it with that file, or discard it with --start-over`;
   }
+  // The permission to restore must not last, even if root deletes all keys later.
+  if (transaction.lookup(finishedKey) !== null)
+    return "another backup was already restored into this cluster: expected a new cluster";
   const content = yield* describeContent(transaction, automaticKeys);
   return content && `the cluster is not empty, because ${content}: expected a new cluster`;
 }

@@ -160,7 +160,9 @@ test("a finished restore is not repeated", async () => {
   expect(await next.restore(file, { startsOver: true })).toMatchObject({ wasFinished: true });
   expect(listKeys(next)).toMatchObject([{ value: "2" }]);
   await put(old, "b", "1");
-  await expect(next.restore(await old.backUp(), { startsOver: true })).rejects.toThrow("not empty");
+  await expect(next.restore(await old.backUp(), { startsOver: true })).rejects.toThrow(
+    "already restored",
+  );
 });
 
 test("another backup replaces an unfinished restore only if the operator starts over", async () => {
@@ -205,6 +207,17 @@ test.each([
   await put(old, "a", "v".repeat(300));
   await expect(next.restore(await old.backUp())).rejects.toThrow(`needs 1 MiB of ${name}`);
   expect(next.log).toHaveLength(1);
+});
+
+test("a member with real quotes restores only with ALLOW_RESTORE", async () => {
+  const file = await createBackupCluster().backUp();
+  const [byDefault, allowed] = [
+    createBackupCluster(),
+    createBackupCluster({ allowsRestore: true }),
+  ];
+  for (const { nodeState } of [byDefault, allowed]) nodeState.attestationRoot = "intel";
+  await expect(byDefault.restore(file)).rejects.toThrow("ALLOW_RESTORE=on");
+  expect((await allowed.restore(file)).isFinished).toBe(true);
 });
 
 describe("permissions", () => {
@@ -294,6 +307,21 @@ describe("services", () => {
     expect(listKeys(next).map((record) => record.key)).toEqual(rows);
     const timers = next.list("system").filter((record) => record.key.startsWith("service/timer/"));
     expect(timers.map((record) => record.key.slice(14))).toEqual([before.timer, after.timer]);
+  });
+
+  test("a service can read the rows that the backup replaced, however far the revision jumps", async () => {
+    const services = [
+      service("shop", { started: value(z.int(), { automatic: true }) })
+        .command("POST /start", ({ started }) => started.set(1))
+        .restored(({ replaced, carried, repeat }) => {
+          if (carried === undefined) repeat(null);
+          return [`started: ${replaced.started.get()}`];
+        }),
+    ];
+    const next = createBackupCluster({ services });
+    call(next, "POST /start");
+    const { notes } = await next.restore(await createBackupCluster().backUp(), { bump: 1e9 });
+    expect(notes).toEqual(["started: 1", "started: 1"]);
   });
 
   test("a service that fails to adapt its tables becomes a note", async () => {
