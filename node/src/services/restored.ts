@@ -1,4 +1,5 @@
 /** Helpers for the built-in services' `restored` hooks. */
+import type { RestoreOrigin } from "../stateMachine/backup/progress.ts";
 
 /** How many small rows one round of a hook writes. */
 export const rowsPerRoundMax = 1_000;
@@ -9,6 +10,11 @@ type Deletable = {
   entries(): Iterable<[id: string, row: unknown]>;
   delete(id: string): boolean;
 };
+
+/** The file of `etcdctl snapshot save` has no timers. Rows that count on a timer need a new one. */
+export function areTimersLost({ contract }: RestoreOrigin): boolean {
+  return contract === null;
+}
 
 /** Deletes as many rows as one round may. @returns whether the tables are empty */
 export function deleteRows(tables: readonly Deletable[]): boolean {

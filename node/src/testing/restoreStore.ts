@@ -15,7 +15,7 @@ import { visitKeys } from "../store/keyspace.ts";
 import { writeRecord } from "../store/snapshot.ts";
 import { fromUtf8 } from "../store/utf8.ts";
 import type { Version } from "../store/version.ts";
-import { spaces } from "../store/writes.ts";
+import { type SpaceName, spaces } from "../store/writes.ts";
 
 const ticket = "in memory";
 
@@ -34,7 +34,7 @@ export function restoreStore(
     return JSON.parse(fromUtf8(execute(encodeRequest(request))) ?? "") as RestoreStatus;
   }
 
-  const batches = encodeBatches(old);
+  const batches = encodeBatches(old, origin.contract === null ? ["data"] : spaces);
   const plan = {
     revision: old.at.data,
     index: old.seen.index + readIndexOffset(old.lookup),
@@ -55,8 +55,11 @@ export function restoreStore(
 }
 
 /** One batch for each revision, in their order. */
-function encodeBatches({ store, at }: LocalStore): readonly string[] {
-  return spaces.flatMap((space, spaceNumber) => {
+function encodeBatches(
+  { store, at }: LocalStore,
+  included: readonly SpaceName[],
+): readonly string[] {
+  return included.flatMap((space) => {
     const records: Version[] = [];
     visitKeys(store[space], { from: noBytes, to: null }, at[space], (record) => {
       return records.push(record) > 0;
@@ -65,7 +68,7 @@ function encodeBatches({ store, at }: LocalStore): readonly string[] {
     return [...Map.groupBy(records, ({ modRevision }) => modRevision).values()].map((batch) => {
       const output = writer();
       for (const record of batch) {
-        writeNumber(output, spaceNumber, 1);
+        writeNumber(output, spaces.indexOf(space), 1);
         writeRecord(output, record);
       }
       return Buffer.from(copyWritten(output)).toString("latin1");

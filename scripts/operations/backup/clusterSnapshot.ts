@@ -129,7 +129,7 @@ function describeGaps(keys: KeyIndex, hasInternalKeys: boolean): readonly string
       "The file is from an earlier release. It has no users, roles or leases, and does not record whether permissions were on. Unless they are on in this cluster, anyone who reaches it can now read and write all keys. Add the users and roles again, and run `etcdctl auth enable`.",
     "A snapshot has no idempotency keys, so a request that is repeated now is executed again. For a complete copy, use `dstack-cluster backup`.",
     hasPrefix(servicesPrefix) &&
-      "The tables of services are restored, but a snapshot has no timers or effects. Work that was pending, such as a payout, a retry or a timer of your own service, does not happen.",
+      "The tables of services are restored as if they came from another chain, and without timers or effects. The built-in services have set their timers again. Other pending work, such as a payout or a timer of your own service, does not happen.",
     hasPrefix(`${servicesPrefix}content/files/`) &&
       "A snapshot lists the uploaded files, but does not contain them. Upload them again.",
   ];

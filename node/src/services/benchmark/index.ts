@@ -39,6 +39,12 @@ const base = service("benchmark", tables);
 
 const endTimer = base.timer("end", z.null(), clearBenchmark);
 
+/** The member that ran a benchmark is gone, and a snapshot does not have the timer. */
+base.restored((context) => {
+  if (context.current.get() !== undefined) context.at(context.now, endTimer, null);
+  return [];
+});
+
 const startInput = z.object({ id: z.string(), lastsMs: z.number().default(defaultDurationMs) });
 
 const startedReport = base.report("begun", startInput, (context) => {

@@ -9,11 +9,20 @@
 import type { RestoredContext } from "../../framework/service.ts";
 import type { WritableRows } from "../../framework/tables.ts";
 import { changeId } from "../market/workers.ts";
-import { addName, deleteRows, formatNames, type Names, noNames } from "../restored.ts";
+import {
+  addName,
+  areTimersLost,
+  deleteRows,
+  formatNames,
+  type Names,
+  noNames,
+} from "../restored.ts";
 import { requireJob } from "./findJob.ts";
 import { isFinal, isHeld } from "./lifecycle.ts";
 import { deleteLog } from "./log.ts";
+import { schedulePlanning } from "./planning.ts";
 import { addToIndex, removeFromIndex } from "./postponed.ts";
+import { scheduleTimer } from "./schedules.ts";
 import type { HistoryEntry, Job } from "./schema.ts";
 import { applyEvent, indexKeys, type jobTables, padDigits, saveJob } from "./tables.ts";
 import { findPostponement } from "./views.ts";
@@ -36,7 +45,22 @@ const roundLengthMax = 50_000;
 const leasesPerRoundMax = 50;
 
 export function adaptJobs(context: Context): readonly string[] {
+  if (areTimersLost(context.origin) && context.carried === undefined) restartTimers(context);
   return context.origin.isSameContract ? resetLeaseTerms(context) : detachJobs(context);
+}
+
+function restartTimers(context: Context): void {
+  if (context.nextLook.get() !== undefined) {
+    context.nextLook.delete();
+    schedulePlanning(context);
+  }
+  for (const [name, schedule] of context.schedules.entries()) {
+    if (schedule.nextMs === null) continue;
+    context.schedules.set(name, {
+      ...schedule,
+      timer: context.at(schedule.nextMs, scheduleTimer, name),
+    });
+  }
 }
 
 function resetLeaseTerms(context: Context): readonly string[] {

@@ -36,14 +36,21 @@ const scheduleBody = z.strictObject({
   job: withKindChecks(scheduledJob),
 });
 
+/** Its input is the schedule's name. */
+export const scheduleTimer: Timer<string> = {
+  service: "jobs",
+  timer: "schedule",
+  schema: z.string(),
+};
+
 export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
-  const timer: Timer<string> = base.timer("schedule", z.string(), (context) => {
+  base.timer(scheduleTimer.timer, scheduleTimer.schema, (context) => {
     const schedule = context.schedules.get(context.input);
     if (schedule === undefined) return;
     // All runs that were missed while there was no leader are merged into this one run.
     context.schedules.set(
       context.input,
-      armSchedule(context, timer, context.input, runSchedule(context, schedule)),
+      armSchedule(context, context.input, runSchedule(context, schedule)),
     );
   });
   const requireSchedule = (
@@ -79,7 +86,7 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
         if (existing?.timer) context.cancel(existing.timer);
         const { lastJob = null, runs = 0, skipped = 0 } = existing ?? {};
         const fields = { creator, when, timeZone, withinSeconds, job, lastJob, runs, skipped };
-        const schedule = armSchedule(context, timer, name, fields);
+        const schedule = armSchedule(context, name, fields);
         if (schedule.nextMs === null) {
           context.refuse(400, "request.invalid", {
             detail: `when: expected a day that exists, got ${when}`,
@@ -122,15 +129,14 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
 
 type ScheduleWithoutTimer = Omit<Schedule, "nextMs" | "timer">;
 
-function armSchedule(
-  context: JobTables,
-  timer: Timer<string>,
-  name: string,
-  schedule: ScheduleWithoutTimer,
-): Schedule {
+function armSchedule(context: JobTables, name: string, schedule: ScheduleWithoutTimer): Schedule {
   const calendar = parseCalendar(schedule.when);
   const nextMs = calendar === null ? null : nextDueTime(calendar, schedule.timeZone, context.now);
-  return { ...schedule, nextMs, timer: nextMs === null ? null : context.at(nextMs, timer, name) };
+  return {
+    ...schedule,
+    nextMs,
+    timer: nextMs === null ? null : context.at(nextMs, scheduleTimer, name),
+  };
 }
 
 /** Posts the job, unless the previous run still has no result. */

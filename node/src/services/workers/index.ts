@@ -11,6 +11,7 @@ import { schedulePlanning } from "../jobs/planning.ts";
 import { changesOnly, historyQuery, paginate } from "../jobs/views.ts";
 import { updateReputation } from "../market/reputation.ts";
 import { amount, capabilities, onChainRegistration, type Worker } from "../market/workers.ts";
+import { areTimersLost, rowsPerRoundMax } from "../restored.ts";
 import { address, authenticateCall, signatureFields } from "../signed.ts";
 import { type HandleHeartbeat, heartbeatBody, withDevices } from "./devices.ts";
 import { count, page, type WorkerTables, workerTables } from "./tables.ts";
@@ -57,6 +58,19 @@ const leaseTimer = base.timer("leave", z.object({ address }), (context) => {
     if (isUnused(context, worker))
       context.at(worker.lastSeenMs + deleteAfterMs, deleteTimer, context.input);
   }
+});
+
+base.restored((context) => {
+  if (!areTimersLost(context.origin)) return [];
+  let count = 0;
+  for (const [id, worker] of context.workers.entries("", context.carried as string | undefined)) {
+    if (worker.active) context.at(context.now + leaseMs, leaseTimer, { address: worker.address });
+    count += 1;
+    if (count < rowsPerRoundMax) continue;
+    context.repeat(id);
+    break;
+  }
+  return [];
 });
 
 /** Creating keys costs nothing, so workers that never did anything must not fill the store. */

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { signerAddress } from "../../../../node/src/services/signed.ts";
+import { workers } from "../../../../node/src/services/workers/index.ts";
 import { ann, createMarket, creator, jobDescription } from "./market.ts";
 
 const { deadline: _deadline, ...job } = jobDescription;
@@ -54,4 +55,19 @@ test("a schedule that could never run is refused with the reason", () => {
   expect(put({ job: { ...job, kind: "docker" } }).body.detail).toContain("an image for docker");
   expect(put({}, "/api/v1/schedules/Report").body.detail).toContain("lower-case");
   expect(get("/api/v1/schedules")).toEqual([]);
+});
+
+test("after the restore of a snapshot, which has no timers, jobs are placed, schedules run and workers expire", async () => {
+  const { put, get, say, cluster, register, untilNext } = setUp();
+  put();
+  register(ann);
+  say(creator, "POST /api/v1/jobs", jobDescription);
+  cluster.restore({ from: "snapshot" });
+  await cluster.advance(2_000);
+  expect(get("/api/v1/jobs/j1")).toMatchObject({ status: "assigned" });
+  await untilNext();
+  expect(get(path)).toMatchObject({ runs: 1 });
+  const { members } = cluster.cluster;
+  const member = cluster.at(workers, members[0] ?? "", () => Promise.reject(new Error("no chain")));
+  expect(member.read((tables) => tables.workers.get(signerAddress(ann))?.active)).not.toBe(true);
 });
