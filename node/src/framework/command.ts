@@ -17,7 +17,6 @@ import { entryBytesMax } from "../stateMachine/limits.ts";
 import type { Request } from "../stateMachine/request.ts";
 import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Interval, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
-import { currentMoment } from "../store/store.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import {
   type Alias,
@@ -36,7 +35,7 @@ import {
   type OtherMember,
   requireReadable,
 } from "./formatCheck.ts";
-import { bindReadOnlyTables } from "./readOnlyTables.ts";
+import { bindReplacedTables } from "./readOnlyTables.ts";
 import { createRefuse, formatProblem, isRefusal, type Refusal, refuse } from "./refusal.ts";
 import { requireCallPermission } from "./rights.ts";
 import { fillRouteParams } from "./route.ts";
@@ -263,7 +262,7 @@ function findUser({ caller, rights }: Pick<Transaction, "caller" | "rights">): s
 
 type ExecutionContext = {
   /** Nothing is written to the transaction before the service's code has ended. */
-  readonly transaction: Pick<Transaction, "rights" | "caller" | "store">;
+  readonly transaction: Pick<Transaction, "rights" | "caller">;
   readonly draft: Draft;
   readonly context: object;
 };
@@ -300,7 +299,7 @@ function executeCommand(
     return "204";
   }
   if (command[0] === "restored") {
-    return encodeResult(runRestored(service, transaction, context, command[1]), service.name);
+    return encodeResult(runRestored(service, context, command[1]), service.name);
   }
   const [kind, id] = command;
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);
@@ -325,16 +324,14 @@ function executeCommand(
 
 function runRestored(
   service: AnyService,
-  { store }: ExecutionContext["transaction"],
   context: object,
-  { origin, carried, replacedRevision }: AdaptInput,
+  { origin, carried, replaced }: AdaptInput,
 ): AdaptResult {
   let next: unknown;
-  const moment = { ...currentMoment(store), data: replacedRevision };
   const additions = {
     origin,
     carried,
-    replaced: bindReadOnlyTables(service, store, moment),
+    replaced: bindReplacedTables(service, replaced),
     repeat(value: unknown) {
       next = value ?? null;
     },

@@ -1,6 +1,7 @@
 /** A service's tables for code that only reads them. */
+import type { ReplacedKeys } from "../stateMachine/backup/progress.ts";
 import { rangeBytesMax } from "../stateMachine/limits.ts";
-import { type Bytes, toBytes } from "../store/bytes.ts";
+import { type Bytes, isWithin, toBytes } from "../store/bytes.ts";
 import { versionAt, visitKeys } from "../store/keyspace.ts";
 import type { Moment, Store } from "../store/store.ts";
 import type { AnyService } from "./anyService.ts";
@@ -17,10 +18,22 @@ export function bindReadOnlyTables(
   return bindFields(definition, createReadOnlyCells(store, revisions));
 }
 
+/** The service's tables with only the keys that a restore has saved, read-only. */
+export function bindReplacedTables(definition: AnyService, replaced: ReplacedKeys): object {
+  return bindFields(definition, {
+    get: (wanted) => replaced.find(({ key }) => key === wanted)?.value ?? null,
+    page: (interval, limit) =>
+      replaced.filter(({ key }) => isWithin(key, interval)).slice(0, limit),
+    put: rejectWrite,
+    delete: rejectWrite,
+  });
+}
+
+function rejectWrite(): never {
+  throw new Error("a query cannot write: expected a command");
+}
+
 function createReadOnlyCells({ data }: Store, revisions: Moment): WritableCells {
-  const rejectWrite = (): never => {
-    throw new Error("a query cannot write: expected a command");
-  };
   let bytes = 0;
   const countBytes = (value: Bytes | null): Bytes => {
     bytes += value?.length ?? 0;

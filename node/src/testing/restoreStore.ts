@@ -38,7 +38,7 @@ export function restoreStore(
   const plan = {
     revision: old.at.data,
     index: old.seen.index + readIndexOffset(old.lookup),
-    bump: 1_000,
+    bump: 1_000_000_000,
     itemCount: batches.length,
     services: [],
     origin,

@@ -3,6 +3,7 @@ import {
   type Bytes,
   type Interval,
   isWithin,
+  keyAfter,
   noBytes,
   prefixInterval,
   singleKey,
@@ -14,7 +15,13 @@ import { allLeases } from "../etcd/leases.ts";
 import { authRecordKey, isEnabled, rolePrefix, rootRole, userPrefix } from "../etcd/rights.ts";
 import type { Transaction } from "../transaction.ts";
 import type { RestoreCommand } from "./commands.ts";
-import { indexOffsetKey, type RestoreProgress, readProgress } from "./progress.ts";
+import {
+  indexOffsetKey,
+  type ReplacedKeys,
+  type RestoreProgress,
+  readReplaced,
+  replacedKey,
+} from "./progress.ts";
 
 type Begin = Extract<RestoreCommand, { readonly step: "begin" }>;
 
@@ -64,9 +71,9 @@ export function* beginRestore(
   transaction: Transaction,
   { plan }: Begin,
   ticketHash: string,
+  automaticKeys: readonly Interval[],
 ): Steps<RestoreProgress> {
-  const replacedRevision =
-    readProgress(transaction.lookup)?.replacedRevision ?? transaction.store.data.revision;
+  const replaced = readReplaced(transaction.lookup) ?? readSingleKeys(transaction, automaticKeys);
   yield* transaction.deleteInSteps("data", allKeys);
   for (const prefix of replacedPrefixes)
     yield* transaction.deleteInSteps("system", prefixInterval(toBytes(prefix)));
@@ -78,17 +85,26 @@ export function* beginRestore(
     });
   }
   for (const key of otherKeys) transaction.delete("system", singleKey(key));
+  transaction.put("system", replacedKey, toBytes(JSON.stringify(replaced)));
   transaction.put("system", indexOffsetKey, toBytes(String(plan.index + plan.bump)));
   return {
     ...plan,
     ticketHash,
-    replacedRevision,
     keptUsers: isEnabled(transaction.lookup) ? listOperators(transaction) : null,
     position: 0,
     renumbered: 0,
     adaptedServices: null,
     notes: [],
   };
+}
+
+/** Whole tables are left out, because they may not fit into a log entry. */
+function readSingleKeys(transaction: Transaction, intervals: readonly Interval[]): ReplacedKeys {
+  const keys = intervals.filter(({ from, to }) => to === keyAfter(from)).map(({ from }) => from);
+  return [...new Set(keys)].sort().flatMap((key) => {
+    const value = transaction.get("data", key)?.value ?? null;
+    return value === null ? [] : [{ key, value }];
+  });
 }
 
 /** The users that an operator needs in order to restore. They do not count as content. */

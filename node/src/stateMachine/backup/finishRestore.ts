@@ -8,7 +8,12 @@ import type { Steps } from "../../store/steps.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
 import type { Handlers } from "../handlerTypes.ts";
 import type { Transaction } from "../transaction.ts";
-import type { AdaptInput, AdaptResult, RestoreProgress } from "./progress.ts";
+import {
+  type AdaptInput,
+  type AdaptResult,
+  type RestoreProgress,
+  readReplaced,
+} from "./progress.ts";
 
 /** A client's key that records the restore. Writing it raises the revision. */
 export const restoredKey = toBytes("dstack-cluster/restored");
@@ -61,12 +66,13 @@ function raiseRevision(
 /** A service that fails must not keep the cluster closed, so its failure becomes a note. */
 function* adaptService(
   transaction: Transaction,
-  { origin, carried, replacedRevision }: RestoreProgress,
+  { origin, carried }: RestoreProgress,
   handlers: Handlers,
   service: string,
 ): Steps<AdaptResult & { readonly hasFailed?: true }> {
   try {
-    const input: AdaptInput = { origin, carried, replacedRevision };
+    const replaced = readReplaced(transaction.lookup) ?? [];
+    const input: AdaptInput = { origin, carried, replaced };
     const command = toUtf8(JSON.stringify(["restored", input]));
     const outcome = handlers[servicePrefix + service]?.(transaction, command, false);
     const result = outcome !== undefined && "result" in outcome ? outcome.result : "";

@@ -44,14 +44,16 @@ export type RestoreProgress = RestorePlan & {
   readonly carried?: unknown;
   /** How often that round has failed; absent if it has not. */
   readonly failureCount?: number;
-  /** This cluster's revision before the restore. It stays readable until the restore is finished. */
-  readonly replacedRevision: number;
   /** What did not come along, and what the operator should do about it. */
   readonly notes: readonly string[];
 };
 
 /** The input of one round of a service's `restored` hook. */
-export type AdaptInput = Pick<RestoreProgress, "origin" | "carried" | "replacedRevision">;
+export type AdaptInput = Pick<RestoreProgress, "origin" | "carried"> & {
+  readonly replaced: ReplacedKeys;
+};
+/** This cluster's own automatic values and listed rows from before the restore, in the order of their keys. */
+export type ReplacedKeys = readonly { readonly key: Bytes; readonly value: Bytes }[];
 /** The hook runs again if there is `carried`. */
 export type AdaptResult = Pick<RestoreProgress, "notes" | "carried">;
 
@@ -60,6 +62,8 @@ export const restorePrefix = toBytes("restore/");
 export const progressKey = toBytes("restore/progress");
 /** Holds the last `RestoreProgress` of a finished restore. */
 export const finishedKey = toBytes("restore/finished");
+/** Holds the `ReplacedKeys`, and exists only during a restore. The history would not do, because it may be compacted. */
+export const replacedKey = toBytes("restore/replaced");
 export const indexOffsetKey = toBytes("restore/indexOffset");
 
 export const restoringReason =
@@ -72,6 +76,11 @@ export function isRestoring(lookup: Lookup): boolean {
 export function readProgress(lookup: Lookup, key = progressKey): RestoreProgress | null {
   const stored = lookup(key);
   return stored === null ? null : (JSON.parse(fromUtf8(stored) ?? "") as RestoreProgress);
+}
+
+export function readReplaced(lookup: Lookup): ReplacedKeys | null {
+  const stored = lookup(replacedKey);
+  return stored === null ? null : (JSON.parse(stored) as ReplacedKeys);
 }
 
 export function encodeProgress(progress: RestoreProgress): Bytes {

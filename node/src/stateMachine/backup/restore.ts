@@ -28,6 +28,7 @@ import {
   progressKey,
   type RestoreProgress,
   readProgress,
+  replacedKey,
 } from "./progress.ts";
 import { writeRecords } from "./writeRecords.ts";
 
@@ -69,7 +70,8 @@ export function* restore(
   if (command.step === "begin" && (!isSameBackup || startsOver)) {
     const refusal = yield* findRefusal(transaction, command, progress, options);
     if (refusal !== null) return refuse(refusal);
-    return save(transaction, yield* beginRestore(transaction, command, ticketHash));
+    const { automaticKeys = [] } = options;
+    return save(transaction, yield* beginRestore(transaction, command, ticketHash, automaticKeys));
   }
   if (progress === null || !isSameBackup) {
     return refuse("this backup is not being restored: another restore has replaced it");
@@ -88,7 +90,7 @@ export function* restore(
   }
   const next = yield* finishRestore(transaction, progress, options.handlers ?? {});
   if (!next.isFinished) return save(transaction, next.progress);
-  transaction.delete("system", singleKey(progressKey));
+  for (const key of [progressKey, replacedKey]) transaction.delete("system", singleKey(key));
   transaction.put("system", finishedKey, encodeProgress(next.progress));
   return report(transaction, next.progress, true);
 }
