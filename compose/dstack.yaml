@@ -31,6 +31,7 @@ services:
       RPC_KEYS: ${RPC_KEYS:-}
       DATABASE_PASSWORD: ${DATABASE_PASSWORD:-}
       LOG_LEVEL: ${LOG_LEVEL:-info}
+      BACKUP_S3_CREDENTIALS: ${BACKUP_S3_CREDENTIALS:-}
       # The cluster's.
       RPC_URLS: ""
       RPC_QUORUM: ""
@@ -51,6 +52,15 @@ services:
       SNAPSHOT_EVERY: "20000"
       STORE_MEMORY_QUOTA: ""
       STORE_DISK_QUOTA: ""
+      # The public keys of age to which backups are encrypted. Without one, the cluster cannot be backed up.
+      BACKUP_RECIPIENTS: ""
+      # "s3://bucket/prefix": the members write backups there by a schedule. See docs/scheduled-backups.md.
+      BACKUP_S3_URL: ""
+      BACKUP_S3_ENDPOINT: ""
+      BACKUP_S3_REGION: "us-east-1"
+      BACKUP_S3_STYLE: "path"
+      BACKUP_SCHEDULE: ""
+      BACKUP_KEEP: "14"
       COLD_START: "all"
       ACCEPT_DATA_LOSS: ""
       # "on": root may restore a backup into this cluster, once, while it is empty.

@@ -172,6 +172,9 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   });
   monitorEndpoints(context, member);
   reportStartFinished();
+  if (config.backupSchedule === null) return;
+  const { runBackupSchedule } = await import("./startup/backupSchedule.ts");
+  void runBackupSchedule(context, clients, config.backupSchedule);
 }
 
 async function stop(

@@ -8,6 +8,7 @@
 import type { z } from "zod";
 import type { TcbStatus } from "../runtime/attestation.ts";
 import { otherSystemsVariableNames, parseArguments, resolveAliases } from "./aliases.ts";
+import { type BackupScheduleConfig, toBackupSchedule } from "./backupSchedule.ts";
 import { findConflicts } from "./conflicts.ts";
 import { findPlaceholderProblems, withGatewayDomain } from "./placeholders.ts";
 import { countKeysNeeded, withKeys } from "./rpcUrls.ts";
@@ -132,6 +133,8 @@ export type Config = {
   } | null;
   /** The age recipients to which backups are encrypted. */
   readonly backupRecipients: readonly string[];
+  /** null if the members write no backups by themselves. */
+  readonly backupSchedule: BackupScheduleConfig | null;
   readonly coldStart: "all" | "majority";
   /**
    * Ids of the cases of disk damage for which an operator has accepted data loss. Each new case of damage gets a new
@@ -289,6 +292,7 @@ function toConfig(variables: Variables): Config {
     storeMemoryQuotaBytes: variables.STORE_MEMORY_QUOTA ?? null,
     storeDiskQuotaBytes: variables.STORE_DISK_QUOTA ?? null,
     backupRecipients: variables.BACKUP_RECIPIENTS,
+    backupSchedule: toBackupSchedule(variables),
     coldStart: variables.COLD_START,
     acceptedDamageIds: variables.ACCEPT_DATA_LOSS,
     allowsRestore: variables.ALLOW_RESTORE === undefined ? null : variables.ALLOW_RESTORE === "on",

@@ -1,5 +1,6 @@
 /** Finds variables that are valid on their own, but not together. */
 
+import { findBackupConflicts } from "./backupSchedule.ts";
 import { countKeysNeeded, isRemotePlaintext } from "./rpcUrls.ts";
 import type { Schema } from "./schema.ts";
 import type { Environment } from "./values.ts";
@@ -19,6 +20,7 @@ export function findConflicts(schema: Schema, environment: Environment): string[
     ...findRpcConflicts(schema, environment),
     ...findTlsConflicts(schema, environment),
     ...findPortConflicts(schema, environment),
+    ...findBackupConflicts(environment),
   ];
 }
 

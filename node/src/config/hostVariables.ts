@@ -14,6 +14,7 @@ export const hostSettableVariables: readonly string[] = [
   "RPC_KEYS",
   "DATABASE_PASSWORD",
   "LOG_LEVEL",
+  "BACKUP_S3_CREDENTIALS",
 ];
 
 /** Variables that must match the compose file's own ports, volumes and mounts. */

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type TcbStatus, tcbGrace, tcbStatuses } from "../runtime/attestation.ts";
+import { backupScheduleSchema } from "./backupSchedule.ts";
 import { readDomain, withPlaceholders } from "./placeholders.ts";
 import { readRpcKeys, rpcUrls } from "./rpcUrls.ts";
 import {
@@ -150,6 +151,7 @@ export const schema = z.object({
     "public keys of age, such as age1…, separated by commas",
     readRecipients,
   ).default([]),
+  ...backupScheduleSchema.shape,
   COLD_START: oneOf(["all", "majority"]).default("all"),
   ACCEPT_DATA_LOSS: text(
     "the ids that /health reports, 16 hex digits each, separated by commas",

@@ -118,7 +118,7 @@ export function readOriginWithLogin(value: string): string | undefined {
   return parsed.href.replace(/\/[?#]*$/, "");
 }
 
-function readHttpOrigin(value: string): string | undefined {
+export function readHttpOrigin(value: string): string | undefined {
   const parsed = URL.parse(value);
   if (parsed === null || parsed.href !== `${parsed.origin}/`) return undefined;
   return readUrl(parsed.origin);

@@ -3,6 +3,7 @@ import type { Steps } from "../store/steps.ts";
 import { restoreService } from "./backup/commands.ts";
 import { recordBackup, recordBackupService } from "./backup/lastBackup.ts";
 import { type RestoreOptions, restore } from "./backup/restore.ts";
+import { scheduleClaimService, updateScheduleClaim } from "./backup/scheduleClaim.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
 import type { Handlers, Outcome } from "./handlerTypes.ts";
@@ -15,6 +16,7 @@ const builtInHandlers: Handlers = {
   counter: increment,
   "cluster-version": raiseVersion,
   [recordBackupService]: recordBackup,
+  [scheduleClaimService]: updateScheduleClaim,
   "member-formats": recordFormats,
   ...storeHandlers,
   ...authHandlers,

@@ -100,8 +100,8 @@ const credentialPattern = /\/\/[^/]*@|[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
 
 /** Lists values that look like secrets, one sentence each. The sentences do not contain the values. */
 export function findSecrets(values: ClusterValues): readonly string[] {
-  // Certificates are skipped: they are public, but look like API keys.
-  const { CLIENT_CA: _, PCCS_CERTIFICATE: __, ...others } = values;
+  // Certificates and the names of buckets are skipped: they are public, but may look like API keys.
+  const { CLIENT_CA: _, PCCS_CERTIFICATE: __, BACKUP_S3_URL: ___, ...others } = values;
   return Object.entries(others).flatMap(([name, value]) =>
     value.split(",").flatMap((entry, index) => {
       // A database URL is a secret only if it has a password.

@@ -65,6 +65,8 @@ test("only the required variables are needed, and the others have defaults", () 
     snapshotEvery: 20_000,
     storeMemoryQuotaBytes: null,
     storeDiskQuotaBytes: null,
+    backupRecipients: [],
+    backupSchedule: null,
     coldStart: "all",
     acceptedDamageIds: [],
     maxChainLagMs: null,

@@ -13,7 +13,7 @@ const readRepoFile = (path: string) =>
   readFileSync(join(import.meta.dirname, "../../..", path), "utf8");
 const sorted = (names: readonly string[]) => [...names].sort();
 const findVariableNames = (cell: string) =>
-  [...cell.matchAll(/`([A-Z][A-Z_]+)`/g)].map(([, name = ""]) => name);
+  [...cell.matchAll(/`([A-Z][A-Z0-9_]+)`/g)].map(([, name = ""]) => name);
 
 function readSection(path: string, heading: string): string {
   const [, from = ""] = readRepoFile(path).split(`\n${heading}\n`);

@@ -29,6 +29,8 @@ const allKeys: Interval = { from: noBytes, to: null };
 /** The internal keys that belong to the data which a restore replaces. */
 const replacedPrefixes = [
   ...["idempotency/", "lease/", "compaction", "restore/"],
+  // A backup of the empty cluster must not count as a backup of the restored data.
+  "backup/",
   ...["service/timer/", "service/effect/", "service/sent/"],
 ];
 

@@ -78,7 +78,7 @@ test("variables in allowed_envs that the host must not set are reported", () => 
   expect(findUnpinnedInputs(file(["ENDPOINT", "RPC_KEYS"]))).toEqual([]);
   expect(findUnpinnedInputs(file(["RPC_URLS", "ENDPOINT", "COMPOSE_FILE"]))).toEqual([
     "allowed_envs lets the host set RPC_URLS, COMPOSE_FILE, so no node would join the cluster: " +
-      "expected none but ENDPOINT, PEER_ENDPOINT, GATEWAY_DOMAIN, TOKEN_ID, RPC_KEYS, DATABASE_PASSWORD, LOG_LEVEL",
+      "expected none but ENDPOINT, PEER_ENDPOINT, GATEWAY_DOMAIN, TOKEN_ID, RPC_KEYS, DATABASE_PASSWORD, LOG_LEVEL, BACKUP_S3_CREDENTIALS",
   ]);
 });
 

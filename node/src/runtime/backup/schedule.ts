@@ -1,0 +1,166 @@
+/**
+ * Writes backups by a schedule. Every member runs this, and a claim in the state (scheduleClaim.ts) selects one of them.
+ *
+ * A run is due from the first scheduled time after the last scheduled backup until a new one is recorded. So a run that
+ * failed or was missed is made up, once. Nothing is uploaded without a claim, so a leader of an earlier release, which
+ * can neither grant claims nor record backups, only delays the run.
+ */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { getErrorMessage } from "../../errors.ts";
+import type { NoteProblem } from "../../framework/atMember.ts";
+import type { LastBackup } from "../../stateMachine/backup/lastBackup.ts";
+import {
+  type ClaimCommand,
+  claimMs,
+  type ScheduleClaim,
+} from "../../stateMachine/backup/scheduleClaim.ts";
+import type { Log } from "../ports.ts";
+import { type BackupStore, formatBackupKey, pruneBackups } from "./backupStore.ts";
+import type { Backups } from "./backups.ts";
+
+export type ScheduleOptions = {
+  /** null unless this member serves: it has a leader and is caught up, and no restore is in progress. */
+  readonly readState: () => {
+    readonly claim: ScheduleClaim | null;
+    readonly isLeader: boolean;
+  } | null;
+  /** @returns the series; null if the attempt does not have the claim. @throws CallError */
+  readonly send: (command: ClaimCommand) => Promise<string | null>;
+  /** The first scheduled time after `afterMs`. */
+  readonly findDueMs: (afterMs: number) => number;
+  /** The cluster time. */
+  readonly nowMs: () => number;
+  readonly backups: Pick<Backups, "open">;
+  /** A rough size of the next backup. */
+  readonly estimateBytes: () => number;
+  readonly store: BackupStore;
+  readonly contract: string;
+  /** How many backups are kept; null for all. */
+  readonly keep: number | null;
+  /** Receives why this member's attempt failed, and null once any member has succeeded. The reason is public. */
+  readonly noteFailure: NoteProblem;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+};
+
+/** The leader has the most work already, so it leaves a run to the followers for this long. */
+const leaderDelayMs = 10_000;
+/** Longer than the leader's delay, so that the leader gets a turn if all followers fail. */
+const retryMsMin = 30_000;
+const retryMsMax = 1_800_000;
+const renewEveryMs = claimMs / 4;
+const finishAttemptsMax = 10;
+
+/** @returns a function to call about once a second, but not before its last call has resolved. It never rejects. */
+export function createSchedule(options: ScheduleOptions): () => Promise<void> {
+  const { readState, findDueMs, nowMs, noteFailure, log, signal } = options;
+  let run = createRun(null);
+
+  function createRun(doneMs: number | null) {
+    const dueMs = doneMs === null ? 0 : findDueMs(doneMs);
+    return { doneMs, dueMs, failures: 0, retryAtMs: 0, unclaimedSinceMs: null as number | null };
+  }
+
+  function findRunToClaim(): number | null {
+    const state = readState();
+    if (state === null) return null;
+    const { doneMs = null, untilMs = 0 } = state.claim ?? {};
+    if (doneMs !== run.doneMs) {
+      if (run.failures > 0) noteFailure(null);
+      run = createRun(doneMs);
+    }
+    if (nowMs() < Math.max(run.dueMs, untilMs, run.retryAtMs)) {
+      run.unclaimedSinceMs = null;
+      return null;
+    }
+    run.unclaimedSinceMs ??= nowMs();
+    return state.isLeader && nowMs() - run.unclaimedSinceMs < leaderDelayMs ? null : run.dueMs;
+  }
+
+  return async function check() {
+    try {
+      const dueMs = findRunToClaim();
+      if (dueMs !== null) await attemptBackup(options, dueMs);
+    } catch (error) {
+      if (signal.aborted) return;
+      const reason = getErrorMessage(error);
+      const retryMs = Math.min(retryMsMin * 2 ** run.failures, retryMsMax);
+      run.failures += 1;
+      run.retryAtMs = nowMs() + retryMs;
+      log.warn({ reason, retryMs }, "the scheduled backup failed");
+      noteFailure(reason);
+    }
+  };
+}
+
+async function attemptBackup(options: ScheduleOptions, dueMs: number): Promise<void> {
+  const { send, store, contract, keep, log, signal } = options;
+  const attempt = randomBytes(6).toString("hex");
+  const series = await send({ step: "claim", attempt, dueMs });
+  if (series === null) return;
+  const folder = `${contract}-${series}/`;
+  const lost = new AbortController();
+
+  async function renew(): Promise<void> {
+    // Without a leader nobody else can claim the run either, so the upload goes on.
+    if ((await send({ step: "renew", attempt }).catch(() => series)) === null)
+      lost.abort(new Error("this member's claim on the backup has ended"));
+  }
+
+  const timer = setInterval(renew, renewEveryMs).unref();
+  let key: string;
+  try {
+    const uploaded = await upload(options, folder, AbortSignal.any([signal, lost.signal]));
+    await finish(options, attempt, uploaded.backup);
+    const { location, revision, bytes } = uploaded.backup;
+    log.info({ location, revision, bytes }, "wrote a scheduled backup");
+    key = uploaded.key;
+  } catch (error) {
+    await send({ step: "release", attempt }).catch(() => null);
+    throw lost.signal.aborted ? lost.signal.reason : error;
+  } finally {
+    clearInterval(timer);
+  }
+  options.noteFailure(null);
+  await pruneBackups({ store, folder, newestKey: key, keep, log, signal });
+}
+
+async function upload(
+  { backups, store, estimateBytes, log }: ScheduleOptions,
+  folder: string,
+  signal: AbortSignal,
+): Promise<{ readonly key: string; readonly backup: LastBackup }> {
+  const opened = await backups.open();
+  try {
+    const key = formatBackupKey(folder, opened.header);
+    log.info({ location: store.locate(key) }, "writing a scheduled backup");
+    await store.upload(key, opened.chunks, { expectedBytes: estimateBytes(), signal });
+    const { time, revision, bytes, missingFiles } = opened.summarize();
+    if (missingFiles.length > 0) {
+      const fields = { count: missingFiles.length };
+      log.warn(fields, "the backup lacks uploaded files that no member could supply");
+    }
+    return { key, backup: { time, revision, bytes, location: store.locate(key) } };
+  } finally {
+    opened.close();
+  }
+}
+
+/** Tries for a while, because the whole backup would have to be written again. */
+async function finish(
+  { send, signal }: ScheduleOptions,
+  attempt: string,
+  backup: LastBackup,
+): Promise<void> {
+  for (let count = 1; ; count += 1) {
+    try {
+      if ((await send({ step: "finish", attempt, backup })) !== null) return;
+      break;
+    } catch (error) {
+      if (count === finishAttemptsMax) throw error;
+      await sleep(3_000, null, { signal });
+    }
+  }
+  throw new Error("this member's claim on the backup has ended");
+}
