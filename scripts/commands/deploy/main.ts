@@ -14,7 +14,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
-import { writeFiles } from "../../operations/deploy/files.ts";
+import { beginsToLackRecipients, writeFiles } from "../../operations/deploy/files.ts";
 import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
 import {
   adjustGas,
@@ -114,6 +114,11 @@ async function deploy(options: DeployOptions): Promise<Result> {
       document: plan,
       text: "Nothing is sent until these errors are fixed.",
     };
+  }
+  if (await beginsToLackRecipients(dir, appCompose)) {
+    printError(
+      "warning: this cluster cannot be backed up: create a key with `age-keygen`, and add BACKUP_RECIPIENTS=age1… with its public key",
+    );
   }
   if (devices === "any" && options.device.length > 0) {
     printLine(

@@ -3,7 +3,7 @@
  * for each member.
  */
 
-import { writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
@@ -47,10 +47,22 @@ export async function writeFiles(
   const [previousGateway, values] = [before?.gateway ?? null, gatewayValues(deployment.gateway)];
   for (const name of Object.keys(deployment.members)) {
     const path = join(folder, `${name}.env`);
-    const existing = readEnvironmentText(path);
-    const lines = existing === null ? emptyEnvironment(text) : existing;
+    const lines = withAllowedVariables(readEnvironmentText(path) ?? "", text);
     await writeFile(path, fillEnvironment(lines, values, previousGateway), { mode: 0o600 });
   }
+}
+
+/**
+ * Whether this app-compose.json is the folder's first one with which the cluster cannot be backed up. The file of a
+ * release without backups has no such variable.
+ */
+export async function beginsToLackRecipients(
+  folder: string,
+  { text }: AppCompose,
+): Promise<boolean> {
+  const emptyRecipients = /\bBACKUP_RECIPIENTS(?:\\")?: ?\\"\\"/;
+  const before = await readFile(join(folder, fileNames.appCompose), "utf8").catch(() => "");
+  return emptyRecipients.test(text) && !emptyRecipients.test(before);
 }
 
 /** Reads a member's environment file as values by name. The result is empty if the file does not exist. */
@@ -91,12 +103,18 @@ function gatewayValues(gateway: string | null): Readonly<Record<string, string>>
 
 /**
  * Lists exactly the variables that app-compose.json allows, in the same order. With any other list, vmm-cli.py would
- * generate a different `allowed_envs`, and so a different compose hash.
+ * generate a different `allowed_envs`, and so a different compose hash. A new release adds its variables at the end of
+ * the list. A line that the release does not allow is removed only if it has no value.
  */
-function emptyEnvironment(appCompose: string): string {
+function withAllowedVariables(environment: string, appCompose: string): string {
   const { allowed_envs } = parseAppCompose(Buffer.from(appCompose));
   const names = z.array(z.string()).parse(allowed_envs);
-  return names.map((name) => `${name}=\n`).join("");
+  const kept = environment.replace(/^(\w+)=$\n?/gm, (line, name: string) =>
+    names.includes(name) ? line : "",
+  );
+  const lastIndex = names.findLastIndex((name) => new RegExp(`^${name}=`, "m").test(kept));
+  const added = names.slice(lastIndex + 1).map((name) => `${name}=\n`);
+  return [kept, kept === "" || kept.endsWith("\n") ? "" : "\n", ...added].join("");
 }
 
 /** Keeps the user's changes and API keys: only empty values, and values that this program wrote, are replaced. */

@@ -68,8 +68,9 @@ function portPolicyCheck(needsHeaders: boolean): string {
  * for a machine. It leaves the member's name in `$member`, and the user's further arguments in `$@`.
  */
 function memberCheck({ values }: Deployed): string {
-  const { RPC_URLS = "" } = values;
+  const { RPC_URLS = "", BACKUP_S3_URL = "" } = values;
   const keys = countKeysNeeded([RPC_URLS]) > 0 ? " RPC_KEYS" : "";
+  const credentials = BACKUP_S3_URL === "" ? "" : " BACKUP_S3_CREDENTIALS";
   return `set -eu
 cd "$(dirname "$0")"
 : "\${1:?the member, such as node1}"
@@ -90,11 +91,11 @@ has() {
 if has '^([[:blank:]]*export[[:blank:]][^=]*|[[:blank:]]+[A-Z0-9_]+|[[:blank:]]*[A-Z0-9_]+[[:blank:]]+)='; then
   refuse "$name: expected NAME=value, without export or blanks"
 fi
-if has "^(RPC_KEYS|DATABASE_PASSWORD)=.*[#\\\\[:blank:]'\\"]"; then
+if has "^(RPC_KEYS|DATABASE_PASSWORD|BACKUP_S3_CREDENTIALS)=.*[#\\\\[:blank:]'\\"]"; then
   refuse "$name has a blank, #, quote or backslash; expected a value without them"
 fi
 if has "^[A-Z0-9_]+=[[:blank:]]*['\\"]"; then refuse "$name is in quotes; expected a value without them"; fi
-needed="ENDPOINT PEER_ENDPOINT${keys}"
+needed="ENDPOINT PEER_ENDPOINT${keys}${credentials}"
 if grep -q "{gatewayDomain}" "$member.env"; then needed="$needed GATEWAY_DOMAIN"; fi
 for each in $needed; do
   has "^$each=.*[^[:blank:]]" || refuse "$each is not set"

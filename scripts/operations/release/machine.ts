@@ -9,6 +9,8 @@
  */
 import { parse } from "yaml";
 import { z } from "zod";
+import { getErrorMessage } from "../../../node/src/errors.ts";
+import { createEncrypter } from "../../../node/src/runtime/backup/encrypt.ts";
 import { UsageError } from "../../lib/command.ts";
 import {
   type ClusterValues,
@@ -64,6 +66,7 @@ export async function renderReleaseAppCompose(
   furtherServices: FurtherServices | undefined,
 ): Promise<string> {
   const { record, release, gateway = true, publicLogs } = source;
+  await checkRecipients(values);
   const template = await readTemplate(record, release);
   const text = withSettings(
     await renderServices(source, template, values, furtherServices),
@@ -72,6 +75,15 @@ export async function renderReleaseAppCompose(
   const { docker_compose_file: nodeFile } = parseAppCompose(template);
   if (!hasMeasuredService(String(nodeFile))) return text;
   return withSettings(withComposeFile(text, withHashedServiceNames), { gateway_enabled: gateway });
+}
+
+/** Only the age library verifies a recipient's checksum, and no node would start with a wrong one. @throws UsageError */
+async function checkRecipients({ BACKUP_RECIPIENTS = "" }: ClusterValues): Promise<void> {
+  if (BACKUP_RECIPIENTS === "") return;
+  const recipients = BACKUP_RECIPIENTS.split(",").map((recipient) => recipient.trim());
+  await createEncrypter(recipients).catch((error: unknown) => {
+    throw new UsageError(getErrorMessage(error));
+  });
 }
 
 async function renderServices(

@@ -68,6 +68,16 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
     /no contract is at the zero/,
   ],
   [[...release, RPC_URLS, CONTRACT_ADDRESS, "RPC_KEYS=a"], 2, /RPC_KEYS: differs for each member/],
+  [
+    [...release, RPC_URLS, CONTRACT_ADDRESS, `BACKUP_RECIPIENTS=age1${"q".repeat(58)}`],
+    2,
+    /BACKUP_RECIPIENTS: expected public keys .*checksum/,
+  ],
+  [
+    [...release, RPC_URLS, CONTRACT_ADDRESS, `BACKUP_RECIPIENTS=AGE-SECRET-KEY-1${"Q".repeat(58)}`],
+    2,
+    /^error: BACKUP_RECIPIENTS: expected public keys [^Q]*; its value is not shown/,
+  ],
   [["--release", "2.0.0", RPC_URLS, CONTRACT_ADDRESS], 1, /there is no release 2\.0\.0/],
   [["--release", "1.1.0", RPC_URLS, CONTRACT_ADDRESS], 1, /is not what was released: expected 00/],
   [[...release, RPC_URLS, CONTRACT_ADDRESS, "OTHER=a"], 1, /compose file has no OTHER/],

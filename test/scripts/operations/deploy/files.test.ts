@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import type { Deployment } from "../../../../scripts/operations/deploy/deployment.ts";
-import { writeFiles } from "../../../../scripts/operations/deploy/files.ts";
+import { beginsToLackRecipients, writeFiles } from "../../../../scripts/operations/deploy/files.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { blankDeployment } from "../../commands/deploy/samples.ts";
 
@@ -90,6 +90,32 @@ test("a new gateway domain replaces the previous one and fills empty values, but
   );
   expect(await next("GATEWAY_DOMAIN=\n")).toBe("GATEWAY_DOMAIN=next.example\n");
   expect(await next("GATEWAY_DOMAIN=my.example\n")).toBe("GATEWAY_DOMAIN=my.example\n");
+});
+
+test("a member's environment file follows the variables that each release allows", async () => {
+  const folder = await writeDeploymentFiles(31_337);
+  const file = join(folder, "node1.env");
+  const before = (await readFile(file, "utf8")).replace("RPC_KEYS=", "RPC_KEYS=secret");
+  await writeFile(file, before.trimEnd());
+  const settings = { allowed_envs: [...allowed_envs, "BACKUP_S3_CREDENTIALS"] };
+  await writeDeploymentFiles(31_337, { settings }, folder);
+  expect(await readFile(file, "utf8")).toBe(`${before}BACKUP_S3_CREDENTIALS=\n`);
+  await writeDeploymentFiles(31_337, {}, folder);
+  expect(await readFile(file, "utf8")).toBe(before);
+});
+
+test("missing backup recipients are reported once, and only for a release that has backups", async () => {
+  const folder = await writeDeploymentFiles(31_337);
+  const toSettings = (environment: object) => ({
+    docker_compose_file: JSON.stringify(environment, null, 2),
+  });
+  const isReported = (environment: object) =>
+    beginsToLackRecipients(folder, { text: JSON.stringify(toSettings(environment)), hash: "0x" });
+  expect(await isReported({})).toBe(false);
+  expect(await isReported({ BACKUP_RECIPIENTS: "age1" })).toBe(false);
+  expect(await isReported({ BACKUP_RECIPIENTS: "" })).toBe(true);
+  await writeDeploymentFiles(31_337, { settings: toSettings({ BACKUP_RECIPIENTS: "" }) }, folder);
+  expect(await isReported({ BACKUP_RECIPIENTS: "" })).toBe(false);
 });
 
 test("the generated addresses match the defaults of the compose file", async () => {
