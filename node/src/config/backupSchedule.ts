@@ -64,8 +64,8 @@ export function findBackupConflicts(environment: Environment): string[] {
   const { BACKUP_S3_URL, BACKUP_S3_ENDPOINT, BACKUP_RECIPIENTS } = environment;
   if (BACKUP_S3_URL === undefined) {
     // Otherwise an operator could believe that backups are written.
-    const name = ["BACKUP_S3_ENDPOINT", "BACKUP_SCHEDULE"].find((each) => each in environment);
-    return name === undefined ? [] : [`${name}: expected BACKUP_S3_URL to be set as well`];
+    const problem = "BACKUP_S3_ENDPOINT: expected BACKUP_S3_URL to be set as well";
+    return BACKUP_S3_ENDPOINT === undefined ? [] : [problem];
   }
   const problems: string[] = [];
   if (BACKUP_RECIPIENTS === undefined) {

@@ -9,7 +9,7 @@ const unusableValues = [
   // These name other servers, or files and programs in a CVM.
   ...["RPC_URLS", "RPC_QUORUM", "PCCS_URL", "PCCS_CERTIFICATE", "DATABASE_URL", "IPFS_API_URL"],
   ...["REPUTATION_BOOK", "REPUTATION_RPC_URLS", "DOCKER_SOCKET", "SERVICES"],
-  ...["BACKUP_S3_URL", "BACKUP_S3_ENDPOINT", "BACKUP_SCHEDULE"],
+  ...["BACKUP_S3_URL", "BACKUP_S3_ENDPOINT"],
   // A development chain has a new block only when there is a transaction.
   ...["CONFIRMATIONS", "MAX_CHAIN_LAG_MS"],
   // The rehearsal connects to the enclaves, and signs in as root.
