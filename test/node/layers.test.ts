@@ -27,7 +27,7 @@ const nodeLayers: Layers = [
   ["stateMachine"],
   ["store"],
   ["consensus"],
-  ["blockSearch", "errors", "folder", "rangeSize", "textFile", "walletSignature"],
+  ["blockSearch", "calendar", "errors", "folder", "rangeSize", "textFile", "walletSignature"],
 ];
 /** The last layer is everything outside the scripts. */
 const scriptLayers: Layers = [

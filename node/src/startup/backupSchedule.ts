@@ -1,5 +1,6 @@
 /** Connects the schedule of backups to the member and to the S3 store. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { nextDueTime, parseCalendar } from "../calendar.ts";
 import type { BackupScheduleConfig } from "../config/backupSchedule.ts";
 import { getErrorMessage } from "../errors.ts";
 import type { NoteProblem } from "../framework/atMember.ts";
@@ -8,7 +9,6 @@ import { leads } from "../runtime/calls/currentLeader.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { hasLeader } from "../runtime/report/report.ts";
-import { nextDueTime, parseCalendar } from "../services/jobs/calendar.ts";
 import { isRestoring } from "../stateMachine/backup/progress.ts";
 import {
   type ClaimCommand,

@@ -1,11 +1,7 @@
 /** Defines and checks the options of `job`. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import {
-  calendarExpected,
-  isTimeZone,
-  parseCalendar,
-} from "../../../node/src/services/jobs/calendar.ts";
+import { calendarExpected, isTimeZone, parseCalendar } from "../../../node/src/calendar.ts";
 import { tier } from "../../../node/src/services/jobs/tiers.ts";
 import {
   address,

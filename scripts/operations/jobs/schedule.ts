@@ -2,7 +2,7 @@
  * Recurring jobs. Paid jobs are funded in advance, one job per run. Unpaid jobs are posted by a schedule in the
  * cluster.
  */
-import { nextDueTime, parseCalendar } from "../../../node/src/services/jobs/calendar.ts";
+import { nextDueTime, parseCalendar } from "../../../node/src/calendar.ts";
 import type { Schedule } from "../../../node/src/services/jobs/schema.ts";
 import { columns } from "../../lib/columns.ts";
 import { UsageError } from "../../lib/command.ts";

@@ -2,9 +2,10 @@
  * Schedules, which post a job without a reward repeatedly. The cluster has no money to spend: runs with a reward are
  * funded in advance by their creator, each with its own `notBefore`.
  */
+
+import { calendarExpected, isTimeZone, nextDueTime, parseCalendar } from "../../calendar.ts";
 import { type Service, type Timer, z } from "../../framework/service.ts";
 import { authenticateCall, signatureFields } from "../signed.ts";
-import { calendarExpected, isTimeZone, nextDueTime, parseCalendar } from "./calendar.ts";
 import { createJob } from "./createJob.ts";
 import { type JobCall, requireChainTime } from "./findJob.ts";
 import { isHeld } from "./lifecycle.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nextDueTime, parseCalendar } from "../../../../node/src/services/jobs/calendar.ts";
+import { nextDueTime, parseCalendar } from "../../../../node/src/calendar.ts";
 
 function next(when: string, zone: string, after: string): string | null {
   const calendar = parseCalendar(when) ?? expect.unreachable();

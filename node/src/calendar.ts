@@ -3,7 +3,7 @@
  *
  * croner parses the expression and finds the next local (wall-clock) time. This file does the time zone conversion
  * itself, because croner's conversion skips a run of `every 2 hours` when clocks go forward, and repeats one when they
- * go back. Only the leader computes run times, and the log stores the result, so members may have different time zone
+ * go back. Only the leader computes the run times of jobs, and the log stores the result, so members may have different time zone
  * data.
  */
 import { createRequire } from "node:module";
