@@ -78,12 +78,13 @@ test("deploying a release starts three members that serve requests and pass veri
     ...[`RPC_URLS=${anvil.url}`, `PCCS_URL=${pccs.pccs}`],
   ];
   const dryRun = await deploy("--dry-run", ...decisions);
-  expect(dryRun).toMatchObject({ code: 0, stderr: "" });
+  expect(dryRun.code).toBe(0);
+  expect(dryRun.stderr).toMatch(/^warning: this cluster cannot be backed up: .*\n$/);
   expect(dryRun.stdout).toMatch(/1 {2}deploy the membership contract, 0x.* 7 {2}mint token 3/s);
   await expect(stat(deployment)).rejects.toThrow(/ENOENT/);
 
   const first = await deploy(...decisions);
-  expect(first).toMatchObject({ code: 0, stderr: "" });
+  expect(first).toMatchObject({ code: 0, stderr: dryRun.stderr });
   // The first run that sends chooses the contract's address, and the compose hash depends on it.
   const parseSteps = (text: string) =>
     text.match(/^ {2}\d {2}.*? {2}/gm)?.map((row) => row.split("0x")[0]);

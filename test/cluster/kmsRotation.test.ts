@@ -95,6 +95,7 @@ beforeAll(async () => {
     ...[
       `RPC_URLS=${anvil.url}`,
       `PCCS_URL=${pccs.pccs}`,
+      "BACKUP_RECIPIENTS=age1m0jmjaelskg6l48jxs4t8ve2vm4n3vg2l54jekzz3mkq7zgpyecs7pw54a",
       "SNAPSHOT_EVERY=100",
       "CHAIN_POLL_MS=500",
     ],
