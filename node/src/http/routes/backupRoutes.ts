@@ -55,6 +55,12 @@ export const backupRoutes: readonly Endpoint[] = [
   },
   {
     method: "POST",
+    path: "/@cluster/restore/inspect",
+    about: "for `dstack-cluster move`: reports whether a restore can begin; needs root",
+    handle: inspect,
+  },
+  {
+    method: "POST",
     path: "/@cluster/restore/records",
     about: "for `dstack-cluster restore`: writes records of the backup",
     query: { position, count: "the number of records in the body" },
@@ -136,6 +142,12 @@ async function record(options: AppOptions, context: Context): Promise<HttpRespon
   const backup = { ...(await readJson(context, schema)), location: null };
   await requireBackups(options).backups.record(backup);
   return jsonResponse(backup);
+}
+
+async function inspect(options: AppOptions, context: Context): Promise<HttpResponse> {
+  await requireRoot(options, context);
+  const caller = await identifyCaller(options.service, getCredentials(context));
+  return jsonResponse(await requireBackups(options).restores.inspect(caller));
 }
 
 function writeRecords(options: AppOptions, context: Context): Promise<HttpResponse> {

@@ -4,7 +4,9 @@ import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import {
   encodeRestoreCommand,
+  inspectCommand,
   type RestoreCommand,
+  type RestoreReadiness,
   type RestoreStatus,
   restoreService,
 } from "../../stateMachine/backup/commands.ts";
@@ -45,13 +47,17 @@ export const restoreRequestSchema = z.strictObject({
 });
 export type RestoreRequest = Readonly<z.output<typeof restoreRequestSchema>>;
 
+/** `isAllowed` is the setting of this member. */
+export type RestoreInspection = RestoreReadiness & { readonly isAllowed: boolean };
+
 /** Who restores which backup. */
 export type Restorer = { readonly caller: string | null; readonly ticket: string };
 
-/** All functions throw CallError, and `begin` also throws MembersBehindError. */
+/** All functions throw CallError, and `inspect` and `begin` also throw MembersBehindError. */
 export type Restores = {
   /** Whether this is the ticket of the cluster's restore. The leader decides whether that is enough. */
   acceptsTicket(ticket: string): Promise<boolean>;
+  inspect(caller: string | null): Promise<RestoreInspection>;
   begin(restorer: Restorer, request: RestoreRequest): Promise<RestoreStatus>;
   /** @param records one character per byte */
   write(
@@ -84,11 +90,19 @@ export type RestoresOptions = {
 export function createRestores(options: RestoresOptions): Restores {
   const { service, nodeState, services } = options;
 
-  async function send(caller: string | null, command: RestoreCommand, records?: string) {
-    const text = encodeRestoreCommand(command, records);
-    const request = { caller, service: restoreService, command: text, idempotencyKey: null };
+  async function execute<Result>(caller: string | null, command: string): Promise<Result> {
+    const request = { caller, service: restoreService, command, idempotencyKey: null };
     const { result } = await service.command(request, true);
-    return JSON.parse(fromUtf8(result) ?? "") as RestoreStatus;
+    return JSON.parse(fromUtf8(result) ?? "") as Result;
+  }
+
+  function send(caller: string | null, command: RestoreCommand, records?: string) {
+    return execute<RestoreStatus>(caller, encodeRestoreCommand(command, records));
+  }
+
+  function requireRestoreVersion(): void {
+    const { member, names } = nodeState;
+    if (member !== null) requireClusterVersion({ ...member, names }, restoreVersion, "a restore");
   }
 
   return {
@@ -97,10 +111,14 @@ export function createRestores(options: RestoresOptions): Restores {
         const progress = readProgress(lookup) ?? readProgress(lookup, finishedKey);
         return progress?.ticketHash === options.sha256(Buffer.from(ticket, "latin1"));
       }),
+    async inspect(caller) {
+      requireRestoreVersion();
+      const readiness = await execute<RestoreReadiness>(caller, inspectCommand);
+      return { ...readiness, isAllowed: allowsRestore(options) };
+    },
     async begin({ caller, ticket }, request) {
       const { revision, index, bump, itemCount, permissions, startsOver } = request;
-      const { member, names } = nodeState;
-      if (member !== null) requireClusterVersion({ ...member, names }, restoreVersion, "a restore");
+      requireRestoreVersion();
       const obstacle = findObstacle(options, request);
       if (obstacle !== null)
         throw new CallError({ code: "command.refused", reason: obstacle }, obstacle);
@@ -128,18 +146,19 @@ export function createRestores(options: RestoresOptions): Restores {
   };
 }
 
+function allowsRestore({ isAllowed, nodeState }: RestoresOptions): boolean {
+  return isAllowed ?? nodeState.attestationRoot === "other";
+}
+
 /** @returns why this cluster cannot take the backup; null if it can */
-function findObstacle(
-  { service, nodeState, isAllowed }: RestoresOptions,
-  request: RestoreRequest,
-): string | null {
-  if (!(isAllowed ?? nodeState.attestationRoot === "other")) {
+function findObstacle(options: RestoresOptions, request: RestoreRequest): string | null {
+  if (!allowsRestore(options)) {
     return "this member does not allow a restore: deploy the new cluster with ALLOW_RESTORE=on";
   }
   if (request.clusterVersion > newestVersion) {
     return `the backup is from cluster version ${request.clusterVersion}, and this cluster supports versions up to ${newestVersion}: expected a cluster of the release that wrote it, or of a later one`;
   }
-  const { memory, disk } = service.store.size();
+  const { memory, disk } = options.service.store.size();
   const quotas = [
     ["STORE_MEMORY_QUOTA", request.memoryBytes, memory.quotaBytes],
     ["STORE_DISK_QUOTA", request.diskBytes, disk.quotaBytes],

@@ -28,6 +28,21 @@ export type RestoreStatus = Pick<RestoreProgress, "position" | "renumbered" | "n
   readonly revision: number;
 };
 
+/** This command changes nothing. Its result is a `RestoreReadiness`. */
+export const inspectCommand = "inspect";
+
+export type RestoreReadiness = {
+  /** Why the cluster is not empty; null if it is, or if it holds an unfinished restore, which can be discarded. */
+  readonly content: string | null;
+  /** The restore that is in progress or finished, with the contract and the revision of its backup. */
+  readonly last:
+    | (Pick<RestoreProgress, "revision" | "renumbered" | "notes"> & {
+        readonly contract: string | null;
+        readonly isFinished: boolean;
+      })
+    | null;
+};
+
 /** @param records for a `write`: each is its keyspace (1 byte) and a record as in snapshot.ts, one character per byte */
 export function encodeRestoreCommand(command: RestoreCommand, records = ""): string {
   return `${encodeURIComponent(JSON.stringify(command))}\n${records}`;

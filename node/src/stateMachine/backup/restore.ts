@@ -17,7 +17,9 @@ import type { Transaction } from "../transaction.ts";
 import { beginRestore, describeContent } from "./beginRestore.ts";
 import {
   decodeRestoreCommand,
+  inspectCommand,
   type RestoreCommand,
+  type RestoreReadiness,
   type RestoreStatus,
   restoreService,
 } from "./commands.ts";
@@ -57,6 +59,7 @@ export function* restore(
   text: string,
   options: RestoreOptions,
 ): Steps<Outcome> {
+  if (text === inspectCommand) return yield* inspect(transaction, options);
   const command = decodeRestoreCommand(text);
   const ticketHash = options.sha256(encodeLatin1(command.ticket));
   const progress = readProgress(transaction.lookup);
@@ -93,6 +96,26 @@ export function* restore(
   for (const key of [progressKey, replacedKey]) transaction.delete("system", singleKey(key));
   transaction.put("system", finishedKey, encodeProgress(next.progress));
   return report(transaction, next.progress, true);
+}
+
+function* inspect(
+  transaction: Transaction,
+  { automaticKeys = [] }: RestoreOptions,
+): Steps<Outcome> {
+  transaction.rights.requireRoot();
+  const unfinished = readProgress(transaction.lookup);
+  const last = unfinished ?? readProgress(transaction.lookup, finishedKey);
+  const readiness: RestoreReadiness = {
+    content: unfinished === null ? yield* describeContent(transaction, automaticKeys) : null,
+    last: last && {
+      contract: last.origin.contract,
+      revision: last.revision,
+      isFinished: unfinished === null,
+      renumbered: last.renumbered,
+      notes: last.notes,
+    },
+  };
+  return { kind: "applied", result: toUtf8(JSON.stringify(readiness)) };
 }
 
 function* findRefusal(
