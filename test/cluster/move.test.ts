@@ -1,9 +1,13 @@
-/** A governed cluster with permissions, jobs and stakes moves to a new contract on the same chain. */
-import { rm } from "node:fs/promises";
+/**
+ * A governed cluster with permissions, jobs and stakes moves to a new contract on the same chain. Its backups are
+ * encrypted, so it first moves by keys, without --identity. Then it moves to a third contract by a backup.
+ */
+import { rm, writeFile } from "node:fs/promises";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { type Address, encodeFunctionData } from "viem";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
@@ -13,6 +17,9 @@ import { main } from "../../scripts/commands/move/main.ts";
 import { main as workload } from "../../scripts/commands/workload.ts";
 import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { setUp } from "../../scripts/local/chain/setup.ts";
+import { planBackupCopy } from "../../scripts/operations/move/byBackup.ts";
+import { openCluster } from "../../scripts/operations/move/cluster.ts";
+import { noContent } from "../../scripts/operations/move/content.ts";
 import { type Etcd, openEtcd } from "../../scripts/operations/store/etcd.ts";
 import { guestSocket } from "../../scripts/target/layout.ts";
 import { readRecord } from "../../scripts/target/record.ts";
@@ -22,19 +29,38 @@ import { useCluster } from "../support/cluster.ts";
 
 const shop = `${"5a".repeat(20)}/${"c0".repeat(32)}`;
 const passwords = { old: "the old password", next: "the new password" };
+const identity = await generateIdentity();
 const nextEnvironment: Record<string, string> = {};
-const oldCluster = useCluster({ nodeCount: 1, nodeEnvironment: { CHECKPOINT_MS: "200" } });
+const oldCluster = useCluster({
+  nodeCount: 1,
+  nodeEnvironment: { CHECKPOINT_MS: "200", BACKUP_RECIPIENTS: await identityToRecipient(identity) },
+});
 const nextCluster = useCluster({
   nodeCount: 1,
+  nodeEnvironment: { CHECKPOINT_MS: "200" },
   adaptNode: (_, command) => ({ ...command, env: { ...command.env, ...nextEnvironment } }),
 });
 let [oldUrl, nextUrl, nextContract] = ["", "", ""];
+let withIdentity: readonly string[] = [];
 let old: Etcd;
 let next: Etcd;
 
 beforeAll(async () => {
   [oldUrl = "", nextUrl = ""] = [oldCluster.nodes[0]?.url, nextCluster.nodes[0]?.url];
-  // Each local cluster has a chain of its own. This gives the second node a new contract on the first chain.
+  const identityFile = join(oldCluster.layout.dataDir, "identity.txt");
+  await writeFile(identityFile, identity);
+  withIdentity = ["--identity", identityFile];
+  old = await openEtcd({ url: oldUrl, user: null, pin: null });
+  await startNextCluster();
+});
+
+afterAll(() => {
+  for (const etcd of [old, next]) etcd?.close();
+  vi.unstubAllEnvs();
+});
+
+/** Each local cluster has a chain of its own. This gives the second node a new contract on the first chain. */
+async function startNextCluster(): Promise<void> {
   const { socketDir = "" } = readRecord(nextCluster.layout.record) ?? {};
   const agents = [{ name: "node1", endpoint: guestSocket(socketDir, "node1") }];
   const { rpcUrl } = oldCluster;
@@ -44,14 +70,8 @@ beforeAll(async () => {
   Object.assign(nextEnvironment, { RPC_URLS: rpcUrl, CONTRACT_ADDRESS: nextContract });
   await nextCluster.restart(0);
   await nextCluster.waitUntilServing(120_000);
-  old = await openEtcd({ url: oldUrl, user: null, pin: null });
   next = await openEtcd({ url: nextUrl, user: null, pin: null });
-});
-
-afterAll(() => {
-  for (const etcd of [old, next]) etcd?.close();
-  vi.unstubAllEnvs();
-});
+}
 
 const local = () => ["--data-dir", oldCluster.layout.dataDir];
 const put = (etcd: Etcd, key: string, value: string, lease = "0") =>
@@ -97,6 +117,11 @@ async function turnPermissionsOn(etcd: Etcd, url: string, password: string): Pro
   return await openEtcd({ url, user, pin: null });
 }
 
+async function signInAsRoot(etcd: Etcd, password: string): Promise<string> {
+  const { token } = await etcd.request("auth/authenticate", { name: "root", password });
+  return String(token);
+}
+
 /**
  * Runs a move through a proxy in front of the new cluster.
  *
@@ -108,7 +133,9 @@ async function moveThroughProxy(afterWrite: () => Promise<boolean>, ...args: rea
     const { method, headers, url = "" } = incoming;
     const body = await buffer(incoming);
     const isWrite =
-      method === "PUT" || /\/(add|grant|put)$/.test(url) || /request_(put|delete)/.test(`${body}`);
+      method === "PUT" ||
+      /\/(add|grant|put|restore)$/.test(url) ||
+      /request_(put|delete)/.test(`${body}`);
     request(nextUrl + url, { method, headers }, async (response) => {
       const bytes = await buffer(response);
       if (isWrite && !(await afterWrite())) stopProxy();
@@ -205,11 +232,8 @@ test("`move` does not copy keys protected by authentication to a cluster without
     toDo: [expect.stringContaining("Turn permissions on")],
   });
   next = await turnPermissionsOn(next, nextUrl, passwords.next);
-  const { token } = await next.request("auth/authenticate", {
-    name: "root",
-    password: passwords.next,
-  });
-  vi.stubEnv("TO_TOKEN", String(token));
+  const token = await signInAsRoot(next, passwords.next);
+  vi.stubEnv("TO_TOKEN", token);
 });
 
 test("a move resumes after an interruption at any write, and detects writes to the old cluster", async () => {
@@ -246,10 +270,7 @@ test("a move resumes after an interruption at any write, and detects writes to t
 });
 
 test("after a move, the new cluster has the counter, the flags, the users' permissions and the stakes", async () => {
-  const { token } = await next.request("auth/authenticate", {
-    name: "root",
-    password: passwords.next,
-  });
+  const token = await signInAsRoot(next, passwords.next);
   const get = async (path: string) =>
     (await fetch(nextUrl + path, { headers: { authorization: `Bearer ${token}` } })).json();
   expect(await get("/counter")).toMatchObject({ value: 7 });
@@ -305,10 +326,7 @@ test("a move is complete once the new contract has the workloads and is owned by
 
 test("repeating `move` still reports merged users, extra permissions, and contracts that the new cluster must follow", async () => {
   await next.request("auth/role/add", { name: "extra" });
-  const { token } = await next.request("auth/authenticate", {
-    name: "root",
-    password: passwords.next,
-  });
+  const token = await signInAsRoot(next, passwords.next);
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
   const source = `${nextUrl}/api/v1/events/sources/governor`;
   const body = await (await fetch(source, { headers })).text();
@@ -339,4 +357,139 @@ test("repeating a finished move overwrites nothing in the new cluster, and repor
   });
   expect(await readKeys(next)).toEqual({ "shop/2": "new" });
   expect(await next.request("auth/user/list", {})).toMatchObject({ users: [shop, "root"] });
+});
+
+test("a record of 0.2.0 is recognized as a finished move", async () => {
+  const key = "dstack-cluster/move";
+  const { kvs } = await next.request("kv/range", { key: btoa(key) });
+  const { format, from, digest, revision, guarded, namesakes } = JSON.parse(
+    atob((kvs as { value: string }[])[0]?.value ?? ""),
+  );
+  await put(next, key, JSON.stringify({ format, from, digest, revision, guarded, namesakes }));
+  await old.request("kv/deleterange", { key: btoa("late") });
+  expect(await move(...withIdentity)).toMatchObject({ exitCode: 0, method: "keys" });
+});
+
+test("`move` copies by keys if the backup cannot be used, and names the reason", async () => {
+  next.close();
+  await startNextCluster();
+  next = await turnPermissionsOn(next, nextUrl, passwords.next);
+  vi.stubEnv("TO_TOKEN", await signInAsRoot(next, passwords.next));
+  expect(await move("--dry-run")).toMatchObject({
+    state: "ready",
+    method: "keys",
+    fallback: { remedy: expect.stringContaining("--identity") },
+    left: containingTexts("Keys with leases", "The history of jobs"),
+  });
+  await next.request("auth/user/add", { name: "anna", password: "other" });
+  expect(await move(...withIdentity, "--dry-run")).toMatchObject({
+    method: "keys",
+    fallback: { reason: expect.stringContaining('it has the user "anna"') },
+  });
+  await next.request("auth/user/delete", { name: "anna" });
+
+  const otherFile = join(oldCluster.layout.dataDir, "other.txt");
+  await writeFile(otherFile, await generateIdentity());
+  await expect(move("--identity", otherFile, "--dry-run")).rejects.toThrow("opens the backup");
+  expect(await move(...withIdentity, "--dry-run")).toMatchObject({
+    state: "ready",
+    method: "backup",
+    fallback: null,
+  });
+});
+
+test("`move` refuses a backup that the old contract's members have not signed", async () => {
+  const { rpcUrl } = oldCluster;
+  const access = { url: oldUrl, rpcUrl, token: undefined, password: passwords.old };
+  const cluster = await openCluster(access, "from");
+  cluster.etcd.close();
+  // The old contract, with the store of another cluster.
+  const mixed = { ...cluster, etcd: next };
+  const clusters = {
+    old: mixed,
+    next: mixed,
+    sharesChain: true,
+    source: noContent,
+    target: noContent,
+  };
+  await expect(
+    planBackupCopy(clusters, { identity: undefined, startsOver: false }).run(),
+  ).rejects.toThrow("the signatures are not confirmed");
+});
+
+test("a move by backup finishes its restore only if no client has written meanwhile, and starts over otherwise", async () => {
+  // The record of an earlier move into the old cluster comes along with the backup.
+  const inherited = {
+    format: 1,
+    from: "1:0x1",
+    digest: "",
+    revision: "1",
+    guarded: [],
+    namesakes: [],
+  };
+  await put(old, "dstack-cluster/move", JSON.stringify(inherited));
+  await expect(moveThroughProxy(async () => false, ...withIdentity)).rejects.toThrow();
+  const writeMeanwhile = async () => {
+    await put(old, "shop/1", "reopened");
+    return true;
+  };
+  expect(await moveThroughProxy(writeMeanwhile, ...withIdentity)).toMatchObject({
+    exitCode: 1,
+    state: "changedDuringCopy",
+    lateKeys: ["shop/1"],
+  });
+  expect(await (await fetch(`${nextUrl}/health`)).text()).toContain("a restore is in progress");
+  await expect(move()).rejects.toThrow("has an unfinished restore");
+
+  const copied = {
+    state: "copied",
+    method: "backup",
+    toDo: containingTexts(`workload ${shop} --role shop`, "acceptOwnership()"),
+    notes: containingTexts("Permissions stay on", "a higher mod revision", "c1 is j1"),
+  };
+  expect(await move(...withIdentity)).toMatchObject(copied);
+  // This is the state after an interruption between the restore and its record.
+  await put(next, "dstack-cluster/move", JSON.stringify(inherited));
+  expect(await move()).toMatchObject(copied);
+});
+
+test("after a move by backup, the new cluster also has passwords, leases, revisions and jobs", async () => {
+  const anna = await openEtcd({
+    url: nextUrl,
+    user: { name: "anna", password: "secret" },
+    pin: null,
+  });
+  const range = { key: btoa("shop/1") };
+  const { kvs } = await old.request("kv/range", range);
+  expect(await anna.request("kv/range", range)).toMatchObject({
+    kvs: [{ ...(kvs as object[])[0], mod_revision: expect.any(String) }],
+  });
+  anna.close();
+  expect(await next.request("lease/timetolive", { ID: "7", keys: true })).toMatchObject({
+    keys: [btoa("lock")],
+  });
+  expect(await next.request("auth/user/get", { name: shop })).not.toHaveProperty("roles");
+  const headers = { authorization: `Bearer ${await signInAsRoot(next, passwords.next)}` };
+  const get = async (path: string) => (await fetch(nextUrl + path, { headers })).json();
+  const jobs = {
+    key: btoa("dstack-cluster/jobs/jobs/"),
+    range_end: btoa("dstack-cluster/jobs/jobs0"),
+  };
+  expect(await next.request("kv/range", jobs)).toMatchObject({ count: "1" });
+  await expect
+    .poll(() => get(`/api/v1/governance/accounts/${developmentAccount}`))
+    .toMatchObject({ staked: `${200_000n * 10n ** 18n}` });
+});
+
+test("after a move by backup, a new file in the old cluster is a late write, and the end of a lease is not", async () => {
+  await old.request("lease/revoke", { ID: "7" });
+  expect(await move()).toMatchObject({ state: "copied", method: "backup" });
+  const headers = { authorization: `Bearer ${await signInAsRoot(old, passwords.old)}` };
+  const upload = await fetch(`${oldUrl}/api/v1/content`, { method: "POST", headers, body: "late" });
+  const { cid } = (await upload.json()) as { cid: string };
+  expect(await move()).toMatchObject({
+    exitCode: 1,
+    state: "changedAfterCopy",
+    lateKeys: [`dstack-cluster/content/files/${cid}`],
+  });
 });

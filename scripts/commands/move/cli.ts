@@ -8,6 +8,7 @@ import { rpcOption } from "../../target/options.ts";
 export type MoveOptions = {
   readonly from: ClusterAccess;
   readonly to: ClusterAccess;
+  readonly identity?: string;
   readonly dryRun: boolean;
   readonly overwrite: boolean;
   readonly despiteUnsettled: boolean;
@@ -24,12 +25,19 @@ type ParsedOptions = Omit<MoveOptions, "from" | "to"> & {
 
 const notes = `
 Start the new cluster first (\`deploy --dir next …\`), and stop the clients that write to the old one. Then run
-this until it exits with 0: each run says what is left to do. It changes nothing in the old cluster, and sends no
+this until it exits with 0: each run says what is left to do. It changes no data in the old cluster, and sends no
 transaction. Once everything is copied, it writes no more to the new cluster either.
 
-It copies keys without leases, the counter, flags, your services' tables unless they are guarded, users and
-roles. Passwords cannot be read, so users come without them. On the same chain the new members follow the old
-governance, so voting tokens and stakes stay as they are.
+It takes a backup of the old cluster, checks its signatures, and restores it into the new one. That brings keys,
+leases, users with their passwords, files, and all services' tables and timers. The backup is not kept. If the old
+members have BACKUP_RECIPIENTS, pass --identity. New members in CVMs need ALLOW_RESTORE=on.
+
+If no backup can be used, it copies only keys without leases, the counter, flags, your services' tables unless they
+are guarded, roles, and users without their passwords. That happens if a cluster runs an earlier release, if the new
+one is not empty or allows no restore, if old members in CVMs have no recipients, or if --identity is missing. Use
+--dry-run first: it names the method, and what a complete move needs.
+
+On the same chain the new members follow the old governance, so voting tokens and stakes stay as they are.
 
 It names the first keys that --overwrite deletes or replaces, and --json names all. It refuses to run if the
 target's contract is the older one, or if only the target has client keys.
@@ -49,6 +57,7 @@ export function command(): Command {
         "shows what would be copied, and any blockers",
       ],
       ["move --from OLD --to NEW --rpc URL", "copies the data"],
+      ["move --from OLD --to NEW --rpc URL -i key.txt", "copies it by an encrypted backup"],
     ],
     exitMeanings: ["everything is copied", "something blocks the move, or is left to do"],
   })
@@ -60,6 +69,10 @@ export function command(): Command {
       new Option("--from-token <token>", "root's token for the old cluster").env("FROM_TOKEN"),
     )
     .addOption(new Option("--to-token <token>", "root's token for the new cluster").env("TO_TOKEN"))
+    .option(
+      "-i, --identity <file>",
+      "the private key for the old cluster's backups, from `age-keygen`",
+    )
     .option("--dry-run", "show the plan without changing anything", false)
     .option("--overwrite", "replace or delete keys that differ in the new cluster", false)
     .option("--despite-unsettled", "move even if jobs or proposals are still open", false);

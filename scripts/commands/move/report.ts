@@ -1,12 +1,14 @@
 /** Reports a move's progress, what the operator has to do, and what stays behind. */
 import * as Value from "ox/Value";
 import { shellWord } from "../../lib/shellWord.ts";
-import { type Access, type Grant, passwordUsers } from "../../operations/move/access.ts";
+import type { Access, Grant } from "../../operations/move/access.ts";
 import type { Cluster } from "../../operations/move/cluster.ts";
 import type { Governance } from "../../operations/move/governance.ts";
 import { type KeyInventory, type Losses, recordKey } from "../../operations/move/keys.ts";
+import type { Copy } from "../../operations/move/record.ts";
 import type { Unsettled } from "../../operations/move/unsettled.ts";
 import type { MoveOptions } from "./cli.ts";
+import { describeMethod, type MethodReport } from "./methodReport.ts";
 
 export type MoveState = "blocked" | "ready" | "copied" | "changedDuringCopy" | "changedAfterCopy";
 
@@ -27,34 +29,24 @@ export type MoveFindings = {
   readonly losses: Losses;
   /** Keys that have changed in the old cluster since they were copied. */
   readonly lateKeys: readonly string[];
-  /** Users that existed in both clusters before the copy. */
-  readonly namesakes: readonly string[];
   /** Users and permissions that only the new cluster has. */
   readonly extraGrants: readonly Grant[];
-  /** Tables that could not be copied. */
-  readonly guarded: readonly string[];
+  readonly copy: Copy;
 };
 
 const listedNamesMax = 10;
 
-/** The data that is not copied, by service. Services that are not listed have no data that an operator would miss. */
-const uncopiedDataByService: Readonly<Record<string, string>> = {
-  jobs: "The history of jobs.",
-  workers: "Workers and their reputations: they register again, with no reputation.",
-  content: "Files: download those that you need, and upload them to the new cluster.",
-  deployments: "Deployments: deploy them again, with their secret variables.",
-  events:
-    "Events of your own contracts: add them as event sources in the new cluster, starting at the current block.",
-};
-
 export function buildReport(findings: MoveFindings, options: MoveOptions) {
-  const { state, old, next, keys, access, unsettled, governance, losses, lateKeys } = findings;
+  const { state, old, next, access, copy, unsettled, governance, losses, lateKeys } = findings;
   const isUncopied = state === "blocked" || state === "ready";
-  const toDo = isUncopied ? findBlockers(findings, options) : stepsAfterCopy(findings, options);
-  const notes = buildNotes(findings, options);
-  const left = listLeftBehind(findings);
+  const method = describeMethod(findings, isUncopied);
+  const toDo = isUncopied
+    ? findBlockers(findings, options)
+    : stepsAfterCopy(findings, method, options);
+  const notes = [...method.notes, ...buildNotes(findings, options)];
+  const { left } = method;
   const counts = {
-    keys: keys.carried.length,
+    keys: method.keyCount,
     users: access.users.length,
     roles: access.roles.length,
   };
@@ -66,6 +58,7 @@ export function buildReport(findings: MoveFindings, options: MoveOptions) {
     : `The old cluster has ${content}.`;
   const lines = [
     `From ${old.contract} to ${next.contract}. ${state === "copied" ? `Copied: ${content}.` : verdict}`,
+    method.summary,
     ...formatSection(
       isUncopied ? "In the new cluster, --overwrite would:" : "In the new cluster, this run has:",
       formatLosses(losses, isUncopied),
@@ -81,7 +74,20 @@ export function buildReport(findings: MoveFindings, options: MoveOptions) {
     );
   }
   const text = lines.join("\n");
-  return { state, ...counts, ...losses, lateKeys, unsettled, governance, toDo, notes, left, text };
+  return {
+    state,
+    method: copy.method,
+    fallback: copy.fallback,
+    ...counts,
+    ...losses,
+    lateKeys,
+    unsettled,
+    governance,
+    toDo,
+    notes,
+    left,
+    text,
+  };
 }
 
 function formatLosses({ deleted, replaced }: Losses, isUncopied: boolean): readonly string[] {
@@ -128,14 +134,16 @@ function unsettledSteps(
   return steps.flatMap((step) => (step === false ? [] : [`${step} Or add --despite-unsettled.`]));
 }
 
-function stepsAfterCopy(findings: MoveFindings, options: MoveOptions): readonly string[] {
+function stepsAfterCopy(
+  findings: MoveFindings,
+  { retryStep }: MethodReport,
+  options: MoveOptions,
+): readonly string[] {
   const { state, old, next, governance, isFollowed, lateKeys } = findings;
   const lateChanges = lateKeys.length > 0 ? `keys: ${formatList(lateKeys)}` : "users or roles";
   const steps = [...unsettledSteps(findings, options)];
   if (state === "changedDuringCopy") {
-    steps.push(
-      `The old cluster was written to during the copy (${lateChanges}). Stop its clients, and add --overwrite.`,
-    );
+    steps.push(`The old cluster was written to during the copy (${lateChanges}). ${retryStep}`);
   }
   if (state === "changedAfterCopy") {
     steps.push(
@@ -162,13 +170,11 @@ function stepsAfterCopy(findings: MoveFindings, options: MoveOptions): readonly 
 }
 
 function buildNotes(findings: MoveFindings, { despiteUnsettled }: MoveOptions): readonly string[] {
-  const { old, access, extraGrants, namesakes, governance, unsettled, unknownTimelock } = findings;
+  const { old, copy, extraGrants, governance, unsettled, unknownTimelock } = findings;
   const { jobs, proposals } = unsettled;
-  const users = passwordUsers(access);
+  const { namesakes } = copy;
   const notes = [
     "Services and deployments get other secrets and wallets, as these derive from the app's key. While the old cluster runs, empty those wallets, hand over their roles (such as `setWriter` of a ReputationBook), and decrypt what those secrets encrypted.",
-    users.length > 0 &&
-      `Passwords are not copied. Run \`etcdctl user passwd\` for each user that had one: ${users.join(", ")}.`,
     namesakes.length > 0 &&
       `These users already existed in the new cluster, possibly from an earlier run. They keep their passwords there, and get the roles that they have in the old cluster: ${formatList(namesakes)}.`,
     extraGrants.length > 0 &&
@@ -181,7 +187,6 @@ function buildNotes(findings: MoveFindings, { despiteUnsettled }: MoveOptions): 
     governance !== null && formatStakes(governance, findings.isFollowed),
     unknownTimelock !== null &&
       `The old contract belongs or is offered to the timelock ${unknownTimelock}. The members do not follow its governance, so its stakes and proposals were not checked. To include them, run \`governance 0x… --cluster ${old.url} --rpc …\` with the address in the deployment's record.`,
-    "Revisions, terms and indexes restart from the beginning: reset whatever compares fencing tokens.",
   ];
   return notes.filter((note) => note !== false);
 }
@@ -197,17 +202,6 @@ function formatStakes(
   return isKept
     ? `${following} voting tokens and the ${stakes} stay valid. The new job book has no fee until it is set.`
     : `The ${stakes} in ${staking} have no vote in the new cluster, which has another governance or chain. Their holders get them back by \`governance unstake\`, and \`withdraw\` ${coolDownDays} days later; neither needs the old members.`;
-}
-
-function listLeftBehind({ keys, guarded }: MoveFindings): readonly string[] {
-  return [
-    "Membership tokens, the coins in the nodes' wallets, the log with its receipts, and idempotency keys.",
-    ...(keys.leased.length > 0 ? [`Keys with leases, such as locks: ${keys.leased.length}.`] : []),
-    ...(guarded.length > 0
-      ? [`Guarded tables, which only their service can write: ${guarded.join(", ")}.`]
-      : []),
-    ...[...keys.services].flatMap((service) => uncopiedDataByService[service] ?? []),
-  ];
 }
 
 function formatSection(heading: string, items: readonly string[]): readonly string[] {

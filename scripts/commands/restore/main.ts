@@ -6,6 +6,7 @@ import { printProgress } from "../../lib/terminal.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { defaultBump, type RestoreResult, restoreSource } from "../../operations/backup/restore.ts";
+import { requireConfirmed } from "../../operations/backup/signers.ts";
 import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
 import type { Etcd } from "../../operations/store/etcd.ts";
 import { checkBackupSigners } from "../shared/backupSigners.ts";
@@ -39,14 +40,8 @@ async function checkOrigin(
       `The file says that it is from the contract ${source.header.certified.contract}. That was not checked: \`dstack-cluster backup --check\` does it.`,
     ];
   }
-  const { holds, steps } = await checkBackupSigners(source.header, options);
-  if (holds) return [];
-  const failures = steps
-    .filter(({ result }) => result === "failed")
-    .map(({ step, detail }) => `${step}: ${detail}`);
-  throw new Error(
-    `nothing was written, because the signatures are not confirmed: ${failures.join("; ")}`,
-  );
+  requireConfirmed(await checkBackupSigners(source.header, options));
+  return [];
 }
 
 async function restore(

@@ -13,11 +13,24 @@ import type { Etcd } from "../store/etcd.ts";
 import { createByteReader, readFrame } from "./frames.ts";
 
 /** @param onBytes called with the number of bytes that have arrived */
-export function downloadBackup(
+export async function downloadBackup(
   etcd: Etcd,
   file: string,
-  onBytes: (bytes: number) => void = () => undefined,
+  onBytes?: (bytes: number) => void,
 ): Promise<BackupSummary> {
+  const { summary } = await receiveBackup(etcd, (chunks) => writeNewFile(file, chunks), onBytes);
+  return summary as BackupSummary;
+}
+
+/**
+ * @param store is called again if the member fails
+ * @returns no summary if `store` has not read the file to its end
+ */
+export function receiveBackup<Stored>(
+  etcd: Etcd,
+  store: (chunks: AsyncIterable<Uint8Array>) => Promise<Stored>,
+  onBytes: (bytes: number) => void = () => undefined,
+): Promise<{ readonly stored: Stored; readonly summary?: BackupSummary }> {
   return etcd.stream("/@cluster/backup", async (body, url) => {
     const result: { summary?: BackupSummary } = {};
     async function* readFile(): AsyncGenerator<Uint8Array, void> {
@@ -28,8 +41,8 @@ export function downloadBackup(
         throw new MemberError(message, { cause, isTemporary: true });
       }
     }
-    await writeNewFile(file, readFile());
-    return result.summary as BackupSummary;
+    const stored = await store(readFile());
+    return { stored, ...result };
   });
 }
 

@@ -13,6 +13,8 @@ export type RestoreOptions = {
   readonly startsOver: boolean;
   /** Called with the number of items that are written, first when the cluster has accepted the restore. */
   readonly onPosition?: (position: number) => void;
+  /** Called when all items are written. If it resolves to false, the restore stays unfinished. */
+  readonly mayFinish?: () => Promise<boolean>;
 };
 
 export type RestoreResult = RestoreStatus & {
@@ -42,7 +44,7 @@ const entryOverheadBytes = 64;
 export async function restoreSource(
   etcd: Pick<Etcd, "call">,
   source: RestoreSource,
-  { bump, startsOver, onPosition }: RestoreOptions,
+  { bump, startsOver, onPosition, mayFinish }: RestoreOptions,
 ): Promise<RestoreResult> {
   const headers = { "restore-ticket": source.ticket };
   const send = async (path: string, body: object) =>
@@ -60,6 +62,7 @@ export async function restoreSource(
     }
     if (status.position === position) throw new Error(`the restore is stuck at item ${position}`);
   }
+  if ((await mayFinish?.()) === false) return { ...status, ...start };
   while (!status.isFinished) status = await send("/finish", {});
   return { ...status, ...start };
 }

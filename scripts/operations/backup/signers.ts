@@ -62,6 +62,17 @@ export async function checkSignersOnChain(
   return await checkSigners(header, { ...former, members });
 }
 
+/** For use before a restore. @throws Error with the steps that failed */
+export function requireConfirmed({ holds, steps }: SignerVerdict): void {
+  if (holds) return;
+  const failures = steps
+    .filter(({ result }) => result === "failed")
+    .map(({ step, detail }) => `${step}: ${detail}`);
+  throw new Error(
+    `nothing was written, because the signatures are not confirmed: ${failures.join("; ")}`,
+  );
+}
+
 /** Unlike a receipt, a backup stays valid after a cold start. */
 function checkBeginning(beginning: string, roster: SavedRoster): VerificationStep {
   const formerBeginnings = roster.format === 1 ? [] : roster.formerBeginnings;

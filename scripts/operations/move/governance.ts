@@ -33,14 +33,15 @@ const sourceNames = ["clustertoken", "staking", "governor", "timelock", "cluster
 const secondsPerDay = 86_400;
 const timelockAbi = Abi.from(["function getMinDelay() view returns (uint256)"]);
 
+/** @param newCluster null if it cannot be read, because a restore is replacing its sources */
 export async function planGovernance(
   oldCluster: Cluster,
-  newCluster: Cluster,
+  newCluster: Cluster | null,
   isSameChain: boolean,
 ): Promise<Plan> {
   const [wanted, present] = await Promise.all([
     fetchGovernanceSources(oldCluster),
-    fetchGovernanceSources(newCluster),
+    newCluster === null ? new Map<string, Source>() : fetchGovernanceSources(newCluster),
   ]);
   const [staking, timelock] = [wanted.get("staking")?.address, wanted.get("timelock")?.address];
   if (staking === undefined || timelock === undefined)
@@ -58,6 +59,17 @@ export async function planGovernance(
     governance: { isKept, timelock, staking, staked, coolDownDays },
     missing: new Map([...wanted].filter(([name]) => isKept && !present.has(name))),
   };
+}
+
+/** Makes the new members follow the old governance, if they can keep it. */
+export async function followGovernance(
+  oldCluster: Cluster,
+  newCluster: Cluster,
+  isSameChain: boolean,
+): Promise<void> {
+  const { missing } = await planGovernance(oldCluster, newCluster, isSameChain);
+  for (const [name, source] of missing)
+    await newCluster.put(`/api/v1/events/sources/${name}`, source);
 }
 
 /** A timelock that owns the contract or was offered it, as by `deploy --governed`; null: there is none. */

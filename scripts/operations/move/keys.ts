@@ -42,7 +42,9 @@ const skippedServices = new Set([
   ...services.map(({ name }) => name).filter((name) => !carriedServices.includes(name)),
   // Nonces belong to signatures that name the old contract.
   "nonces",
+  // These keys describe the old cluster's own origin.
   "move",
+  "restored",
 ]);
 /** etcd's limit for a transaction. */
 const operationsMax = 128;

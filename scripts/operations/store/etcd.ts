@@ -173,6 +173,17 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   };
 }
 
+/** The server has refused a request. */
+export class RefusalError extends Error {
+  /** The error code of a node's own route, such as `members.behind`. */
+  readonly problemCode: unknown;
+
+  constructor(message: string, problemCode: unknown) {
+    super(message);
+    this.problemCode = problemCode;
+  }
+}
+
 class TimeoutError extends Error {}
 /** Wraps an error of a call's `read`, which decides by itself whether another member is tried. */
 class ReadError extends Error {}
@@ -259,9 +270,9 @@ function describeTimeout(url: string): string {
 
 function requireSuccess(response: HttpResponse): Readonly<Record<string, unknown>> {
   const fields = response.body;
-  const { error } = fields ?? {};
+  const { error, code } = fields ?? {};
   if (fields !== null && response.status === 200 && error === undefined) return fields;
-  throw new Error(describeRefusal(response));
+  throw new RefusalError(describeRefusal(response), code);
 }
 
 function describeRefusal(response: HttpResponse): string {

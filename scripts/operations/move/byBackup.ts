@@ -1,0 +1,119 @@
+/**
+ * Takes a backup of the old cluster, and restores it into the new one.
+ *
+ * The backup is not kept: it is in memory, or in an unlinked file that only this process can decrypt. So a run after an
+ * interruption takes a new backup, and discards the unfinished restore. A restore is finished only if no client has
+ * written to the old cluster meanwhile, because a finished restore cannot be replaced.
+ */
+import { createProgressReporter, formatSize } from "../../lib/progress.ts";
+import { printProgress } from "../../lib/terminal.ts";
+import { type BackupSource, checkBackupFile } from "../backup/backupFile.ts";
+import { decryptInput } from "../backup/decrypt.ts";
+import { receiveBackup } from "../backup/download.ts";
+import { DamageError } from "../backup/frames.ts";
+import { defaultBump, restoreSource } from "../backup/restore.ts";
+import { checkSignersOnChain, requireConfirmed } from "../backup/signers.ts";
+import { copyStream } from "../store/input.ts";
+import { missingGrants } from "./access.ts";
+import type { Cluster } from "./cluster.ts";
+import {
+  addLateRows,
+  compareContent,
+  type LateKeys,
+  readContent,
+  readContentAt,
+} from "./content.ts";
+import { followGovernance } from "./governance.ts";
+import { type CopyResult, type Method, type Move, noLosses } from "./method.ts";
+import type { Copy } from "./record.ts";
+import type { LastRestore } from "./restoreTarget.ts";
+
+type BackupOptions = {
+  /** The file with the private key, if the old members encrypt their backups. */
+  readonly identity: string | undefined;
+  /** Whether the new cluster holds an unfinished restore of the old cluster. */
+  readonly startsOver: boolean;
+};
+
+export function planBackupCopy(move: Move, options: BackupOptions): Method {
+  return {
+    copy: describeCopy({ notes: [], renumbered: 0 }),
+    losses: noLosses,
+    run: () =>
+      withBackup(move.old, options.identity, (backup) => restore(move, backup, options.startsOver)),
+  };
+}
+
+/**
+ * Completes a move whose restore is finished, but not recorded. The run was interrupted, or the operator used `restore`.
+ *
+ * @returns null if clients have written to the old cluster since that backup, or if that is no longer known
+ */
+export async function planCompletion(move: Move, last: LastRestore): Promise<Method | null> {
+  const { old, next, sharesChain, source, target } = move;
+  const revision = String(last.revision);
+  const copied = await readContentAt(old, source, revision).catch(() => null);
+  if (copied === null || missingGrants(source.access, target.access).length > 0) return null;
+  if ((await addLateRows(old, revision, compareContent(copied, source))) !== null) return null;
+  const plan = { copy: describeCopy(last), losses: noLosses };
+  return {
+    ...plan,
+    async run() {
+      await followGovernance(old, next, sharesChain);
+      return { ...plan, copied, lateKeys: null };
+    },
+  };
+}
+
+async function withBackup(
+  { etcd }: Cluster,
+  identity: string | undefined,
+  use: (backup: BackupSource) => Promise<CopyResult>,
+): Promise<CopyResult> {
+  printProgress("Taking a backup of the old cluster.");
+  const report = createProgressReporter();
+  const { stored } = await receiveBackup(etcd, copyStream, (bytes) =>
+    report(`${formatSize(bytes)} received`),
+  );
+  try {
+    const input = identity === undefined ? stored : await decryptInput(stored, identity);
+    return await use(await checkBackupFile(input));
+  } catch (cause) {
+    if (!(cause instanceof DamageError)) throw cause;
+    const remedy = "run this again, with another member in --from";
+    throw new Error(`the backup is damaged: ${cause.message}; ${remedy}`, { cause });
+  } finally {
+    await stored.close();
+  }
+}
+
+async function restore(
+  { old, next, sharesChain, source }: Move,
+  backup: BackupSource,
+  startsOver: boolean,
+): Promise<CopyResult> {
+  requireConfirmed(await checkSignersOnChain(backup.header, old.rpc, old.contract));
+  const revision = String(backup.header.revision);
+  const copied = await readContentAt(old, source, revision);
+  let lateKeys: LateKeys = null;
+  printProgress("Restoring it into the new cluster.");
+  const report = createProgressReporter();
+  const { notes, renumbered, isFinished } = await restoreSource(next.etcd, backup, {
+    bump: defaultBump,
+    startsOver,
+    onPosition: (position) => report(`${position} of ${backup.request.itemCount} items written`),
+    async mayFinish() {
+      lateKeys = await addLateRows(old, revision, compareContent(copied, await readContent(old)));
+      return lateKeys === null;
+    },
+  });
+  if (isFinished) await followGovernance(old, next, sharesChain);
+  const copy = describeCopy({ notes: [...notes, ...backup.notes], renumbered });
+  return { copy, losses: noLosses, copied, lateKeys };
+}
+
+function describeCopy({ notes, renumbered }: Pick<LastRestore, "notes" | "renumbered">): Copy {
+  const renumberedNote = `Keys that have a higher mod revision than before, because the new cluster had already used theirs: ${renumbered}. A client that compares with a mod revision from the old cluster has to read the key again.`;
+  const restoreNotes = renumbered === 0 ? notes : [...notes, renumberedNote];
+  return { method: "backup", fallback: null, guarded: [], namesakes: [], restoreNotes };
+}

@@ -1,0 +1,42 @@
+/**
+ * Copies keys, users and roles through etcd's API. This works with every release, and with a target that is not empty.
+ * It writes only what is missing, so it can be repeated.
+ */
+import { printProgress } from "../../lib/terminal.ts";
+import { missingGrants } from "./access.ts";
+import { compareContent, readContent } from "./content.ts";
+import { requireKeysAtSource } from "./direction.ts";
+import { followGovernance } from "./governance.ts";
+import { copyKeys, findAffectedKeys, findLosses } from "./keys.ts";
+import type { Method, Move } from "./method.ts";
+import type { Copy, Fallback } from "./record.ts";
+
+/** @throws UsageError if the clusters look swapped */
+export function planKeyCopy(
+  { old, next, sharesChain, source, target }: Move,
+  fallback: Fallback,
+): Method {
+  requireKeysAtSource(source.keys, target.keys);
+  const affectedKeys = findAffectedKeys(target.keys, source.keys);
+  const namesakes = target.access.users.filter((name) => source.access.users.includes(name));
+  const copy: Copy = { method: "keys", fallback, guarded: [], namesakes, restoreNotes: [] };
+  return {
+    copy,
+    losses: findLosses(affectedKeys, source.keys.carried),
+    async run() {
+      printProgress(`Copying only keys, users and roles, because ${fallback.reason}.`);
+      for (const { path, body } of missingGrants(source.access, target.access)) {
+        await next.etcd.request(path, body);
+      }
+      const oldStore = { etcd: old.etcd, keys: source.keys };
+      const guarded = await copyKeys(next.etcd, oldStore, affectedKeys);
+      await followGovernance(old, next, sharesChain);
+      return {
+        copy: { ...copy, guarded },
+        losses: findLosses(affectedKeys, source.keys.carried, guarded),
+        copied: source,
+        lateKeys: compareContent(source, await readContent(old)),
+      };
+    },
+  };
+}
