@@ -79,7 +79,7 @@ function describeDropped({ replaced }: Context, dropped: ReadonlyMap<string, Sou
     isMissing("jobbook") &&
       "The members follow no job book yet. `dstack-cluster deploy --job-book` creates it. The first `dstack-cluster job post` makes them follow it, and needs an operator's --token if permissions are on.",
     isMissing("governor") &&
-      "The governance contracts were on the old chain. `dstack-cluster deploy --governed ACCOUNT` creates new ones, and `dstack-cluster governance ADDRESS` makes the members follow them.",
+      "The governance contracts were on the old chain. `dstack-cluster deploy --governed ACCOUNT` creates new ones, and `dstack-cluster governance ADDRESS` makes the members follow them. A local cluster has its own already, and needs only `dstack-cluster governance`.",
     isMissing("deploymentbook") &&
       "The deployment book was on the old chain. Its deployments keep running, and `dstack-cluster deployment book` sets up a new book.",
   ];
