@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { nextDueTime, parseCalendar } from "../calendar.ts";
 import type { BackupScheduleConfig } from "../config/backupSchedule.ts";
-import { getErrorMessage } from "../errors.ts";
 import type { NoteProblem } from "../framework/atMember.ts";
 import { createSchedule, type ScheduleOptions } from "../runtime/backup/schedule.ts";
+import { CallError } from "../runtime/calls/calls.ts";
 import { leads } from "../runtime/calls/currentLeader.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
@@ -43,7 +43,7 @@ export async function runBackupSchedule(
   const nowMs = () => Math.round(service.timeMs());
   const check = createSchedule({
     readState: () => readState(nodeState),
-    send: (command) => send(service, command),
+    send: (command) => sendClaimCommand(service, command),
     findDueMs: (afterMs) =>
       (calendar && nextDueTime(calendar, "UTC", afterMs)) ?? Number.POSITIVE_INFINITY,
     nowMs,
@@ -73,7 +73,10 @@ function readState(nodeState: NodeState): ReturnType<ScheduleOptions["readState"
   );
 }
 
-async function send(service: NodeApi, command: ClaimCommand): Promise<string | null> {
+export async function sendClaimCommand(
+  service: Pick<NodeApi, "command">,
+  command: ClaimCommand,
+): Promise<string | null> {
   const request = {
     service: scheduleClaimService,
     command: JSON.stringify(command),
@@ -83,7 +86,8 @@ async function send(service: NodeApi, command: ClaimCommand): Promise<string | n
   try {
     return (await service.command(request, true)).result || null;
   } catch (error) {
-    if (!getErrorMessage(error).includes("no service is named")) throw error;
+    // A leader that knows the command never refuses it.
+    if (!(error instanceof CallError) || error.fault.code !== "command.refused") throw error;
     throw new Error("the leader runs an earlier release; backups begin once it is upgraded");
   }
 }
