@@ -4,6 +4,7 @@
  */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { expect } from "vitest";
 import { hash, mandate, term } from "../../node/src/consensus/state/ids.ts";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
@@ -87,7 +88,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
   const restores = createRestores({
     ...shared,
     hasGenesis: async () => false,
-    isAllowed: options.allowsRestore ?? null,
+    isAllowed: options.allowsRestore ?? false,
   });
   const app = createApp({ ...appOptions, services, backups, restores });
 
@@ -109,7 +110,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
 
   async function readBackup(): Promise<Buffer> {
     const backup = await backups.open();
-    return Buffer.concat(await Array.fromAsync(backup.chunks).finally(backup.close));
+    return await buffer(backup.chunks).finally(backup.close);
   }
 
   return {

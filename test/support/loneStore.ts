@@ -13,7 +13,7 @@ import {
   type ExternalAuth,
   withExternalAuth,
 } from "../../node/src/stateMachine/etcd/rights.ts";
-import type { Handlers } from "../../node/src/stateMachine/handlers.ts";
+import type { Handlers } from "../../node/src/stateMachine/handlerTypes.ts";
 import { encodeRequest } from "../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../node/src/store/steps.ts";

@@ -141,8 +141,8 @@ export type Config = {
    * id.
    */
   readonly acceptedDamageIds: readonly string[];
-  /** Whether root may restore a backup while the cluster is empty; null to allow it only with simulated quotes. */
-  readonly allowsRestore: boolean | null;
+  /** Whether root may restore a backup while the cluster is empty. With simulated quotes it always may. */
+  readonly allowsRestore: boolean;
   /** Writes are refused while this node's view of the chain is older than this; null for no limit. */
   readonly maxChainLagMs: number | null;
   /** How often the contract is read while no change is expected. */
@@ -295,7 +295,7 @@ function toConfig(variables: Variables): Config {
     backupSchedule: toBackupSchedule(variables),
     coldStart: variables.COLD_START,
     acceptedDamageIds: variables.ACCEPT_DATA_LOSS,
-    allowsRestore: variables.ALLOW_RESTORE === undefined ? null : variables.ALLOW_RESTORE === "on",
+    allowsRestore: variables.ALLOW_RESTORE === "on",
     maxChainLagMs: variables.MAX_CHAIN_LAG_MS ?? null,
     chainPollMs: variables.CHAIN_POLL_MS,
     quoteAgeMsMax: variables.QUOTE_AGE_MS_MAX,

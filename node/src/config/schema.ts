@@ -157,7 +157,7 @@ export const schema = z.object({
     "the ids that /health reports, 16 hex digits each, separated by commas",
     readDamageIds,
   ).default([]),
-  ALLOW_RESTORE: oneOf(["off", "on"]).optional(),
+  ALLOW_RESTORE: oneOf(["off", "on"]).default("off"),
   MAX_CHAIN_LAG_MS: wholeNumber(1_000, 86_400_000).optional(),
   CHAIN_POLL_MS: wholeNumber(50, 3_600_000).default(60_000),
   QUOTE_AGE_MS_MAX: wholeNumber(10_000, 86_400_000).default(600_000),

@@ -37,7 +37,7 @@ type BackupOptions = {
 
 export function planBackupCopy(move: Move, options: BackupOptions): Method {
   return {
-    copy: describeCopy({ notes: [], renumbered: 0 }),
+    copy: describeCopy([]),
     losses: noLosses,
     run: () =>
       withBackup(move.old, options.identity, (backup) => restore(move, backup, options.startsOver)),
@@ -55,7 +55,7 @@ export async function planCompletion(move: Move, last: LastRestore): Promise<Met
   const copied = await readContentAt(old, source, revision).catch(() => null);
   if (copied === null || missingGrants(source.access, target.access).length > 0) return null;
   if ((await addLateRows(old, revision, compareContent(copied, source))) !== null) return null;
-  const plan = { copy: describeCopy(last), losses: noLosses };
+  const plan = { copy: describeCopy(last.notes), losses: noLosses };
   return {
     ...plan,
     async run() {
@@ -98,7 +98,7 @@ async function restore(
   let lateKeys: LateKeys = null;
   printProgress("Restoring it into the new cluster.");
   const report = createProgressReporter();
-  const { notes, renumbered, isFinished } = await restoreSource(next.etcd, backup, {
+  const { notes, isFinished } = await restoreSource(next.etcd, backup, {
     bump: defaultBump,
     startsOver,
     onPosition: (position) => report(`${position} of ${backup.request.itemCount} items written`),
@@ -108,12 +108,10 @@ async function restore(
     },
   });
   if (isFinished) await followGovernance(old, next, sharesChain);
-  const copy = describeCopy({ notes: [...notes, ...backup.notes], renumbered });
+  const copy = describeCopy([...notes, ...backup.notes]);
   return { copy, losses: noLosses, copied, lateKeys };
 }
 
-function describeCopy({ notes, renumbered }: Pick<LastRestore, "notes" | "renumbered">): Copy {
-  const renumberedNote = `Keys that have a higher mod revision than before, because the new cluster had already used theirs: ${renumbered}. A client that compares with a mod revision from the old cluster has to read the key again.`;
-  const restoreNotes = renumbered === 0 ? notes : [...notes, renumberedNote];
+function describeCopy(restoreNotes: readonly string[]): Copy {
   return { method: "backup", fallback: null, guarded: [], namesakes: [], restoreNotes };
 }

@@ -69,6 +69,7 @@ test("only the required variables are needed, and the others have defaults", () 
     backupSchedule: null,
     coldStart: "all",
     acceptedDamageIds: [],
+    allowsRestore: false,
     maxChainLagMs: null,
     chainPollMs: 60_000,
     quoteAgeMsMax: 600_000,

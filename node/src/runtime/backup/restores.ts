@@ -80,9 +80,9 @@ export type RestoresOptions = {
   readonly sha256: Sha256;
   /**
    * A restore writes guarded tables, which contracts rely on and root cannot write otherwise. So it needs the measured
-   * configuration's consent. With null, it is allowed only if quotes are simulated.
+   * configuration's consent, unless quotes are simulated.
    */
-  readonly isAllowed: boolean | null;
+  readonly isAllowed: boolean;
   /** Whether the membership contract at this address began with that hash. Rejects if the chain is unreachable. */
   readonly hasGenesis: (contract: string, genesis: string) => Promise<boolean>;
 };

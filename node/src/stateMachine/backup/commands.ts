@@ -36,7 +36,7 @@ export type RestoreReadiness = {
   readonly content: string | null;
   /** The restore that is in progress or finished, with the contract and the revision of its backup. */
   readonly last:
-    | (Pick<RestoreProgress, "revision" | "renumbered" | "notes"> & {
+    | (Pick<RestoreProgress, "revision" | "notes"> & {
         readonly contract: string | null;
         readonly isFinished: boolean;
       })

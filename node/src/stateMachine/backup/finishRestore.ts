@@ -88,7 +88,7 @@ function* adaptService(
 
 function listGeneralNotes(
   transaction: Transaction,
-  { origin, keptUsers, services: oldServices }: RestoreProgress,
+  { origin, keptUsers, renumbered, services: oldServices }: RestoreProgress,
   services: readonly string[],
 ): readonly string[] {
   const missingServices = oldServices.filter((name) => !services.includes(name));
@@ -100,6 +100,8 @@ function listGeneralNotes(
   const notes = [
     keptUsers !== null &&
       `Permissions stay on, and these users keep the passwords that they have in this cluster: ${keptUsers.join(", ")}. Clients have to sign in again.`,
+    renumbered > 0 &&
+      `Keys that have a higher mod revision than before, because this cluster had already used theirs: ${renumbered}. A client that compares with a mod revision from the old cluster has to read its key again.`,
     missingServices.length > 0 &&
       `This cluster does not run these services of the old one: ${missingServices.join(", ")}. Their data is restored, and is used once you add them to SERVICES.`,
     effectCount > 0 &&

@@ -111,7 +111,6 @@ function* inspect(
       contract: last.origin.contract,
       revision: last.revision,
       isFinished: unfinished === null,
-      renumbered: last.renumbered,
       notes: last.notes,
     },
   };

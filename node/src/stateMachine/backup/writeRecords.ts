@@ -5,6 +5,7 @@ import { readRecord } from "../../store/snapshot.ts";
 import type { Steps } from "../../store/steps.ts";
 import { spaces } from "../../store/writes.ts";
 import { authRecordKey, userPrefix } from "../etcd/rights.ts";
+import { internalPrefix } from "../etcd/visibleKeys.ts";
 import type { Transaction } from "../transaction.ts";
 import type { RestoreProgress } from "./progress.ts";
 
@@ -19,7 +20,7 @@ const skippedPrefixes = [
 /** Records written per step, which takes about 0.3 ms. */
 const writtenAtOnce = 50;
 
-/** @returns how many keys were renumbered; null if the bytes are not records */
+/** @returns how many keys were renumbered, not counting those of services; null if the bytes are not records */
 export function* writeRecords(
   transaction: Transaction,
   records: string,
@@ -39,7 +40,8 @@ export function* writeRecords(
       if (!isValid || modRevision > progress.revision || ![0, 8].includes(lease.length))
         return null;
       transaction.restore(key, value, lease, { createRevision, modRevision, version });
-      if (transaction.store.data.revision !== modRevision) renumbered += 1;
+      const isRenumbered = transaction.store.data.revision !== modRevision;
+      if (isRenumbered && !key.startsWith(internalPrefix)) renumbered += 1;
     }
     if (count % writtenAtOnce !== 0 && input.offset - pausedOffset < 65_536) continue;
     pausedOffset = input.offset;

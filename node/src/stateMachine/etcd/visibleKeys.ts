@@ -9,7 +9,7 @@
 import { type Interval, intersect, prefixInterval, toBytes } from "../../store/bytes.ts";
 
 const internalName = "dstack-cluster";
-const internalPrefix = toBytes(`${internalName}/`);
+export const internalPrefix = toBytes(`${internalName}/`);
 const internalKeys = { from: internalPrefix, to: toBytes(`${internalName}0`) };
 const clientIntervals: readonly Interval[] = [
   { from: toBytes(""), to: internalKeys.from },
