@@ -147,7 +147,7 @@ export function createRestores(options: RestoresOptions): Restores {
 }
 
 function allowsRestore({ isAllowed, nodeState }: RestoresOptions): boolean {
-  return isAllowed ?? nodeState.attestationRoot === "other";
+  return isAllowed || nodeState.attestationRoot === "other";
 }
 
 /** @returns why this cluster cannot take the backup; null if it can */
