@@ -67,19 +67,12 @@ async function restore(
   );
 }
 
-function describeRenumbered(keys: number): readonly string[] {
-  if (keys === 0) return [];
-  return [
-    `${formatCounts({ keys })} got a higher mod revision, because this cluster had already used the old one. A client that compares it has to read the key again.`,
-  ];
-}
-
 function describeResult(
   { description, counts, notes: fileNotes, request }: RestoreSource,
   { revision, renumbered, resumedAt, wasFinished, notes: clusterNotes }: RestoreResult,
   signerNotes: readonly string[],
 ): Result {
-  const notes = [...clusterNotes, ...fileNotes, ...describeRenumbered(renumbered), ...signerNotes];
+  const notes = [...clusterNotes, ...fileNotes, ...signerNotes];
   const lines = [
     wasFinished
       ? `Nothing was changed: ${description}, was already restored into this cluster.`
