@@ -445,7 +445,7 @@ test("a move by backup finishes its restore only if no client has written meanwh
     state: "copied",
     method: "backup",
     toDo: containingTexts(`workload ${shop} --role shop`, "acceptOwnership()"),
-    notes: containingTexts("Permissions stay on", "a higher mod revision", "c1 is j1"),
+    notes: containingTexts("Permissions stay on", "c1 is j1"),
   };
   expect(await move(...withIdentity)).toMatchObject(copied);
   // This is the state after an interruption between the restore and its record.

@@ -73,7 +73,7 @@ async function check(
   const failures = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
   const conclusion = holds
     ? `This is ${description}, and it is valid.`
-    : `The backup is undamaged, but its signatures are not confirmed: ${failures.join(", ")}.`;
+    : `The backup is undamaged, but its signatures are not confirmed: ${failures.join(", ")}. If its contract is another one, name that with --rpc and --contract, or pass --roster.`;
   const { time, revision } = header;
   return {
     exitCode: holds ? exitCodes.success : exitCodes.failure,

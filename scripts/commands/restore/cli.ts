@@ -40,8 +40,8 @@ export function command(): Command {
     examples: [
       ["restore today.backup", "into the local cluster"],
       [
-        "restore today.backup -i key.txt --url URL --user root",
-        "an encrypted one, into another cluster",
+        "restore FILE -i key.txt --url URL --user root --rpc URL --contract 0x…",
+        "into another cluster, if the old contract's members signed it",
       ],
       ["restore etcd.db", "moves in from etcd, after `etcdctl snapshot save etcd.db`"],
     ],

@@ -36,9 +36,10 @@ async function checkOrigin(
     throw new Error(`${source.description} has no signatures: leave out --contract and --roster`);
   }
   if (!isAsked) {
-    return [
-      `The file says that it is from the contract ${source.header.certified.contract}. That was not checked: \`dstack-cluster backup --check\` does it.`,
-    ];
+    const note = `The file says that it is from the contract ${source.header.certified.contract}. Without --contract or --roster, that is not checked.`;
+    // Also before the restore, while the operator can still stop it.
+    printProgress(note);
+    return [note];
   }
   requireConfirmed(await checkBackupSigners(source.header, options));
   return [];

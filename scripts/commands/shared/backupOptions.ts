@@ -25,7 +25,7 @@ export function withBackupFileOptions(command: Command, purpose = ""): Command {
   const contractHelp = `${purpose}the contract whose members must have signed`;
   return withStoreAccessOptions(
     withClusterOptions(command, {
-      rpc: rpcOption(`${purpose}that contract's chain`).argParser(httpUrl),
+      rpc: rpcOption(`${purpose}an RPC endpoint for --contract`).argParser(httpUrl),
       contract: new Option("--contract <address>", contractHelp).argParser(address),
     }),
   );

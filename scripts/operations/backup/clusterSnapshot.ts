@@ -130,6 +130,8 @@ function describeGaps(keys: KeyIndex, hasInternalKeys: boolean): readonly string
     "A snapshot has no idempotency keys, so a request that is repeated now is executed again. For a complete copy, use `dstack-cluster backup`.",
     hasPrefix(servicesPrefix) &&
       "The tables of services are restored as if they came from another chain, and without timers or effects. The built-in services have set their timers again. Other pending work, such as a payout or a timer of your own service, does not happen.",
+    hasPrefix(servicesPrefix) &&
+      "Under a new contract, services have other secrets and wallets, and workloads have no roles. Fund the new wallets, and give the roles again with `dstack-cluster workload`.",
     hasPrefix(`${servicesPrefix}content/files/`) &&
       "A snapshot lists the uploaded files, but does not contain them. Upload them again.",
   ];

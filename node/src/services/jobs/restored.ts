@@ -128,7 +128,7 @@ function detachJob(context: Context, job: Job, progress: Progress): number {
   if (id === newId) return length;
   progress.renamed = addName(progress.renamed, `${id} is ${newId}`);
   if (chain?.closedIn === null && !chain.isTakenBack)
-    progress.escrowed = addName(progress.escrowed, `${chain.id} in ${chain.book}`);
+    progress.escrowed = addName(progress.escrowed, `number ${chain.id} in ${chain.book}`);
   const error = "its reward is in the job book of the cluster that this one was restored from";
   const ended = isFinal(job) ? job : applyEvent(context, job, { kind: "voided", error }, null);
   return length + renameJob(context, ended ?? job, newId);

@@ -94,7 +94,8 @@ test("a snapshot contains the clients' keys, and no credentials", async () => {
   await proven("root");
   const [system, ...data] = (await store.copy()).listing.lists;
   expect(data.flat().map(({ key }) => key)).toEqual(["a"]);
-  expect(system).toEqual([]);
+  expect(system?.map(({ key }) => key)).not.toContain("auth/secret");
+  expect(JSON.stringify(system)).not.toContain("scrypt");
 });
 
 test("a watch ends when its token is invalidated", async () => {

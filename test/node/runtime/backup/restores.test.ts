@@ -177,7 +177,8 @@ test("another backup replaces an unfinished restore only if the operator starts 
   await beginRestore(next, await first.backUp());
   const file = await second.backUp();
   await expect(next.restore(file)).rejects.toThrow("discard it with --start-over");
-  expect(await next.restore(file, { startsOver: true })).toMatchObject({ renumbered: 1 });
+  const { notes } = await next.restore(file, { startsOver: true });
+  expect(notes).toEqual([expect.stringMatching(/a higher mod revision.*: 1\./)]);
   expect(listKeys(next)).toMatchObject([
     { key: "b", value: "second", createRevision: 2, modRevision: 5 },
   ]);

@@ -13,6 +13,7 @@ import { createDamagedDisksLog } from "../../../../node/src/runtime/report/damag
 import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
 import { getHealth, getNodeStatus } from "../../../../node/src/runtime/report/report.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
+import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import {
   addressForSlot,
@@ -64,7 +65,10 @@ function createNodeState(
     runner: { replica: () => replica } as Member["runner"],
     unrecordedSinceMs: () => 0,
     isCaughtUp: () => replica.status === "normal",
-    replicated: { appliedIndex: () => replica.commitIndex } as Member["replicated"],
+    replicated: {
+      appliedIndex: () => replica.commitIndex,
+      read: (read) => read(emptyStore(), currentMoment(emptyStore()), () => null),
+    } as Member["replicated"],
     chainView: contractStatus.chainView,
     removal: contractStatus.removal,
     disk: () => ({ ok: true }),
