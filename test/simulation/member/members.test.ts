@@ -5,7 +5,7 @@ import { commonEvents } from "./coverage.ts";
 import { fixes } from "./fixes.ts";
 import { describeFailure, describeRuns, type Run, runSeeds } from "./runs.ts";
 
-const count = readWholeNumber("MEMBER_SEEDS", 60);
+const count = readWholeNumber("MEMBER_SEEDS", 100);
 /** `.ci/run` sets the seed by the code, so that each change meets new runs. */
 const first = readWholeNumber("FUZZ_SEED", 1);
 
