@@ -284,7 +284,8 @@ function describeRefusal(response: HttpResponse): string {
   if (code === "request.unknownPath" && String(detail).includes("/@cluster/"))
     return `${url} runs a release without backups: upgrade that member, or use \`dstack-cluster store\``;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);
-  if (reason.startsWith("no token")) return `${url}: permissions are on: expected --user or --token`;
+  if (reason.startsWith("no token"))
+    return `${url}: permissions are on: expected --user or --token`;
   const isUnauthenticated = reason.includes("user name is empty");
   return `${url}: ${reason}${isUnauthenticated ? ": expected --user or --token" : ""}`;
 }

@@ -18,7 +18,10 @@ export type BackupPartOptions = {
   readonly limitMemory: AdaptNode;
   readonly isLimited: boolean;
   /** Runs `work` on a new cluster, which is deleted afterwards. */
-  readonly withCluster: (adaptNode: AdaptNode, work: (cluster: Cluster) => Promise<void>) => Promise<void>;
+  readonly withCluster: (
+    adaptNode: AdaptNode,
+    work: (cluster: Cluster) => Promise<void>,
+  ) => Promise<void>;
 };
 
 const commandNumber = 4;
@@ -84,5 +87,7 @@ async function timeCommand(
   const { exited } = await run(limitMemory(commandNumber, command));
   const { code, signal } = await exited;
   if (code === 0) return (performance.now() - startedMs) / 1_000;
-  throw new Error(`${args[0]} ended with ${signal ?? code}: ${readFileSync(logFile, "utf8").trim()}`);
+  throw new Error(
+    `${args[0]} ended with ${signal ?? code}: ${readFileSync(logFile, "utf8").trim()}`,
+  );
 }

@@ -138,7 +138,11 @@ export async function measureEndurance(
 }
 
 /** @returns the number of overwrites per second */
-export async function fillStore(recorder: Recorder, cluster: Cluster, dataset: Dataset): Promise<number> {
+export async function fillStore(
+  recorder: Recorder,
+  cluster: Cluster,
+  dataset: Dataset,
+): Promise<number> {
   recorder.announce(cluster, `loading ${formatNumber(dataset.keys)} keys`);
   await loadKeys(await leaderEndpoint(recorder, cluster), dataset);
   recorder.announce(cluster, `overwriting ${formatNumber(dataset.overwrites)} keys`);
