@@ -66,7 +66,7 @@ async function* readParts(
   }
 }
 
-/** Tells the cluster that the file is stored, for its metric and its console. */
+/** Tells the cluster that the file is stored, so that it can report its last backup. */
 export async function recordBackup(
   etcd: Etcd,
   { time, revision, bytes }: BackupSummary,

@@ -69,6 +69,11 @@ export function createDuties(options: DutiesOptions): Duties {
   let leadershipAbort = new AbortController();
   const inFlight = new Set<Promise<void>>();
 
+  function forgetDuties(): void {
+    leadershipAbort.abort();
+    [leadershipAbort, dutyQueue] = [new AbortController(), createDutyQueue()];
+  }
+
   function startDuty(duty: Duty, task: QueuedDuty): void {
     task.attempts += 1;
     task.nextAttemptMs = Number.POSITIVE_INFINITY;
@@ -105,18 +110,14 @@ export function createDuties(options: DutiesOptions): Duties {
   return {
     sweep(serving) {
       const term = serving?.isSelf === true ? serving.term : null;
-      const [isPaused, offset] = replicated().read(
-        (_store, _moment, lookup) => [isRestoring(lookup), readIndexOffset(lookup)] as const,
-      );
-      // A restore replaces all duties.
-      if (term !== leaderTerm || offset !== indexOffset) {
-        indexOffset = offset;
-        leadershipAbort.abort();
-        [leadershipAbort, dutyQueue] = [new AbortController(), createDutyQueue()];
-        leaderTerm = term;
-      }
-      if (term === null || isPaused || !options.isTermApplied()) return;
-      const dueDuties = replicated().read(({ system }, moment) => {
+      if (term !== leaderTerm) forgetDuties();
+      leaderTerm = term;
+      if (term === null || !options.isTermApplied()) return;
+      const dueDuties = replicated().read(({ system }, moment, lookup) => {
+        // A restore replaces all duties.
+        if (readIndexOffset(lookup) !== indexOffset) forgetDuties();
+        indexOffset = readIndexOffset(lookup);
+        if (isRestoring(lookup)) return [];
         dutyQueue.refresh(system, moment.system, wallMs());
         return dutyQueue
           .selectDue(nowMs())

@@ -4,6 +4,7 @@ import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
 import { createLiveReporter } from "../../../../node/src/runtime/report/live.ts";
+import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
 import {
   createEntries,
   createTestReplica,
@@ -31,6 +32,7 @@ function createReporter(anchorIndex: number | null) {
     replicated: {
       appliedIndex: () => replica.commitIndex,
       usage: () => usage,
+      read: (read) => read(emptyStore(), currentMoment(emptyStore()), () => null),
     } as Member["replicated"],
     chainView: () => ({ view: makeChainView(replica, anchor), readAtMs: 0 }),
     removal: () => null,

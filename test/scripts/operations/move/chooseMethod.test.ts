@@ -11,7 +11,7 @@ import { cluster as old } from "../../../support/signedCheckpoints.ts";
 async function serve(respond: (path: string) => Response | Promise<Response>) {
   const server = createServer(async ({ url = "" }, outgoing) => {
     const response = await respond(url);
-    outgoing.writeHead(response.status).end(await response.bytes());
+    outgoing.writeHead(response.status).end(Buffer.from(await response.arrayBuffer()));
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
