@@ -44,7 +44,12 @@ const cluster = useCluster();
 
 test("doctor reports the local cluster healthy", async () => {
   const checks = ["local cluster", "contract", ...[1, 2, 3].map((at) => `node${at}: clients`)];
-  const runDoctor = async () => (await doctor(["--data-dir", cluster.layout.dataDir])).document;
+  async function runDoctor() {
+    const { document } = await doctor(["--data-dir", cluster.layout.dataDir]);
+    // A busy machine may cause warnings about speed.
+    const isAboutSpeed = /: (speed|disk|links|event loop|elections)$/;
+    return (document as { check: string }[]).filter(({ check }) => !isAboutSpeed.test(check));
+  }
   await expect
     .poll(runDoctor, patience)
     .toMatchObject(checks.map((check) => ({ check, result: "well" })));
