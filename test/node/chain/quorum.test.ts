@@ -1,6 +1,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { catchFault } from "../../support/faults.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
@@ -175,15 +176,24 @@ test("an endpoint that lags does not take the node back to an older block", asyn
 });
 
 test("a read fails with chain.unreachable and each endpoint's reason when too few RPC endpoints respond", async () => {
-  const { chain } = await open(2, 500);
+  const { chain } = await open(2);
   await world.anvil.rpc("evm_mine");
   tamper(0, isUnreachable);
-  tamper(1, neverResponds);
+  tamper(1, async () => "<html>");
 
   const fault = (await catchFault(chain.read())) as { code: string; reason: string };
   expect(fault.code).toBe("chain.unreachable");
   expect(fault.reason).toMatch(/rpc 1 .*socket hang up/);
-  expect(fault.reason).toMatch(/rpc 2 .*no response in 500 ms/);
+  expect(fault.reason).toMatch(/rpc 2 .*not JSON-RPC/);
+});
+
+test("a call to an endpoint that never responds fails with the timeout as its reason", async () => {
+  tamper(1, neverResponds);
+  const endpoint = createRpcEndpoint(proxies[1]?.url ?? "", 1, 50);
+  expect(await catchFault(endpoint.call("eth_chainId", []))).toMatchObject({
+    code: "chain.unreachable",
+    reason: expect.stringMatching(/rpc 2 .*no response in 50 ms/),
+  });
 });
 
 test("a block's hash is accepted when a quorum of RPC endpoints returns it", async () => {
