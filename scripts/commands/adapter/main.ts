@@ -4,6 +4,7 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { withBudget } from "../../operations/adapter/budget.ts";
+import { createFogExtension } from "../../operations/adapter/fog/extension.ts";
 import { createLeaseRenewer } from "../../operations/adapter/leases.ts";
 import { createPayments, reportHalfPostedJobs } from "../../operations/adapter/payments.ts";
 import { createServer } from "../../operations/adapter/server.ts";
@@ -29,17 +30,14 @@ export async function openAdapter(options: AdapterOptions, log: (sentence: strin
   const budgetedContext = { ...jobContext, account };
   const payments = createPayments(account, log);
   const leases = createLeaseRenewer(budgetedContext.market, log, serverAbort.signal);
+  const adapter = { jobContext: budgetedContext, program: options, leases, payments, log };
+  const members = await findMembers(options);
   const server = createServer({
     ...options,
-    members: await findMembers(options),
+    members,
     address: budgetedContext.market.address,
-    writes: createWriteHandlers({
-      jobContext: budgetedContext,
-      program: options,
-      leases,
-      payments,
-      log,
-    }),
+    writes: createWriteHandlers(adapter),
+    extension: createFogExtension(adapter),
     onPoll: leases.sendWorkerHeartbeat,
     stopSignal: serverAbort.signal,
   });

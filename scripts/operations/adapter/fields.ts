@@ -55,7 +55,7 @@ function jsonText<Schema extends z.ZodType>(schema: Schema) {
   }, schema.optional());
 }
 
-const hardware = z.object({
+export const hardware = z.object({
   cpu: amount,
   cpu_cores: amount,
   memory_mb: amount,
@@ -84,13 +84,6 @@ export const worker = z.object({
   hardware_specs: jsonText(hardware),
   contact_info: text,
 });
-
-const power = {
-  /** A device is free for jobs while it is charging. */
-  is_charging: z.union([z.boolean(), z.stringbool()]).default(true),
-};
-export const device = hardware.extend({ device_id: z.string().min(1), ...power });
-export const deviceHeartbeat = z.object(power);
 
 const tiers = { platinum: "fast", gold: "standard", silver: "standard", bronze: "batch" } as const;
 

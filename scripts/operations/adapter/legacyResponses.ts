@@ -10,44 +10,43 @@ type Job = ReturnType<typeof toJobView>;
 export const isLegacyPath = (path: string): boolean =>
   /^\/api\/(?!v1\/)|^\/api\/v1\/(jobs|workers|events)(\/|$)/.test(path);
 
-/** Fog Compute expects each list wrapped in an object, with the last segment of the path as the key. */
-const wrappedListPath = /^\/api\/(?:scheduler\/(jobs|nodes)|idle-compute\/(devices))$/;
+type Statuses = Readonly<Record<string, string>>;
 
-export function toLegacyResponse(path: string, body: unknown): unknown {
-  const convert = (item: unknown) => inBothCases(withLegacyFields(path, item));
-  if (!Array.isArray(body)) return convert(body);
-  const name = wrappedListPath.exec(path)?.slice(1).join("");
-  return name === undefined ? body.map(convert) : { [name]: body.map(convert), total: body.length };
+/** @param statuses the client's names for the statuses of jobs */
+export function toLegacyResponse(
+  path: string,
+  body: unknown,
+  statuses: Statuses = legacyStatuses(path),
+): unknown {
+  const convert = (item: unknown) => inBothCases(withLegacyFields(item, statuses));
+  return Array.isArray(body) ? body.map(convert) : convert(body);
 }
 
-function withLegacyFields(path: string, body: unknown): unknown {
+function withLegacyFields(body: unknown, statuses: Statuses): unknown {
   if (typeof body !== "object" || body === null) return body;
-  if ("submittedBy" in body) return toLegacyJob(path, body as Job);
+  if ("submittedBy" in body) return toLegacyJob(body as Job, statuses);
   if ("registeredMs" in body) return toLegacyWorker(body as Worker);
-  if ("hoursByDay" in body && "address" in body) return { ...body, id: body.address };
   return "logIndex" in body ? toLegacyEvent(body as ChainEvent) : body;
 }
 
 const toIsoTime = (ms: number): string | null => new Date(ms).toJSON();
 
-const completedStatuses = { submitted: "completed", confirmed: "completed" };
-/** VeriFrame has no status for a running job, and Fog Compute calls an open job "pending". */
-function legacyStatuses(path: string): Readonly<Record<string, string>> {
+export const completedStatuses = { submitted: "completed", confirmed: "completed" };
+/** VeriFrame has no status for a running job. */
+function legacyStatuses(path: string): Statuses {
   // A job that is offered to a worker is shown as open, because the client still has to assign it.
   if (path.endsWith("/available")) return { assigned: "open" };
-  if (path.startsWith("/api/v1/"))
-    return { ...completedStatuses, preparing: "assigned", running: "assigned" };
-  return path.startsWith("/api/scheduler/")
-    ? { ...completedStatuses, open: "pending" }
+  return path.startsWith("/api/v1/")
+    ? { ...completedStatuses, preparing: "assigned", running: "assigned" }
     : completedStatuses;
 }
 
-function toLegacyJob(path: string, job: Job) {
+function toLegacyJob(job: Job, statuses: Statuses) {
   const [asset = null, result = null] = [job.inputs[0], job.result[0]];
   return {
     ...job,
     jobId: job.id,
-    status: legacyStatuses(path)[job.status] ?? job.status,
+    status: statuses[job.status] ?? job.status,
     deadline: toIsoTime(job.deadline * 1_000),
     chain_job_id: job.chain && Number(job.chain.id),
     creator_address: job.creator,

@@ -22,6 +22,7 @@ import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createFailover, type Failover, MemberError } from "../../target/failover.ts";
 import { defaultTransport } from "../../target/transport.ts";
+import type { Extension } from "./extension.ts";
 import { type Fields, refuse } from "./fields.ts";
 import { isLegacyPath, toLegacyResponse } from "./legacyResponses.ts";
 import type { Program } from "./program.ts";
@@ -35,6 +36,8 @@ export type ServerOptions = Program & {
   /** The address of the adapter's key. */
   readonly address: string;
   readonly writes: Readonly<Record<string, WriteHandler>>;
+  /** The routes and responses that only Fog Compute uses. */
+  readonly extension?: Extension;
   /** Called when the worker that uses the adapter's key polls for jobs. */
   readonly onPoll: () => Promise<void>;
   readonly stopSignal: AbortSignal;
@@ -54,31 +57,25 @@ export function createServer(settings: ServerOptions): Server {
     return refusal === null ? next() : refuse(403, "request.origin", refusal);
   });
   app.use(cors({ origin: [...options.origin], credentials: true }));
-  for (const [route, write] of Object.entries(options.writes)) {
+  options.extension?.addRoutes(app, (context, target) => forward(options, context, target));
+  const writes = { ...options.writes, ...options.extension?.writes };
+  for (const [route, write] of Object.entries(writes)) {
     const [method = "", path = ""] = route.split(" ");
     app.on(method, path, async ({ req }) => {
       const input = { ...req.query(), ...parseBody(await readBody(req.raw, bodyBytesMax)) };
       const result = await write(input, req.param("id") ?? "", req.header("idempotency-key"));
-      return Response.json(toLegacyResponse(req.path, result));
+      return Response.json(convertResponse(options, req.path, result));
     });
   }
   app.get("/api/v1/jobs/available", (context) => listAvailableJobs(options, context));
-  app.get("/api/idle-compute/devices/:id", (context) => {
-    const id = context.req.param("id");
-    const address = /^0x[0-9a-f]{40}$/i.test(id) ? id : options.address;
-    return forward(options, context, { path: `/api/idle-compute/devices/${address}` });
-  });
   // Events have no time, so the statistics cover all of them, whatever `hours` asks for.
   app.get("/api/v1/events/summary/stats", (context) => forward(options, context, { search: "" }));
   app.get("/api/v1/events", (context) => forward(options, context, eventsOverrides(context)));
   app.get("*", (context) => forward(options, context));
   // These POST requests only read.
   app.post("/api/:what{nodes|jobs}/query", (context) => forward(options, context));
-  // These requests need no signature.
-  app.post("/api/benchmarks/:what{start|stop}", (context) => forward(options, context));
-  app.post("/api/betanet/deploy", (context) => forward(options, context));
   app.notFound(({ req }) => {
-    const expected = `expected a member for it, or one of ${Object.keys(options.writes).join(", ")}`;
+    const expected = `expected a member for it, or one of ${Object.keys(writes).join(", ")}`;
     return refuse(
       404,
       "call.unknown",
@@ -94,6 +91,10 @@ export function createServer(settings: ServerOptions): Server {
     for (const client of sockets.clients) client.terminate();
   });
   return server.on("upgrade", (...input) => relay(options, sockets, ...input));
+}
+
+function convertResponse({ extension }: ServerContext, path: string, body: unknown): unknown {
+  return extension?.convertResponse(path, body) ?? toLegacyResponse(path, body);
 }
 
 /**
@@ -173,10 +174,11 @@ type ForwardOverrides = {
 };
 
 async function forward(
-  { failover, token }: ServerContext,
+  options: ServerContext,
   { req }: Context,
   overrides: ForwardOverrides = {},
 ): Promise<Response> {
+  const { failover, token } = options;
   const requestUrl = new URL(req.url);
   const { path = requestUrl.pathname, search = requestUrl.search, isWanted } = overrides;
   const headers = {
@@ -231,7 +233,9 @@ async function forward(
   const responseBody: unknown = await response.json();
   const filteredBody =
     isWanted && Array.isArray(responseBody) ? responseBody.filter(isWanted) : responseBody;
-  return Response.json(ok ? toLegacyResponse(req.path, filteredBody) : responseBody, { status });
+  return Response.json(ok ? convertResponse(options, req.path, filteredBody) : responseBody, {
+    status,
+  });
 }
 
 /** Aborts an event stream when its member becomes unhealthy, so that the client reconnects. */
@@ -259,6 +263,8 @@ function relay(
   socket.on("error", () => socket.destroy());
   const refusal = checkOrigin(options, (name) => request.headers[name]?.toString());
   if (refusal !== null || !/^\/[^#]*$/.test(url)) return void rejectUpgrade("403 Forbidden");
+  const serve = options.extension?.findSocket(url);
+  if (serve !== undefined) return void sockets.handleUpgrade(request, socket, head, serve);
   const headers = token === undefined ? {} : { authorization: token };
   const clientClosed = new AbortController();
   socket.once("close", () => clientClosed.abort());

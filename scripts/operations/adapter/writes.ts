@@ -19,7 +19,7 @@ import type { Program } from "./program.ts";
 /** @param id the path's parameter, if it has one @param key the call's `Idempotency-Key` */
 export type WriteHandler = (input: Fields, id: string, key?: string) => Promise<object>;
 
-type Adapter = {
+export type Adapter = {
   readonly jobContext: JobContext;
   readonly program: Program;
   readonly leases: Pick<Leases, "renew">;
@@ -34,25 +34,24 @@ const reviewSeconds = 3_600;
 
 /** @returns the handlers, by route */
 export function createWriteHandlers(adapter: Adapter): Readonly<Record<string, WriteHandler>> {
-  const post = createPostHandler(adapter);
-  const statusHandler = (status?: string) =>
-    defineWrite(fields.change, (input, id) =>
-      changeJobStatus(adapter, id, { ...input, status: status ?? input.status }),
-    );
   return {
     ...workerWrites(adapter),
-    "POST /api/v1/jobs": post,
-    "POST /api/v1/jobs/:id/assign": statusHandler("assigned"),
-    "POST /api/v1/jobs/:id/complete": statusHandler("completed"),
-    "PUT /api/jobs/:id/status": statusHandler(),
-    "POST /api/scheduler/jobs": post,
-    "PATCH /api/scheduler/jobs/:id": statusHandler(),
-    "DELETE /api/scheduler/jobs/:id": statusHandler("cancelled"),
+    "POST /api/v1/jobs": createPostHandler(adapter),
+    "POST /api/v1/jobs/:id/assign": createStatusHandler(adapter, "assigned"),
+    "POST /api/v1/jobs/:id/complete": createStatusHandler(adapter, "completed"),
+    "PUT /api/jobs/:id/status": createStatusHandler(adapter),
   };
 }
 
+/** @param status replaces the status in the request */
+export function createStatusHandler(adapter: Adapter, status?: string): WriteHandler {
+  return defineWrite(fields.change, (input, id) =>
+    changeJobStatus(adapter, id, { ...input, status: status ?? input.status }),
+  );
+}
+
 /** Drops null fields before parsing, because legacy clients send null for a field without a value. */
-function defineWrite<Schema extends z.ZodObject>(
+export function defineWrite<Schema extends z.ZodObject>(
   schema: Schema,
   run: (input: z.output<Schema>, id: string, key?: string) => Promise<object>,
 ): WriteHandler {
@@ -66,43 +65,28 @@ function defineWrite<Schema extends z.ZodObject>(
   };
 }
 
-function requireOwnAddress({ address }: Market, name: string, input = address): void {
+export function requireOwnAddress({ address }: Market, name: string, input = address): void {
   if (input.toLowerCase() === address) return;
   refuse(403, "address.foreign", `${name}: expected the adapter's own, ${address}, got ${input}`);
 }
 
-function workerWrites({
-  jobContext: { market },
-  program,
-}: Adapter): Readonly<Record<string, WriteHandler>> {
+export function registerWorker(
+  { jobContext: { market }, program }: Adapter,
+  hardware: Parameters<typeof toCapabilities>[0],
+  extraFields: object,
+): Promise<object> {
   const kinds = { docker: program.module === undefined, wasm: program.module !== undefined };
-  const register = (hardware: Parameters<typeof toCapabilities>[0], extraFields: object) => {
-    const capabilities = { ...toCapabilities(hardware), ...kinds };
-    return market.signedCall<object>("POST /api/v1/workers/register", {
-      capabilities,
-      ...extraFields,
-    });
-  };
-  const devices = "/api/idle-compute/devices";
-  const addressParams = { address: market.address };
-  let deviceId: string | null = null;
-  /** The cluster identifies a device by its address, so a second device on this adapter would replace the first. */
-  async function asDevice(id: string, call: () => Promise<object>) {
-    if (deviceId !== null && deviceId !== id && id.toLowerCase() !== market.address) {
-      const detail = `this adapter already serves device ${deviceId}; start a separate adapter for device ${id}`;
-      refuse(409, "device.other", detail);
-    }
-    const result = await call();
-    if (id.toLowerCase() !== market.address) deviceId = id;
-    return { ...result, deviceId: id };
-  }
-  const sendHeartbeat = (free: boolean) =>
-    market.signedCall<object>(`POST ${devices}/:address/heartbeat`, { free }, addressParams);
+  const capabilities = { ...toCapabilities(hardware), ...kinds };
+  return market.signedCall("POST /api/v1/workers/register", { capabilities, ...extraFields });
+}
+
+function workerWrites(adapter: Adapter): Readonly<Record<string, WriteHandler>> {
+  const { market } = adapter.jobContext;
   return {
     "POST /api/v1/workers/register": defineWrite(fields.worker, (input) => {
       requireOwnAddress(market, "address", input.address);
       const hardware = { ...input.hardware_specs, ...input.capabilities };
-      return register(hardware, { contact: input.contact_info });
+      return registerWorker(adapter, hardware, { contact: input.contact_info });
     }),
     "POST /api/v1/workers/heartbeat": defineWrite(
       fields.worker.pick({ address: true }),
@@ -111,27 +95,10 @@ function workerWrites({
         return market.signedCall("POST /api/v1/workers/heartbeat");
       },
     ),
-    [`POST ${devices}`]: defineWrite(fields.device, (input) =>
-      asDevice(input.device_id, async () => {
-        const registered = await register(input, { whenIdle: true });
-        await sendHeartbeat(input.is_charging);
-        return { ...registered, free: input.is_charging };
-      }),
-    ),
-    [`POST ${devices}/:id/heartbeat`]: defineWrite(fields.deviceHeartbeat, (input, id) =>
-      asDevice(id, () => sendHeartbeat(input.is_charging)),
-    ),
-    [`DELETE ${devices}/:id`]: defineWrite(fields.deviceHeartbeat.pick({}), async (_input, id) => {
-      const result = await asDevice(id, () =>
-        market.signedCall(`DELETE ${devices}/:address`, {}, addressParams),
-      );
-      deviceId = null;
-      return result;
-    }),
   };
 }
 
-function createPostHandler({
+export function createPostHandler({
   jobContext,
   program: { image, module },
   payments,

@@ -78,9 +78,9 @@ test.each([
 
 test("a write keeps its idempotency key on failover, and the next write gets a new one", async () => {
   const { ask: sendRequest, keys } = await serve({ isFirstCutOff: true });
-  await sendRequest("POST /api/betanet/deploy");
-  await sendRequest("POST /api/betanet/deploy");
-  await sendRequest("POST /api/betanet/deploy", { "idempotency-key": "own" });
+  await sendRequest("POST /api/jobs/query");
+  await sendRequest("POST /api/jobs/query");
+  await sendRequest("POST /api/jobs/query", { "idempotency-key": "own" });
   const [first, , second] = keys;
   // The member that failed is not asked first again.
   expect(keys).toEqual([first, first, second, "own"]);
