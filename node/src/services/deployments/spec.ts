@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import { z } from "../../framework/service.ts";
 import { sealedSchema } from "../sealedEnv.ts";
 import { address } from "../signed.ts";
+import { fileSchema, filesMax, findFileProblems } from "./files.ts";
 
 const expectedName = "expected a name of at most 40 small letters, digits and hyphens, such as web";
 export const deploymentName = z
@@ -28,6 +29,12 @@ const urlPath = z
 const hostName = z
   .string()
   .regex(/^[\w.-]{1,253}(:\d{1,5})?$/, "expected a host's name, such as shop.example");
+const composeName = z
+  .string()
+  .regex(/^\w[\w.-]{0,62}$/, "expected at most 63 letters, digits and _.-, such as db");
+/** The Compose project and service that a deployment was made from. */
+export const projectSchema = z.strictObject({ name: composeName, service: composeName });
+export type Project = z.output<typeof projectSchema>;
 const textWithoutNul = z.string().regex(/^[^\0]*$/, "expected no NUL");
 const boundedList = <Item extends z.ZodType>(item: Item, limit = 64) => z.array(item).max(limit);
 
@@ -70,8 +77,18 @@ const health = z.discriminatedUnion("kind", [
     command: boundedList(textWithoutNul).min(1),
     ...healthTiming,
   }),
+  /** The image's own HEALTHCHECK. Times that are left out are the image's. */
+  z.strictObject({
+    kind: z.literal("image"),
+    everyMs: healthTiming.everyMs.unwrap().optional(),
+    timeoutMs: healthTiming.timeoutMs.unwrap().optional(),
+    failuresMax: healthTiming.failuresMax.unwrap().optional(),
+    startMs: healthTiming.startMs.unwrap().optional(),
+  }),
 ]);
-export type Health = z.output<typeof health>;
+export type DeclaredHealth = z.output<typeof health>;
+/** A check whose command or port and times are all known. */
+export type Health = Exclude<DeclaredHealth, { kind: "image" }>;
 
 /** Each variable costs the leader some time in every reconciliation. */
 const variablesMax = 500;
@@ -140,9 +157,44 @@ const template = {
   /** Like `writable`, but programs and libraries in them may be run. It may name `/tmp`. */
   executable: boundedList(folder).optional(),
   /** Folders on the member's disk that outlive the container. A replica with volumes stays on that member. */
-  volumes: boundedList(z.strictObject({ name: volumeName, path: folder }), 8).optional(),
+  volumes: boundedList(
+    z.strictObject({ name: volumeName, path: folder, readOnly: z.boolean().optional() }),
+    8,
+  ).optional(),
   capabilities: boundedList(z.enum(capabilities)).default([]),
   health: health.nullable().default(null),
+  /** Another project's service cannot take over the deployment, or the volumes that it leaves. */
+  project: projectSchema.optional(),
+  /** If set, the replicas join their project's network, where its other services reach them under these names. */
+  hostNames: boundedList(composeName, 16).min(1).optional(),
+  /** Ports that the project's services may connect to, if the member cannot see on which ports a replica listens. */
+  expose: boundedList(port).optional(),
+  files: boundedList(fileSchema, filesMax).optional(),
+  /** Replaces the image's user: a name or a number, optionally with `:GROUP`. */
+  user: z
+    .string()
+    .regex(/^\w[\w.-]{0,31}(:\w[\w.-]{0,31})?$/, "expected a user, such as node or 1000:1000")
+    .optional(),
+  workingDir: z
+    .string()
+    .max(4_096)
+    .regex(/^\/[^\0]*$/, "expected an absolute path, such as /app")
+    .optional(),
+  /** The name that the container sees as its own. */
+  hostname: composeName.optional(),
+  stopSignal: z
+    .string()
+    .regex(/^SIG[A-Z][A-Z0-9+-]{1,10}$/, "expected a signal, such as SIGINT")
+    .optional(),
+  /** Keeps standard input open, for programs that exit when it ends. */
+  stdinOpen: z.boolean().optional(),
+  /** The size of /dev/shm, which counts towards the memory limit; 64 if it is absent. */
+  shmMb: z.int().min(1).max(16_777_216).optional(),
+  /**
+   * Lets the container write anywhere, as under Docker. What it writes goes to the member's disk, also in `/tmp` and in
+   * the image's VOLUME folders, and is lost with the container.
+   */
+  writableRoot: z.boolean().optional(),
 };
 export const templateSchema = z.object(template);
 export type Template = z.output<typeof templateSchema>;
@@ -237,6 +289,11 @@ function checkCombinations(spec: DeploymentSpec, { addIssue }: z.RefinementCtx):
     if (file !== undefined) refuse(field, `expected folders: ${file} is a file`);
   }
   for (const problem of findVolumeProblems(spec)) refuse("volumes", problem);
+  const { files = [] } = spec;
+  for (const problem of findFileProblems(files, [...writable, ...executable, ...volumePaths]))
+    refuse("files", problem);
+  if (spec.hostNames !== undefined && spec.project === undefined)
+    refuse("hostNames", "expected `project` too: only the services of a project see these names");
   const published = ports.flatMap((portEntry) => portEntry.published ?? []);
   const containerPorts = ports.map((portEntry) => portEntry.port);
   if (
@@ -250,7 +307,7 @@ function checkCombinations(spec: DeploymentSpec, { addIssue }: z.RefinementCtx):
     refuse("front", "expected each `at` once");
   if (front.some((portEntry) => !containerPorts.includes(portEntry.port)))
     refuse("front", "expected each `port` among the ports");
-  if (health !== null && health.kind !== "exec" && !containerPorts.includes(health.port)) {
+  if (health !== null && "port" in health && !containerPorts.includes(health.port)) {
     refuse("health.port", "expected one of the ports");
   }
 }

@@ -1,7 +1,7 @@
 /** Watches a replica's container while it runs. */
 import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../../errors.ts";
-import type { Health } from "../spec.ts";
+import type { DeclaredHealth } from "../spec.ts";
 import type { Replica, State } from "../tables.ts";
 import {
   type Container,
@@ -31,9 +31,10 @@ const idleWaitMs = 3_600_000;
  */
 export async function watchContainer(
   { workloadHost, signal, setState }: WatchContext,
-  health: Health | null,
+  declared: DeclaredHealth | null,
   container: Container,
 ): Promise<string | null> {
+  const health = declared?.kind === "image" ? null : declared;
   const { id } = container;
   const urls = listContainerUrls(workloadHost, container);
   const findAddress = (port: number) => findPortAddress(workloadHost, container, port);
