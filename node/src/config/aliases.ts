@@ -3,6 +3,9 @@
  * or causes a warning that says what to use instead. On dstack these names never reach a node, because its compose file
  * passes on only our own variables.
  */
+import { findConflicts } from "./conflicts.ts";
+import { isLoopback } from "./rpcUrls.ts";
+import { schema } from "./schema.ts";
 import type { Environment } from "./values.ts";
 
 const aliases: Readonly<Record<string, string>> = {
@@ -15,6 +18,12 @@ const aliases: Readonly<Record<string, string>> = {
   WEB_PORT: "HTTP_PORT",
 };
 
+/** Aliases that count only together, because an address means nothing without its chain. */
+const reputationAliases: Readonly<Record<string, string>> = {
+  NODE_REPUTATION_CONTRACT_ADDRESS: "REPUTATION_BOOK",
+  OPBNB_RPC_URL: "REPUTATION_RPC_URLS",
+};
+
 const perSourcePrefix = "each source of events has its own";
 /**
  * Variables that only cause a warning. They are not aliases, because they mean something else here, or would make the
@@ -25,21 +34,21 @@ const advice: Readonly<Record<string, string>> = {
   CONTRACT_ABI_PATH: `${perSourcePrefix} \`abi\`, see docs/services.md`,
   JOB_MANAGER_CONTRACT_ADDRESS:
     "`dstack-cluster job post` makes the cluster follow its JobBook, see docs/jobs.md",
-  ENABLE_EVENT_INDEXING: "events are indexed unless SERVICES_OFF includes `events`",
+  ENABLE_EVENT_INDEXING:
+    "jobs need events; to turn both off, set SERVICES_OFF=events,workers,jobs,governance,reputation and unset DATABASE_URL",
   INDEXER_POLL_INTERVAL:
     "events are read as blocks arrive, and CHAIN_POLL_MS sets how often the membership contract is polled",
-  NODE_REPUTATION_CONTRACT_ADDRESS: "set REPUTATION_BOOK to a ReputationBook",
-  OPBNB_RPC_URL: "set REPUTATION_RPC_URLS together with REPUTATION_BOOK",
   STARKNET_RPC_URL: "set RPC_URLS to endpoints of an EVM chain",
   NETWORK: "RPC_URLS chooses the chain",
   ENVIRONMENT: "a node has no modes; LOG_LEVEL=debug logs more",
   ADMIN_WALLET_PRIVATE_KEY: "wallets are derived in the enclave (WALLET_SECRET); remove this key",
-  NATS_URL: "workers get their jobs from the nodes, see docs/jobs.md",
+  NATS_URL: "only the NATS bridge connects to NATS, see docs/jobs.md",
   BETANET_URL: "members relay requests themselves, see docs/oblivious-requests.md",
 };
 
 export const otherSystemsVariableNames: readonly string[] = [
   ...Object.keys(aliases),
+  ...Object.keys(reputationAliases),
   ...Object.keys(advice),
 ];
 
@@ -53,10 +62,7 @@ export type ResolvedVariables = {
  * value is not an error, as it may belong to another program: Kubernetes sets API_PORT to a URL if there is a service
  * named `api`. Warnings never include values.
  */
-export function resolveAliases(
-  environment: Environment,
-  isValid: (name: string, value: string) => boolean,
-): ResolvedVariables {
+export function resolveAliases(environment: Environment): ResolvedVariables {
   const variables = { ...environment };
   const warnings: string[] = [];
   for (const [alias, canonical] of Object.entries(aliases)) {
@@ -74,7 +80,71 @@ export function resolveAliases(
   for (const [name, hint] of Object.entries(advice)) {
     if (environment[name] !== undefined) warnings.push(`${name}: ignored; ${hint}`);
   }
+  const withBook = resolveReputationAliases(variables);
+  const withEndpoints = deriveLocalEndpoints(withBook.variables);
+  return {
+    variables: withEndpoints.variables,
+    warnings: [...warnings, ...withBook.warnings, ...withEndpoints.warnings],
+  };
+}
+
+function isValid(name: string, value: string | undefined): boolean {
+  return schema.shape[name as keyof typeof schema.shape].safeParse(value).success;
+}
+
+/** Earlier releases ignored these variables, so no value of them may keep a node from starting. */
+function resolveReputationAliases(environment: Environment): ResolvedVariables {
+  const pairs = Object.entries(reputationAliases);
+  const given = pairs.filter(([alias]) => environment[alias] !== undefined);
+  const variables = {
+    ...environment,
+    ...Object.fromEntries(given.map(([alias, canonical]) => [canonical, environment[alias]])),
+  };
+  const ignore = (reason: string) => ({
+    variables: environment,
+    warnings: given.map(([alias]) => `${alias}: ignored${reason}`),
+  });
+  const nativeName = Object.values(reputationAliases).find(
+    (name) => environment[name] !== undefined,
+  );
+  if (nativeName !== undefined) return ignore(`, as ${nativeName} is set`);
+  if (given.length < pairs.length) {
+    return ignore(`; expected both ${Object.keys(reputationAliases).join(" and ")}`);
+  }
+  const isUsable =
+    pairs.every(([alias, canonical]) => isValid(canonical, environment[alias])) &&
+    findConflicts(schema, variables).length <= findConflicts(schema, environment).length;
+  if (!isUsable) return ignore("; expected the address of a ReputationBook, and an https URL");
+  const warnings = pairs.map(([alias, canonical]) => `${alias}: read as ${canonical}`);
   return { variables, warnings };
+}
+
+/**
+ * Canteen's settings have ports, but no addresses. If its chain is on this machine, the other members are too. A node
+ * with any address of its own is left alone.
+ */
+function deriveLocalEndpoints(environment: Environment): ResolvedVariables {
+  const { BLOCKCHAIN_PROVIDER: provider = "", RPC_URLS } = environment;
+  const ports = schema.pick({ HTTP_PORT: true, PEER_PORT: true }).safeParse(environment).data;
+  const addressNames = ["ENDPOINT", "PEER_ENDPOINT", "HTTP_HOST", "PEER_HOST", "GATEWAY_DOMAIN"];
+  const isLocal = provider === RPC_URLS && provider.split(",").every(isLoopback);
+  if (
+    !isLocal ||
+    ports === undefined ||
+    addressNames.some((name) => environment[name] !== undefined)
+  ) {
+    return { variables: environment, warnings: [] };
+  }
+  return {
+    variables: {
+      ...environment,
+      ENDPOINT: `http://127.0.0.1:${ports.HTTP_PORT}`,
+      PEER_ENDPOINT: `127.0.0.1:${ports.PEER_PORT}`,
+    },
+    warnings: [
+      "ENDPOINT and PEER_ENDPOINT: not set; using 127.0.0.1, as BLOCKCHAIN_PROVIDER is on this machine",
+    ],
+  };
 }
 
 const options: Readonly<Record<string, string>> = {

@@ -187,7 +187,7 @@ export function readConfig(
     Object.entries(environment).filter(([, value]) => value !== ""),
   );
   const options = parseArguments(args);
-  const resolved = resolveAliases({ ...nonEmpty, ...options.variables }, isValidValue);
+  const resolved = resolveAliases({ ...nonEmpty, ...options.variables });
   const environmentVariables = withGatewayDomain(resolved.variables);
   const parsed = schema.safeParse(environmentVariables);
   const unknownVariables = findUnknownVariables(
@@ -210,10 +210,6 @@ export function readConfig(
     };
   }
   return { ok: true, config: toConfig(parsed.data), warnings };
-}
-
-function isValidValue(name: string, value: string): boolean {
-  return schema.shape[name as keyof Variables].safeParse(value).success;
 }
 
 /** Reads the file paths without validation, since these variables accept any text. */

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { otherSystemsVariableNames } from "../../../node/src/config/aliases.ts";
 import { readConfig, variableNames } from "../../../node/src/config/config.ts";
 import type { Environment } from "../../../node/src/config/values.ts";
+import { validateDisabledServices } from "../../../node/src/services/load.ts";
 
 const required = {
   RPC_URLS: "https://a",
@@ -69,6 +70,72 @@ test.each([
   expect([...variableNames, ...otherSystemsVariableNames]).toEqual(
     expect.arrayContaining(names.split(" ")),
   );
+});
+
+const book = `0x${"7a".repeat(20)}`;
+const lamda = { NODE_REPUTATION_CONTRACT_ADDRESS: book, OPBNB_RPC_URL: "https://c" };
+
+test("Lamda's reputation contract and its chain are read as the reputation book", () => {
+  expect(read(lamda)).toMatchObject({
+    config: { reputationBook: { address: book, rpcUrls: ["https://c"] } },
+    warnings: [
+      "NODE_REPUTATION_CONTRACT_ADDRESS: read as REPUTATION_BOOK",
+      "OPBNB_RPC_URL: read as REPUTATION_RPC_URLS",
+    ],
+  });
+});
+
+test.each([
+  { OPBNB_RPC_URL: "" },
+  { NODE_REPUTATION_CONTRACT_ADDRESS: "" },
+  { NODE_REPUTATION_CONTRACT_ADDRESS: "0x..." },
+  { OPBNB_RPC_URL: "wss://c" },
+  { OPBNB_RPC_URL: "http://c" },
+  { OPBNB_RPC_URL: "https://c/{key}" },
+  { REPUTATION_BOOK: `0x${"11".repeat(20)}` },
+])("a node with Lamda's variables and %j starts as it would without them", (change) => {
+  const { config, warnings } = read({ ...lamda, ...change });
+  const without = { ...change, NODE_REPUTATION_CONTRACT_ADDRESS: "", OPBNB_RPC_URL: "" };
+  expect(config).toEqual(read(without).config);
+  expect(warnings[0]).toContain(": ignored");
+});
+
+test("VeriFrame's indexer settings do not turn off the events that jobs need", () => {
+  const database = { DATABASE_URL: "postgresql://u:p@db/x" };
+  const indexer = { ENABLE_EVENT_INDEXING: "false", START_BLOCK: "7", NETWORK: "sepolia" };
+  expect(read({ ...database, ...indexer }).config).toEqual(read(database).config);
+});
+
+test("the warning for ENABLE_EVENT_INDEXING names a setting with which a node starts", () => {
+  const [warning = ""] = read({ ENABLE_EVENT_INDEXING: "false" }).warnings;
+  const { config } = read({ SERVICES_OFF: /SERVICES_OFF=(\S+)/.exec(warning)?.[1] });
+  expect(config.servicesOff).toContain("events");
+  expect(validateDisabledServices(config.servicesOff, config)).toBeNull();
+});
+
+const canteen = {
+  BLOCKCHAIN_PROVIDER: "http://localhost:8545",
+  CONTRACT_ADDRESS: required.CONTRACT_ADDRESS,
+  MEMORY_MB: "2000",
+  P2P_PORT: "5000",
+};
+
+test("Canteen's four variables are enough if the chain is on this machine", () => {
+  expect(readConfig(canteen, ["--web-port", "3001"])).toMatchObject({
+    config: { endpoint: "http://127.0.0.1:3001", peerEndpoint: "127.0.0.1:5000" },
+    warnings: expect.arrayContaining([expect.stringContaining("using 127.0.0.1")]),
+  });
+});
+
+test.each([
+  { BLOCKCHAIN_PROVIDER: "https://a" },
+  { RPC_URLS: "https://a" },
+  { ENDPOINT: "https://b" },
+  { API_HOST: "10.0.0.1" },
+])("Canteen's variables with %j do not announce a loopback address", (change) => {
+  expect(readConfig({ ...canteen, ...change })).toMatchObject({
+    problems: expect.arrayContaining([expect.stringMatching(/^PEER_ENDPOINT: not set/)]),
+  });
 });
 
 test("command-line options override variables, and are validated in the same way", () => {
