@@ -87,7 +87,17 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
       "scripts/contracts/developmentKms.ts",
       `${formatAbi("developmentKms", kms)}\n\n${formatBytecode("developmentKms", kms)}`,
     ),
+    ...["CanteenFront", "LamdaRegistry"].map(generateFrontModule),
   ];
+}
+
+/** Nodes never call the contracts for earlier systems, so their ABIs stay with the command line. */
+function generateFrontModule(contract: string): readonly [path: string, text: string] {
+  const [name, artefact] = [lowerFirst(contract), readArtefact(contract)];
+  return formatModule(
+    `scripts/contracts/${name}.ts`,
+    `${formatAbi(name, artefact)}\n\n${formatBytecode(name, artefact)}`,
+  );
 }
 
 /** The membership contract also serves the functions of its views, through its fallback function. */
