@@ -2,6 +2,7 @@
  * Forwards container jobs to workers that listen on NATS: `bridge.ts MEMBER NATS_URL [KEY_FILE]`.
  *
  * To the cluster the bridge is the worker: it has the key, claims jobs, keeps their leases and submits their results.
+ * Lamda's node agent uses other messages, and has its own bridge in `lamda/`.
  */
 
 import { loadOrCreateKey } from "../../lib/key.ts";

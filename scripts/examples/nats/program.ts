@@ -7,9 +7,9 @@ import { dirname, join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
-import { describeError } from "../../lib/failure.ts";
-import type { Program, ProgramExit, Task } from "../../operations/worker/program.ts";
-import { request } from "./request.ts";
+import type { Program } from "../../operations/worker/program.ts";
+import { request } from "./exchange.ts";
+import { remoteProgram } from "./remoteProgram.ts";
 
 const replySchema = z.object({
   exitCode: z.int().default(0),
@@ -17,37 +17,16 @@ const replySchema = z.object({
   files: z.record(z.string(), z.base64()).default({}),
 });
 
-/** NATS does not report when a worker dies, so a job fails if there is no reply within this time. */
-const replyMsMax = 3_600_000;
-
 export function natsProgram(server: string, subject: string): Program {
-  async function run(
-    { description, env, output }: Task,
-    signal: AbortSignal,
-  ): Promise<ProgramExit> {
+  return remoteProgram(async ({ description, output }, signal) => {
     const { id: jobId, image: dockerImage, inputs, command } = description;
-    if (Object.keys(env).length > 0) throw new Error("secret variables are not sent over NATS");
     const message = { jobId, dockerImage, inputFileCID: inputs[0] ?? "", inputs, command };
-    const response = await request(server, subject, JSON.stringify(message), signal);
+    const response = await request({ server, subject, text: JSON.stringify(message) }, signal);
     const { files, ...programExit } = replySchema.parse(JSON.parse(response));
     for (const path of resultPaths.parse(Object.keys(files))) {
       await makeFolder(dirname(join(output, path)));
       await writeFile(join(output, path), files[path] ?? "", "base64");
     }
     return { exitCode: programExit.exitCode, output: programExit.output.slice(-65_536) };
-  }
-
-  return {
-    async start(task) {
-      const stopController = new AbortController();
-      const signal = AbortSignal.any([stopController.signal, AbortSignal.timeout(replyMsMax)]);
-      return {
-        ended: run(task, signal).catch((error) => ({ exitCode: 1, output: describeError(error) })),
-        progress: () => undefined,
-        // The message format does not support pausing.
-        pause: async () => undefined,
-        stop: async () => stopController.abort(),
-      };
-    },
-  };
+  });
 }

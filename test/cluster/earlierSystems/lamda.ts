@@ -29,6 +29,7 @@ import {
   there,
   third,
 } from "./fixture.ts";
+import { replayAgent } from "./lamdaAgent.ts";
 import { elsewhere, late, once, type Row, row } from "./row.ts";
 import {
   cid,
@@ -98,7 +99,9 @@ export const lamda: readonly Row[] = [
   }),
   row(
     "L6",
-    "providers get their jobs over NATS",
+    "Lamda's agent registers, gets a job over NATS, and reports its result",
+    // The book has to be the first contract of the account that funds the agent.
+    () => openBook().then(replayAgent),
     elsewhere("test/cluster/jobs/workflows.ts", "a worker that listens on NATS completes a job"),
   ),
   row("L7", "jobs and reputation can be on different chains", async () => {
@@ -122,6 +125,7 @@ export const lamda: readonly Row[] = [
       expect(readNodeLog(third)).toContain("NATS_URL: ignored; ");
     },
     elsewhere("test/node/config/aliases.test.ts", "causes one warning"),
+    elsewhere("test/node/config/aliases.test.ts", "are read as the reputation book"),
   ),
   row("L11", "services can be disabled individually", async () => {
     expect(await sendRequest("GET /flags")).toMatchObject({ status: 404 });
