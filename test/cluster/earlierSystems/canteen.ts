@@ -4,6 +4,7 @@ import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import { main as deployment } from "../../../scripts/commands/deployment/main.ts";
 import { membershipReader } from "../../../scripts/contracts/membership.ts";
+import { replayCanteen } from "./canteenContract.ts";
 import {
   call,
   chain,
@@ -69,13 +70,18 @@ export const canteen: readonly Row[] = [
       "members with encrypted capacity get only as many replicas as fit",
     ),
   ),
-  row("C5", "Canteen's four environment variables configure a node", async () => {
-    expect(readNodeLog(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
-    expect(readNodeLog(third)).toContain("MEMORY_MB: read as CAPACITY_MEMORY_MB");
-    const { node, chain } = await read("/status", third);
-    expect(chain.contract).toBe(cluster.deployment.contract);
-    await expectEventually("/peers", having({ wallet: node.wallet, connected: true }));
-  }),
+  row(
+    "C5",
+    "Canteen's four environment variables configure a node",
+    async () => {
+      expect(readNodeLog(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
+      expect(readNodeLog(third)).toContain("MEMORY_MB: read as CAPACITY_MEMORY_MB");
+      const { node, chain } = await read("/status", third);
+      expect(chain.contract).toBe(cluster.deployment.contract);
+      await expectEventually("/peers", having({ wallet: node.wallet, connected: true }));
+    },
+    elsewhere("test/node/config/aliases.test.ts", "Canteen's four variables are enough"),
+  ),
   row("C6", "each node registers itself on the chain", async () => {
     const { members } = await membershipReader(chain(), cluster.deployment.contract).membership();
     const wallets = (await readAtEach("/status")).map(({ node }) => node.wallet);
@@ -199,14 +205,19 @@ export const canteen: readonly Row[] = [
     },
     elsewhere("test/containers/deployments/console.test.ts", "a deployment runs on all members"),
   ),
-  row("C20", "contract calls emit events, and can specify ports", async () => {
-    await callDeploymentBook("deploy", "door", image, 1, '{"ports": [{"port": 80}]}');
-    await expectEventually("/api/v1/deployments/door", { spec: { ports: [{ port: 80 }] } });
-    await callDeploymentBook("remove", "door");
-    await expectEventually("/api/v1/events?source=deploymentbook&limit=2", [
-      { name: "ImageRemoved", args: { name: "door" } },
-      { name: "ImageDeployment", args: { name: "door", image } },
-    ]);
-  }),
+  row(
+    "C20",
+    "Canteen's contract calls list members, and add images and ports",
+    replayCanteen,
+    async () => {
+      await callDeploymentBook("deploy", "door", image, 1, '{"ports": [{"port": 80}]}');
+      await expectEventually("/api/v1/deployments/door", { spec: { ports: [{ port: 80 }] } });
+      await callDeploymentBook("remove", "door");
+      await expectEventually("/api/v1/events?source=deploymentbook&limit=2", [
+        { name: "ImageRemoved", args: { name: "door" } },
+        { name: "ImageDeployment", args: { name: "door", image } },
+      ]);
+    },
+  ),
   row("C21", "Hardhat and Python are supported", leftOut("anvil and Node.js do the same job")),
 ];

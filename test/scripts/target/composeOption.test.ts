@@ -18,6 +18,7 @@ test.each([
   ["deployment", ["list"]],
   ["governance", ["list"]],
   ["adapter", []],
+  ["canteen", []],
   ["store", ["save", "-"]],
   ["doctor", []],
   ["workload", [workload, "--remove"]],
