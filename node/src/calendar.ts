@@ -1,24 +1,36 @@
 /**
  * Parses a schedule from words such as `every night` or from a cron expression, and computes its next run time.
  *
- * croner parses the expression and finds the next local (wall-clock) time. This file does the time zone conversion
- * itself, because croner's conversion skips a run of `every 2 hours` when clocks go forward, and repeats one when they
- * go back. Only the leader computes the run times of jobs, and the log stores the result, so members may have different time zone
- * data.
+ * A cron expression runs when Debian's cron would run it. croner parses the expression and finds the next local
+ * (wall-clock) time, but its rules differ for the two day fields and for clock changes, so this file applies those.
+ * Only the leader computes the run times of jobs, and the log stores the result, so members may have different releases
+ * and time zone data.
  */
 import { createRequire } from "node:module";
 import type { Cron, CronOptions } from "croner";
+import { createOffsetLookup } from "./timeZone.ts";
 
 export type Calendar = {
-  /** Computes local times, represented as if they were UTC. */
-  readonly wallClock: Cron;
-  readonly isHourly: boolean;
+  /** They compute local times, represented as if they were UTC. A run's time must match all of them. */
+  readonly patterns: readonly Cron[];
+  /**
+   * What happens to a local time that a clock change skips or repeats.
+   * - `follow`: it runs whenever the clock shows it, so never or twice. This is cron's rule if the minute or the hour
+   *   begins with a star.
+   * - `catchUp`: it runs once; a skipped time runs at the change. This is cron's rule for other expressions.
+   * - `shift`: it runs once; a skipped time runs when it would have without the change.
+   */
+  readonly clockChange: "follow" | "catchUp" | "shift";
 };
 
 export const calendarExpected =
   'expected words such as "every night", "every 15 minutes", "every monday at 08:30", or five fields of cron';
 
-const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+const [minuteMs, dayMs] = [60_000, 86_400_000];
+/** The 29th of February falls on each day of the week at least once in 40 years. */
+const searchMsMax = 40 * 366 * dayMs;
+/** Limits the search for a schedule whose times are always skipped by a clock change. */
+const wallTimesMax = 500;
 const weekdayNames = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 /** Maps each word to the last three fields of a cron expression. */
 const dayWords = new Map([
@@ -36,18 +48,33 @@ const cronOptions: CronOptions = { mode: "5-part", sloppyRanges: true, utcOffset
 /** @returns null if the text is not understood */
 export function parseCalendar(text: string): Calendar | null {
   const words = text.trim().toLowerCase().replaceAll(/\s+/g, " ");
-  const cronExpression = wordsToCron(words.replace(/^every /, "")) ?? words;
-  // With `+`, both the day of the month and the day of the week must match, and croner may search thousands of years
-  // for such a day.
-  if (cronExpression.includes("+")) return null;
+  const fromWords = wordsToCron(words.replace(/^every /, ""));
+  const expression = fromWords ?? words.replace(/^@hourly$/, "0 * * * *");
+  // `+` is croner's own notation for days that match both day fields, and it may search thousands of years for one.
+  if (expression.includes("+")) return null;
   // Loaded on first use, and synchronously, because commands cannot await an import.
   const { Cron, CronPattern }: typeof import("croner") = createRequire(import.meta.url)("croner");
   try {
-    const { hour } = new CronPattern(cronExpression, undefined, cronOptions);
-    return { wallClock: new Cron(cronExpression, cronOptions), isHourly: hour.every(Boolean) };
+    const isHourly = new CronPattern(expression, undefined, cronOptions).hour.every(Boolean);
+    const patterns = splitDayFields(expression).map((each) => new Cron(each, cronOptions));
+    if (fromWords !== null) return { patterns, clockChange: isHourly ? "follow" : "shift" };
+    return { patterns, clockChange: /^(\S+ )?\*/.test(expression) ? "follow" : "catchUp" };
   } catch {
     return null;
   }
+}
+
+/**
+ * For cron, a day has to match only one of the two day fields, unless one of them begins with a star. croner makes
+ * that exception only for a star without a step.
+ *
+ * @returns expressions that must all match
+ */
+function splitDayFields(expression: string): readonly string[] {
+  const [minute, hour, day = "", month, weekday = "", ...others] = expression.split(" ");
+  const needsBoth = day.startsWith("*") || weekday.startsWith("*");
+  if (!needsBoth || day === "*" || weekday === "*" || others.length > 0) return [expression];
+  return [`${minute} ${hour} ${day} ${month} *`, `${minute} ${hour} * ${month} ${weekday}`];
 }
 
 function wordsToCron(words: string): string | null {
@@ -63,57 +90,55 @@ function wordsToCron(words: string): string | null {
 }
 
 /**
- * If a daylight saving change skips the scheduled time, the run happens an hour later. If the change repeats the
- * scheduled time, the run happens once, unless the schedule runs every hour.
- *
  * @param timeZone such as Europe/Berlin
  * @returns the first run time after `afterMs`; null if there is none, as for the 30th of February
  */
 export function nextDueTime(calendar: Calendar, timeZone: string, afterMs: number): number | null {
   const offsetAt = createOffsetLookup(timeZone);
-  const offsetMs = offsetAt(afterMs);
-  const wallNowMs = afterMs + offsetMs;
-  for (let wallTimeMs = wallNowMs; ; ) {
-    const next = calendar.wallClock.nextRun(new Date(wallTimeMs));
-    if (next === null) return null;
-    wallTimeMs = next.getTime();
-    const isSoon = calendar.isHourly && wallTimeMs - wallNowMs <= hourMs;
-    const dueMs = isSoon ? wallTimeMs - offsetMs : wallTimeToInstant(wallTimeMs, offsetAt);
-    if (dueMs > afterMs) return dueMs;
+  // Around a clock change, local times and instants are not in the same order. So the search begins at the earliest
+  // local time that may be due, and goes on until no later local time can be due sooner.
+  const offsetsMs = [afterMs - dayMs, afterMs, afterMs + dayMs].map(offsetAt);
+  let dueMs = Number.POSITIVE_INFINITY;
+  for (const wallTimeMs of listWallTimes(calendar, afterMs + Math.min(...offsetsMs))) {
+    if (wallTimeMs - Math.max(...offsetsMs) >= dueMs) break;
+    const runsMs = listRuns(wallTimeMs, calendar.clockChange, offsetAt);
+    dueMs = Math.min(dueMs, ...runsMs.filter((ms) => ms > afterMs));
+  }
+  return Number.isFinite(dueMs) ? dueMs : null;
+}
+
+/** Yields the local times after `afterMs` that match all patterns. */
+function* listWallTimes({ patterns }: Calendar, afterMs: number): Generator<number> {
+  for (let fromMs = afterMs, count = 0; count < wallTimesMax; ) {
+    const timesMs = patterns.map(
+      (pattern) => pattern.nextRun(new Date(fromMs))?.getTime() ?? Number.POSITIVE_INFINITY,
+    );
+    const latestMs = Math.max(...timesMs);
+    if (latestMs > afterMs + searchMsMax) return;
+    const isMatch = timesMs.every((ms) => ms === latestMs);
+    if (isMatch) {
+      count += 1;
+      yield latestMs;
+    }
+    fromMs = isMatch ? latestMs : latestMs - minuteMs;
   }
 }
 
-/**
- * Returns the first instant at which the local clock shows this time. If a clock change skips the time, returns the
- * instant at which it would have occurred without the change.
- */
-function wallTimeToInstant(wallTimeMs: number, offsetAt: (ms: number) => number): number {
-  const [withEarlierOffset, withLaterOffset] = [
-    wallTimeMs - offsetAt(wallTimeMs - dayMs),
-    wallTimeMs - offsetAt(wallTimeMs + dayMs),
-  ];
-  return (
-    [withEarlierOffset, withLaterOffset].find((ms) => ms + offsetAt(ms) === wallTimeMs) ??
-    withEarlierOffset
+/** Returns the instants of the runs for one local time, which a clock change may skip or repeat. */
+function listRuns(
+  wallTimeMs: number,
+  clockChange: Calendar["clockChange"],
+  offsetAt: (ms: number) => number,
+): readonly number[] {
+  const withEarlierOffset = wallTimeMs - offsetAt(wallTimeMs - dayMs);
+  const withLaterOffset = wallTimeMs - offsetAt(wallTimeMs + dayMs);
+  const instants = [withEarlierOffset, withLaterOffset].filter(
+    (ms) => ms + offsetAt(ms) === wallTimeMs,
   );
-}
-
-/** @returns how far the zone's clocks are ahead of UTC at a time @throws RangeError for an unknown zone */
-function createOffsetLookup(timeZone: string): (ms: number) => number {
-  // Avoid Intl for UTC, because it loads several MB of data on first use.
-  if (timeZone === "UTC") return () => 0;
-  const format = new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset" });
-  return (ms) => {
-    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format.format(ms)) ?? [];
-    return (sign === "-" ? -1 : 1) * (Number(hours) * hourMs + Number(minutes) * minuteMs);
-  };
-}
-
-export function isTimeZone(name: string): boolean {
-  try {
-    createOffsetLookup(name);
-    return true;
-  } catch {
-    return false;
-  }
+  if (clockChange === "follow") return instants;
+  if (instants.length > 0) return instants.slice(0, 1);
+  if (clockChange === "shift") return [withEarlierOffset];
+  let changeMs = withLaterOffset;
+  while (changeMs + offsetAt(changeMs) < wallTimeMs) changeMs += minuteMs;
+  return [changeMs];
 }

@@ -28,6 +28,7 @@ const nodeLayers: Layers = [
   ["store"],
   ["consensus"],
   ["blockSearch", "calendar", "errors", "folder", "rangeSize", "textFile", "walletSignature"],
+  ["timeZone"],
 ];
 /** The last layer is everything outside the scripts. */
 const scriptLayers: Layers = [

@@ -1,8 +1,10 @@
 /** Defines and checks the options of `job`. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { calendarExpected, isTimeZone, parseCalendar } from "../../../node/src/calendar.ts";
+import { z } from "zod";
+import { calendarExpected, parseCalendar } from "../../../node/src/calendar.ts";
 import { tier } from "../../../node/src/services/jobs/tiers.ts";
+import { findTimeZoneProblem } from "../../../node/src/timeZone.ts";
 import {
   address,
   cores,
@@ -178,7 +180,10 @@ function addPostCommand(job: Command, onTask: (task: Task) => void): void {
       ).choices(["confirmed", "submitted"]),
     )
     .addOption(
-      new Option("--not-before <time>", "its earliest start, such as 2030-01-31T22:00Z")
+      new Option(
+        "--not-before <time>",
+        "its earliest start, such as 2030-01-31T22:00Z; local without a zone",
+      )
         .argParser(parseFutureTime)
         .conflicts("every"),
     )
@@ -329,17 +334,26 @@ function timeZoneOption(): Option {
     "--time-zone <name>",
     "the time zone for --every (default: this machine's)",
   ).argParser((text) => {
-    if (isTimeZone(text)) return text;
-    throw new InvalidArgumentError("Expected a time zone, such as Europe/Berlin.");
+    const problem = findTimeZoneProblem(text);
+    if (problem === null) return text;
+    throw new InvalidArgumentError(`${problem.replace("expected", "Expected")}.`);
   });
 }
 
 const localTimeZone = (): string => new Intl.DateTimeFormat().resolvedOptions().timeZone ?? "UTC";
 
+/**
+ * As in ISO 8601, a time without a zone is local. `Date.parse` alone would read a date without a time as UTC, and the
+ * 31st of April as the 1st of May.
+ */
 function parseFutureTime(text: string): number {
-  const ms = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
+  const day = text.slice(0, 10);
+  const isDay = z.iso.date().safeParse(day).success;
+  const ms = isDay ? Date.parse(text === day ? `${day}T00:00` : text) : Number.NaN;
   if (ms > Date.now()) return Math.ceil(ms / 1_000);
-  throw new InvalidArgumentError("Expected a time in the future, such as 2030-01-31T22:00Z.");
+  throw new InvalidArgumentError(
+    "Expected a time in the future, such as 2030-01-31T22:00Z, on a day that exists.",
+  );
 }
 
 const collect = (text: string, previous: readonly string[]): readonly string[] => [

@@ -4,6 +4,7 @@
  */
 import { nextDueTime, parseCalendar } from "../../../node/src/calendar.ts";
 import type { Schedule } from "../../../node/src/services/jobs/schema.ts";
+import { describeTimeZone, formatLocalTime } from "../../../node/src/timeZone.ts";
 import { columns } from "../../lib/columns.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Market } from "../worker/market.ts";
@@ -91,14 +92,18 @@ export async function schedule(
   const stored = await market.signedCall<ListedSchedule>("PUT /api/v1/schedules/:name", body, {
     name,
   });
-  return { document: stored, text: `${name} runs next at ${formatTime(stored.nextMs ?? 0)}.` };
+  const nextMs = stored.nextMs ?? 0;
+  // The offset shows how the zone was understood: EST has no summer time, and Etc/GMT+5 is west of Greenwich.
+  const local =
+    timeZone === "UTC" ? "" : `, which is ${formatLocalTime(nextMs, timeZone)} in ${timeZone}`;
+  return { document: stored, text: `${name} runs next at ${formatTime(nextMs)}${local}.` };
 }
 
 export async function listSchedules(market: Pick<Market, "call">) {
   const schedules = await market.call<readonly ListedSchedule[]>("GET /api/v1/schedules");
   const rows = schedules.map(({ name, when, timeZone, nextMs, lastJob, runs, skipped }) => [
     name,
-    `${when} (${timeZone})`,
+    `${when} (${describeTimeZone(timeZone)})`,
     nextMs === null ? "never" : formatTime(nextMs),
     lastJob ?? "none",
     String(runs),

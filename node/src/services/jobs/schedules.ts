@@ -3,8 +3,9 @@
  * funded in advance by their creator, each with its own `notBefore`.
  */
 
-import { calendarExpected, isTimeZone, nextDueTime, parseCalendar } from "../../calendar.ts";
+import { calendarExpected, nextDueTime, parseCalendar } from "../../calendar.ts";
 import { type Service, type Timer, z } from "../../framework/service.ts";
+import { findTimeZoneProblem } from "../../timeZone.ts";
 import { authenticateCall, signatureFields } from "../signed.ts";
 import { createJob } from "./createJob.ts";
 import { type JobCall, requireChainTime } from "./findJob.ts";
@@ -26,7 +27,10 @@ const scheduleBody = z.strictObject({
   timeZone: z
     .string()
     .max(64, { abort: true })
-    .refine(isTimeZone, "expected a time zone, such as Europe/Berlin")
+    .superRefine((name, context) => {
+      const problem = findTimeZoneProblem(name);
+      if (problem !== null) context.addIssue(problem);
+    })
     .default("UTC"),
   withinSeconds: z
     .int()

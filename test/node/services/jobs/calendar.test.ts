@@ -30,12 +30,53 @@ test.each([
   ["every hour", "Europe/Berlin", "2026-10-25T00:00", "2026-10-25T01:00"],
   ["every 2 hours", "Europe/Berlin", "2026-03-28T23:00", "2026-03-29T01:00"],
   ["every 2 hours", "Europe/Berlin", "2026-10-25T00:00", "2026-10-25T03:00"],
+  ["0 0 29 2 */7", "UTC", "2089-01-01T00:00", "2128-02-29T00:00"],
+  ["0 0 */31 * mon#2", "UTC", "2026-01-01T00:00", null],
+  // The clocks always skip this hour.
+  ["* 2 25-31 3 */7", "Europe/Berlin", "2026-01-01T00:00", null],
+  // The zone of a stored schedule is not checked again.
+  ["0 12 1 7 *", "BST", "2026-01-01T00:00", "2026-07-01T06:00"],
 ])(
   "the schedule %s in time zone %s, after %s, is next due at %s",
   (when, zone, after, expected) => {
     expect(next(when, zone, after)).toBe(expected);
   },
 );
+
+function listRuns(when: string, zone: string, after: string, count: number): readonly string[] {
+  const first = count === 0 ? null : next(when, zone, after);
+  return first === null ? [] : [first, ...listRuns(when, zone, first, count - 1)];
+}
+
+// The expected runs in the next two tables are those of Debian's cron 3.0pl1-162.
+test.each([
+  ["0 0 */2 * 1", "01-05 01-19 02-09 02-23"],
+  ["0 0 */1 * 1", "01-05 01-12 01-19"],
+  ["0 0 1 * */2", "01-01 02-01 03-01"],
+  ["0 0 13 * */1", "01-13 02-13"],
+  ["0 0 */2 * */3", "01-03 01-07 01-11 01-17"],
+  ["0 0 1-31 * 1", "01-01 01-02 01-03"],
+  ["0 0 13 * 5", "01-02 01-09 01-13"],
+  ["0 0 * * 5-7", "01-02 01-03 01-04 01-09"],
+])("%s runs on the same days as in cron", (when, days) => {
+  const expected = days.split(" ").map((day) => `2026-${day}T00:00`);
+  expect(listRuns(when, "UTC", "2025-12-31T12:00", expected.length)).toEqual(expected);
+});
+
+test.each([
+  ["30 2 * * *", "03-29", "01:00"],
+  ["30 1-3 * * *", "03-29", "00:30 01:00 01:30"],
+  ["0 */2 * * *", "03-29", "02:00 04:00"],
+  ["30 2 * * *", "10-25", "00:30"],
+  ["0 */2 * * *", "10-25", "00:00 01:00 03:00"],
+  ["*/30 2 * * *", "10-25", "00:00 00:30 01:00 01:30"],
+  ["30 0-23 * * *", "10-25", "00:30 02:30"],
+  ["@hourly", "10-25", "00:00 01:00 02:00"],
+])("%s runs as in cron when Berlin's clocks change on %s", (when, day, times) => {
+  const expected = times.split(" ").map((time) => `2026-${day}T${time}`);
+  const eve = new Date(Date.parse(`2026-${day}`) - 60_000).toISOString().slice(0, 16);
+  expect(listRuns(when, "Europe/Berlin", eve, expected.length)).toEqual(expected);
+});
 
 test.each([
   "",
@@ -47,6 +88,7 @@ test.each([
   "*/0 * * * *",
   "5-1 * * * *",
   "* * * * * *",
+  "0 0 */2 * 1 *",
   "2027-01-01T00:00:00",
   "@reboot",
   "0 0 1 * +mon#5",

@@ -33,6 +33,8 @@ test("recurring paid jobs need a count, and must end while the members still sto
   expect(() => post("--every", "night")).toThrow("--every and --times together");
   expect(() => post("--every", "often", "--times", "2")).toThrow('such as "every night"');
   expect(() => post("--not-before", "2001-01-01")).toThrow("a time in the future");
+  expect(() => post("--not-before", "2099-04-31T12:00Z")).toThrow("a day that exists");
+  expect(() => post("--every", "night", "--time-zone", "BST")).toThrow("read as Asia/Dhaka");
   const starts = (times: string) => {
     const { task } = post("--every", "night", "--times", times, "--time-zone", "UTC");
     return task.kind === "series" ? computeStartTimes(task, task.request) : [];
