@@ -153,7 +153,8 @@ function* encodePieces(
   return { pieces, isLast: length < bytesMax };
 }
 
+/** @param length null for a stream, such as a watch. nginx holds a stream back unless it is told not to buffer it */
 export function writeHead(response: ServerResponse, status: number, length: number | null): void {
-  const lengthHeader = length === null ? {} : { "content-length": length };
-  response.writeHead(status, { "content-type": "application/json", ...lengthHeader });
+  const framing = length === null ? { "x-accel-buffering": "no" } : { "content-length": length };
+  response.writeHead(status, { "content-type": "application/json", ...framing });
 }

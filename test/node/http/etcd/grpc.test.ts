@@ -115,6 +115,7 @@ test("a large revision reaches a watch whole, before what follows it, by gRPC an
     create_request: { key: btoa("k"), range_end: btoa("l"), ...options },
   });
   const response = await fetch(`${url}/v3/watch`, { method: "POST", body });
+  expect(response.headers.get("x-accel-buffering")).toBe("no");
   let text = "";
   for await (const piece of response.body ?? []) {
     text += Buffer.from(piece).toString();

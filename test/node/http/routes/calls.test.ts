@@ -238,6 +238,13 @@ test("a table stream needs permission for its table, and HEAD starts no stream",
   expect(headResponse.headers.get("content-type")).toBe("application/json");
 });
 
+test("a table stream tells nginx not to buffer it", async () => {
+  const request = { headers: { accept: "text/event-stream" } };
+  const { headers, body } = await createApp(fixture()).request("/flags", request);
+  await body?.cancel();
+  expect(headers.get("x-accel-buffering")).toBe("no");
+});
+
 test("a stream ends instead of sending a heartbeat once its member is unhealthy", async () => {
   const timeout = vi.spyOn(AbortSignal, "timeout").mockImplementation(() => AbortSignal.abort());
   onTestFinished(() => timeout.mockRestore());
