@@ -3,6 +3,7 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiParameters from "ox/AbiParameters";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
+import { readAbiItems } from "./abiItems.ts";
 import { requireNoOverlap } from "./abiOverlap.ts";
 import { type Declaration, type Parameter, parseDeclaration } from "./declaration.ts";
 import type { ChainEvent } from "./tables.ts";
@@ -13,15 +14,17 @@ export type EncodedLog = { readonly topics: readonly string[]; readonly data: st
  * Returns event declarations such as "event Paid(address indexed to, uint256 amount)", keyed by their first topic.
  * Events that share a topic, like `Transfer` in ERC-20 and ERC-721, are joined with one declaration per line.
  *
- * @param items declarations as strings, or items of a JSON ABI, of which only non-anonymous events are used
- * @throws Error if a string is not an event, or if the logs of two events cannot be distinguished
+ * @param items declarations as strings, or items of a JSON ABI
+ * @throws Error if an item is malformed, or if the logs of two events cannot be distinguished
  */
 export function eventsByTopic(items: readonly unknown[]): Readonly<Record<string, string>> {
-  const declarations = items
-    .filter((item) => typeof item === "string" || isNonAnonymousEvent(item))
-    // A JSON item may carry its own hash. Ignore it, and compute the topic from the declaration.
-    .map((item) => (typeof item === "string" ? item : AbiEvent.format(item as AbiEvent.AbiEvent)))
-    .map(parseDeclaration);
+  return groupByTopic(readAbiItems(items).declarations);
+}
+
+/** Like `eventsByTopic`, for items that are already read. */
+export function groupByTopic(
+  declarations: readonly Declaration[],
+): Readonly<Record<string, string>> {
   const byTopic = Map.groupBy(declarations, ({ name, inputs }) =>
     Hash.keccak256(Hex.fromString(name + formatTupleType(inputs))),
   );
@@ -197,9 +200,4 @@ function asJson(parameter: Parameter, value: unknown): unknown {
   }
   if (type === "string") return utf8.decode(Hex.toBytes(value as Hex.Hex));
   return typeof value === "bigint" ? String(value) : value;
-}
-
-function isNonAnonymousEvent(item: unknown): boolean {
-  const { type, anonymous } = Object(item) as Partial<AbiEvent.AbiEvent>;
-  return type === "event" && anonymous !== true;
 }

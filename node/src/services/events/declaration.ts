@@ -18,6 +18,9 @@ export type Declaration = {
   readonly inputs: readonly Parameter[];
 };
 
+/** The declaration is valid in Solidity, but its logs cannot be found or decoded. */
+export class UnsupportedEventError extends Error {}
+
 const wordPattern = /^[\p{L}\p{M}\p{N}_$]+$/u;
 const multiplesOf = (step: number) =>
   Array.from({ length: 32 }, (_, position) => (position + 1) * step);
@@ -35,9 +38,11 @@ export function parseDeclaration(text: string): Declaration {
   let position = 0;
   const peek = () => tokens[position] ?? "";
 
-  function fail(expected: string): never {
+  function fail(expected: string, Failure: new (message: string) => Error = Error): never {
     const actual = peek() === "" ? "its end" : `"${peek().slice(0, 40)}"`;
-    throw new Error(`"${text.slice(0, 200)}" is not an event: expected ${expected}, got ${actual}`);
+    throw new Failure(
+      `"${text.slice(0, 200)}" is not an event: expected ${expected}, got ${actual}`,
+    );
   }
 
   function accept(token: string): boolean {
@@ -72,6 +77,8 @@ export function parseDeclaration(text: string): Declaration {
 
   function parseElementaryType(): string {
     const type = peek().replace(/^u?int$/, "$&256");
+    if (/^u?fixed(\d+x\d+)?$/.test(type) || tokens[position + 1] === ".")
+      fail("a type that is neither fixed-point nor a library's", UnsupportedEventError);
     if (!elementaryTypes.has(type)) fail("a type of the ABI, such as uint256 or (address, bool)");
     position += 1;
     if (type === "address") accept("payable");
@@ -82,6 +89,7 @@ export function parseDeclaration(text: string): Declaration {
   const name = acceptMatching(wordPattern) || fail("a name");
   const inputs = parseParameters(0);
   accept(";");
-  if (peek() !== "") fail(peek() === "anonymous" ? "one with a topic of its own" : "nothing more");
+  if (peek() === "anonymous") fail("one with a topic of its own", UnsupportedEventError);
+  if (peek() !== "") fail("nothing more");
   return { type: "event", name, inputs };
 }

@@ -5,7 +5,8 @@
 import { getErrorMessage } from "../../errors.ts";
 import { alsoNamed } from "../../framework/alias.ts";
 import { z } from "../../framework/service.ts";
-import { eventsByTopic, listDeclarations } from "./abi.ts";
+import { eventsByTopic, groupByTopic, listDeclarations } from "./abi.ts";
+import { readAbiItems, type SkippedItem } from "./abiItems.ts";
 import { followChain, membershipSource } from "./daemon.ts";
 import { listUnprocessed } from "./handlers.ts";
 import { requireJobBookCode } from "./jobBookCode.ts";
@@ -42,7 +43,7 @@ const querySchema = z.object({
   limit: limit.default(100),
 });
 
-const abi = z.array(z.union([z.string(), z.looseObject({ type: z.string() })])).min(1);
+const abi = z.array(z.union([z.string(), z.looseObject({ type: z.string().optional() })])).min(1);
 
 const sourceDeclaration = z.strictObject({
   address: hexString(40),
@@ -151,14 +152,13 @@ export const events = base
       const startBlock =
         context.body.startBlock ?? existing?.startBlock ?? context.chainTime.get()?.block ?? 0;
       const { events: abiInput } = context.body;
-      const followed = {
-        address: context.body.address,
-        events: parseAbiEvents(Array.isArray(abiInput) ? abiInput : abiInput.abi, context.refuse),
-        startBlock,
-      };
+      const items = Array.isArray(abiInput) ? abiInput : abiInput.abi;
+      const { events: parsedEvents, skipped } = parseAbiEvents(items, context.refuse);
+      const followed = { address: context.body.address, events: parsedEvents, startBlock };
+      const view = { ...toSourceView(followed), ...(skipped.length > 0 && { skipped }) };
       if (existing === undefined) {
         startFollowing(context, name, followed);
-        return toSourceView(followed);
+        return view;
       }
       const refuse = (reason: string) =>
         context.refuse(409, "source.exists", { name, detail: reason });
@@ -172,7 +172,7 @@ export const events = base
         // Invalidate the reports that members made without the new events.
         context.chainCursors.set(name, { ...cursor, version: context.index });
       }
-      return toSourceView(followed);
+      return view;
     },
   )
   .command(
@@ -192,11 +192,17 @@ export const events = base
 
 type Refuse = (status: number, code: string, more: { readonly detail: string }) => never;
 
-function parseAbiEvents(items: readonly unknown[], refuse: Refuse): Source["events"] {
+function parseAbiEvents(
+  items: readonly unknown[],
+  refuse: Refuse,
+): { readonly events: Source["events"]; readonly skipped: readonly SkippedItem[] } {
   try {
-    const events = eventsByTopic(items);
-    if (Object.keys(events).length > 0) return events;
-    throw new Error("this ABI has none; for a proxy, give the ABI of the contract behind it");
+    const { declarations, skipped } = readAbiItems(items);
+    if (declarations.length > 0) return { events: groupByTopic(declarations), skipped };
+    const reasons = skipped.slice(0, 3).map(({ index, reason }) => `; item ${index}: ${reason}`);
+    throw new Error(
+      `this ABI has none; for a proxy, give the ABI of the contract behind it${reasons.join("")}`,
+    );
   } catch (error) {
     const detail = `expected events as in Solidity, or of an ABI's JSON: ${getErrorMessage(error)}`;
     return refuse(400, "source.abi", { detail });

@@ -7,6 +7,7 @@ import {
   eventsByTopic,
   listDeclarations,
 } from "../../../../node/src/services/events/abi.ts";
+import { parseDeclaration } from "../../../../node/src/services/events/declaration.ts";
 
 const word = (value: number) => toHex(value, { size: 32 });
 const [ann, bob] = [`0x${"00".repeat(19)}0a`, `0x${"00".repeat(19)}0b`];
@@ -55,7 +56,7 @@ test.each([
   ["event Paid() anonymous", "expected one with a topic of its own"],
   [`event Paid${"(".repeat(5_000)}`, "expected at most 32 tuples"],
 ])("an invalid event declaration is refused: %#", (text, problem) => {
-  expect(() => eventsByTopic([text])).toThrow(problem);
+  expect(() => parseDeclaration(text)).toThrow(problem);
 });
 
 test.each([

@@ -265,6 +265,10 @@ test("an event source accepts a whole compiler artifact, and more events of the 
   });
   const artifact = { abi: [{ type: "fallback" }, upgraded], bytecode: { object: "0x00" } };
   expect(put(artifact).body).toMatchObject({ events: ["event Upgraded()"] });
+  expect(put([{ name: "pay" }, upgraded]).body).toMatchObject({
+    events: ["event Upgraded()"],
+    skipped: [{ index: 0, reason: 'it has no "type", so it is a function' }],
+  });
   chain.mine([1]);
   await look();
   chain.mine([2]);
