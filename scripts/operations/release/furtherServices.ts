@@ -5,11 +5,12 @@
  * variables, no files of this machine, and no images named by tag. Anything that a CVM would refuse only when it boots
  * is refused here.
  */
-import { parseDocument, type ScalarTag } from "yaml";
 import { z } from "zod";
 import { readText } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { composeFields } from "./composeFields.ts";
+import { parseComposeYaml } from "./composeYaml.ts";
 import { isByDigest } from "./image.ts";
 
 const nodePorts = [8_080, 8_181];
@@ -58,6 +59,7 @@ const refusedFields: Readonly<Record<string, string>> = {
   build: "a CVM builds nothing; expected only an image",
   env_file: unmeasuredReason,
   extends: unmeasuredReason,
+  label_file: unmeasuredReason,
   secrets: "the file is public; expected passwords from `connect --own --secret`",
   profiles: "a CVM would never start it; expected none",
   volumes_from: "expected volumes by their names",
@@ -73,43 +75,32 @@ const refusedFields: Readonly<Record<string, string>> = {
   networks: sharedNetworkReason,
 };
 
-/** Compose reads a file mode such as 0440 as an octal number, which YAML 1.2 no longer does. */
-const octal: ScalarTag = {
-  tag: "tag:yaml.org,2002:int",
-  default: true,
-  test: /^0[0-7]+$/,
-  resolve: (text) => Number.parseInt(text, 8),
-};
-
 /** @throws UsageError with every problem */
 export function readFurtherServices(file: string): FurtherServices {
   const refuse = (problems: readonly string[]) =>
     new UsageError(problems.map((problem) => `${file}: ${problem}`).join("\nerror: "));
   let content: unknown;
   try {
-    content = parseComposeYaml(readText(file));
+    content = withoutIgnoredFields(parseComposeYaml(readText(file)));
   } catch (error) {
     throw refuse([describeError(error)]);
   }
   const parsed = furtherServicesSchema.safeParse(content);
-  if (!parsed.success) {
-    throw refuse(
-      parsed.error.issues.map(({ path, message }) =>
-        [path.join("."), message].filter(Boolean).join(": "),
-      ),
-    );
-  }
+  if (!parsed.success) throw refuse(describeIssues(parsed.error));
   const problems = findFileProblems(parsed.data);
   if (problems.length > 0) throw refuse(problems);
+  const { error } = composeFields.safeParse(parsed.data);
+  if (error !== undefined) throw refuse(describeIssues(error));
   return parsed.data;
 }
 
-/** Parses the file with its YAML anchors resolved, and drops the top-level `name`, `version` and `x-` fields. */
-function parseComposeYaml(text: string): unknown {
-  const document = parseDocument(text, { merge: true, customTags: (tags) => [octal, ...tags] });
-  const [problem] = [...document.errors, ...document.warnings];
-  if (problem !== undefined) throw new Error(problem.message.replace(/:\n.*/s, ""));
-  const topLevel = z.record(z.string(), z.unknown()).safeParse(document.toJS());
+function describeIssues({ issues }: z.ZodError): readonly string[] {
+  return issues.map(({ path, message }) => [path.join("."), message].filter(Boolean).join(": "));
+}
+
+/** Drops the top-level `name`, `version` and `x-` fields. */
+function withoutIgnoredFields(content: unknown): unknown {
+  const topLevel = z.record(z.string(), z.unknown()).safeParse(content);
   if (!topLevel.success) throw new Error("expected a compose file, with services");
   const fields = Object.entries(topLevel.data);
   return Object.fromEntries(fields.filter(([name]) => !/^(?:x-.*|name|version)$/.test(name)));
@@ -154,12 +145,19 @@ function findServiceProblems(
     ),
     ...unset.map((name) => `environment.${name}: the host would choose it; expected a value`),
     ...unknownServices.map((name) => `depends_on: there is no service ${name}`),
+    ...listConfigs(service)
+      .filter((name) => !Object.hasOwn(file.configs ?? {}, name))
+      .map((name) => `configs: ${name} is unknown; expected it among the file's configs`),
     ...nodePorts
       .filter((port) => ports.some((each) => hasPort(each, port)))
       .map((port) => `ports: ${port} is the node's, inside and outside; expected another`),
     ...volumes.flatMap((each) => findMountProblems(each, file)),
     ...Object.entries(service).flatMap(([field, value]) => findValueProblems(value, field)),
   ];
+}
+
+function listConfigs({ configs }: Readonly<Record<string, unknown>>): readonly string[] {
+  return Array.isArray(configs) ? configs.map((each) => String(Object(each).source ?? each)) : [];
 }
 
 /** Whether an entry of `ports`, in short or long syntax, has that TCP port as its published or its target port. */
