@@ -7,10 +7,11 @@ import { EnclaveError } from "../../node/src/tee/keyProof.ts";
 import { folder, httpUrl } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { admit } from "../target/admit.ts";
-import { findMember } from "../target/find.ts";
+import { findMembers } from "../target/find.ts";
 import { createLayout, guestSocket } from "../target/layout.ts";
 import { type ClusterOptions, withClusterOptions, withUrlArgument } from "../target/options.ts";
 import { readRecord } from "../target/record.ts";
+import { signInAtAnyMember } from "../target/signIn.ts";
 
 type ParsedOptions = ClusterOptions & {
   readonly dir: string;
@@ -53,8 +54,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   const admission = command().parse(args, { from: "user" });
   const options = withUrlArgument(admission.opts<ParsedOptions>(), admission.args[0]);
   const { dir, agent, contract, dataDir } = options;
-  const node = new URL(await findMember(options));
-  const { user, certificate, key } = await admit(node, { agent, contract }).catch((error) => {
+  const admitted = signInAtAnyMember(await findMembers(options), (member, signal) =>
+    admit(new URL(member), { agent, contract, signal }),
+  );
+  const { user, certificate, key } = await admitted.catch((error) => {
     const isUnreachable =
       error instanceof EnclaveError && error.fault.code === "enclave.unreachable";
     if (!isUnreachable || agent !== undefined) throw error;

@@ -5,7 +5,7 @@ import { z } from "zod";
 import { httpUrl, withSigner } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
 import { openTextSigner, type SignerOptions } from "../operations/deploy/signer.ts";
-import { findChain, findMember } from "../target/find.ts";
+import { findChain, findMembers } from "../target/find.ts";
 import {
   type ClusterOptions,
   requireHttpsForPin,
@@ -13,7 +13,8 @@ import {
   withClusterOptions,
   withUrlArgument,
 } from "../target/options.ts";
-import { postPinned } from "../target/request.ts";
+import { memberUrl, postPinned } from "../target/request.ts";
+import { signInAtAnyMember } from "../target/signIn.ts";
 
 type ParsedOptions = Omit<SignerOptions, "calldata"> & ClusterOptions & { readonly pin?: string };
 
@@ -45,16 +46,19 @@ export async function main(args: readonly string[]): Promise<Result> {
   const login = command().parse(args, { from: "user" });
   const options = withUrlArgument(login.opts<ParsedOptions>(), login.args[0]);
   const { pin = null, contract = "" } = options;
-  const url = new URL("/login", await findMember(options));
-  requireHttpsForPin([url.origin], options.pin);
+  const members = await findMembers(options);
+  requireHttpsForPin(members, options.pin);
   const usesUnlockedAccount = options.unlocked !== undefined;
   const rpc = usesUnlockedAccount ? await findChain(options, signTimeoutMs) : null;
   const signer = await openTextSigner({ ...options, calldata: false }, rpc);
   if (signer === null) throw new UsageError("expected --account, or another way to sign");
-  const { message } = await postPinned(url, { address: signer.address }, { pin }, challengeSchema);
-  requireMessageFromNode(message, url, contract);
-  const signature = await signer.sign(message);
-  const { token } = await postPinned(url, { message, signature }, { pin }, tokenSchema);
+  const { token } = await signInAtAnyMember(members, async (member, signal) => {
+    const [url, tls] = [memberUrl(member, "/login"), { pin, signal }];
+    const { message } = await postPinned(url, { address: signer.address }, tls, challengeSchema);
+    requireMessageFromNode(message, url, contract);
+    const signature = await signer.sign(message);
+    return postPinned(url, { message, signature }, tls, tokenSchema);
+  });
   return { exitCode: exitCodes.success, document: { token, user: signer.address }, text: token };
 }
 

@@ -2,7 +2,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { z } from "zod";
 import { proveWorkload } from "../../node/src/tee/workload.ts";
-import { postPinned } from "./request.ts";
+import { memberUrl, postPinned } from "./request.ts";
 import { anyKey } from "./tls.ts";
 
 export type AdmissionRequest = {
@@ -12,6 +12,7 @@ export type AdmissionRequest = {
   readonly contract?: string | undefined;
   /** The user to sign in as, `members/app`. If absent, the user is APP_ID/COMPOSE_HASH. */
   readonly user?: string;
+  readonly signal?: AbortSignal;
 };
 
 /** The certificate and the key are in PEM format. */
@@ -31,10 +32,10 @@ const certificateSchema = z.object({ user: z.string(), certificate: z.string() }
 /** @throws EnclaveError; Error if the node refuses */
 export async function admit(
   node: URL,
-  { agent, contract, user }: AdmissionRequest,
+  { agent, contract, user, signal }: AdmissionRequest,
 ): Promise<AdmissionResult> {
-  const url = new URL("/admission", node);
-  const { nonce, ...cluster } = await postPinned(url, {}, { pin: anyKey }, challengeSchema);
+  const [url, tls] = [memberUrl(node.href, "/admission"), { pin: anyKey, signal }];
+  const { nonce, ...cluster } = await postPinned(url, {}, tls, challengeSchema);
   if (contract !== undefined && contract !== cluster.contract) {
     throw new Error(
       `${url.origin} belongs to the cluster of the contract ${cluster.contract}, expected ${contract}; check --contract and the URL`,
@@ -43,6 +44,6 @@ export async function admit(
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const der = publicKey.export({ type: "spki", format: "der" }).toString("hex");
   const proof = await proveWorkload(agent, cluster, { publicKey: der, nonce });
-  const issued = await postPinned(url, { ...proof, user }, { pin: anyKey }, certificateSchema);
+  const issued = await postPinned(url, { ...proof, user }, tls, certificateSchema);
   return { ...issued, key: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }

@@ -5,7 +5,7 @@ import { isRetryable, readProblem } from "../../node/client/problem.ts";
 import { describeError } from "../lib/failure.ts";
 import { type Failover, MemberError, NoMemberError } from "./failover.ts";
 import { isIdentified, requireMember } from "./identify.ts";
-import { NotMemberError } from "./request.ts";
+import { memberUrl, NotMemberError } from "./request.ts";
 import { isSelfSigned } from "./tls.ts";
 import { defaultTransport, isConnectionRefused } from "./transport.ts";
 
@@ -80,7 +80,7 @@ export async function transferBytes(
   const [pathname] = path.split("?");
 
   async function transfer(member: string, signal: AbortSignal): Promise<Uint8Array> {
-    const result = await fetchChecked(member, new URL(path, member), { ...init, signal })
+    const result = await fetchChecked(member, memberUrl(member, path), { ...init, signal })
       .then(async (response) =>
         response.ok ? new Uint8Array(await response.arrayBuffer()) : readProblem(response),
       )
@@ -92,8 +92,10 @@ export async function transferBytes(
       });
     if (result instanceof Uint8Array) return result;
     const { status, code, title, detail = title } = result;
-    // Another member may have the file that this one lacks.
-    if (status === 404 || status >= 500 || isRetryable(result)) {
+    // Another member may have the file that this one lacks. Any other 404 is the cluster's response, so a member that is
+    // down is not waited for.
+    const isMissingFile = status === 404 && path.startsWith("/ipfs/");
+    if (isMissingFile || status >= 500 || isRetryable(result)) {
       throw new MemberError(`${code}: ${detail}`, { isTemporary: status !== 404 });
     }
     throw new Error(`${method} ${pathname}: ${code}: ${detail}`);

@@ -6,7 +6,10 @@
  * or was not sent.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import { createDiscovery } from "../../node/client/discovery.ts";
+import { createMembers } from "../../node/client/members.ts";
 import { type HealthWatch, watchHealth } from "./health.ts";
+import { defaultTransport } from "./transport.ts";
 
 /** This member did not serve the request, but another member might. */
 export class MemberError extends Error {
@@ -53,21 +56,35 @@ export type SendOptions = {
   readonly signal?: AbortSignal | undefined;
 };
 
+export type FailoverOptions = {
+  /** Whether to use the members that the given ones list too, as the client library does. */
+  readonly discovers?: boolean;
+};
+
 const retryDelayMs = 1_000;
 
 /**
  * @param members the members in order of preference. A member that fails moves to the end of the list, for later
  * requests too.
  */
-export function createFailover(members: readonly string[]): Failover {
+export function createFailover(
+  members: readonly string[],
+  { discovers = false }: FailoverOptions = {},
+): Failover {
   let order = members;
+  const discover = discovers ? createMemberDiscovery(members, setDiscovered) : null;
+
+  function setDiscovered(discovered: readonly string[]): void {
+    const known = [...members, ...discovered];
+    order = [...new Set([...order.filter((member) => known.includes(member)), ...known])];
+  }
 
   function moveToEnd(member: string): void {
     order = [...order.filter((other) => other !== member), member];
   }
 
   function watch(member: string): HealthWatch {
-    const health = watchHealth(member, members);
+    const health = watchHealth(member, order);
     health.signal.addEventListener("abort", () => moveToEnd(member));
     return health;
   }
@@ -78,6 +95,7 @@ export function createFailover(members: readonly string[]): Failover {
     callerSignal: AbortSignal | undefined,
   ): Promise<Result | MemberError> {
     callerSignal?.throwIfAborted();
+    discover?.(member);
     const { signal, stop } = watch(member);
     try {
       return await request(
@@ -94,18 +112,23 @@ export function createFailover(members: readonly string[]): Failover {
     }
   }
 
+  // Asked at once, because the first request may come when the given members are gone.
+  if (members[0] !== undefined) discover?.(members[0]);
   return {
     watch,
     async send(request, { waitMs = 0, signal } = {}) {
       const endMs = performance.now() + waitMs;
       for (;;) {
         const failures: MemberError[] = [];
+        let isWorthWaiting = false;
         for (const member of order) {
           const result = await sendTo(member, request, signal);
           if (!(result instanceof MemberError)) return result;
           failures.push(result);
+          // A discovered member may never be reachable from here, for example behind `connect`.
+          isWorthWaiting ||= result.isTemporary && members.includes(member);
         }
-        if (performance.now() >= endMs || !failures.some(({ isTemporary }) => isTemporary)) {
+        if (performance.now() >= endMs || !isWorthWaiting) {
           const reasons = new Set(failures.map(({ message }) => message));
           throw new NoMemberError([...reasons].join("; "), { cause: failures.at(-1) });
         }
@@ -113,4 +136,25 @@ export function createFailover(members: readonly string[]): Failover {
       }
     },
   };
+}
+
+/**
+ * @param onDiscovered receives the listed members that are not among the given ones
+ * @returns a function that fetches a member's list in the background, unless the list is recent
+ */
+function createMemberDiscovery(
+  given: readonly string[],
+  onDiscovered: (members: readonly string[]) => void,
+): (member: string) => void {
+  const nowMs = () => performance.now();
+  // It drops the URLs that must not be used, such as plain HTTP beside TLS.
+  const known = createMembers(given, nowMs);
+  const normalized = known.all();
+  function setDiscovered(urls: readonly string[]): void {
+    known.setDiscovered(urls);
+    onDiscovered(known.all().filter((url) => !normalized.includes(url)));
+  }
+  const members = { ...known, setDiscovered };
+  const discover = createDiscovery({ members, fetch: defaultTransport.fetch }, nowMs);
+  return (member) => discover(member.replace(/\/+$/, ""));
 }

@@ -42,11 +42,30 @@ export class NotMemberError extends Error {
   }
 }
 
+/** The node cannot be reached, has a different key, or cannot serve now. Another member may serve the request. */
+export class UnavailableError extends Error {
+  override readonly name = "UnavailableError";
+  /** Whether the node has responded, as it does during an election. */
+  readonly hasResponded: boolean;
+
+  constructor(message: string, options: ErrorOptions & { readonly hasResponded: boolean }) {
+    super(message, options);
+    this.hasResponded = options.hasResponded;
+  }
+}
+
+/** Statuses that mean that the member, or a proxy in front of it, cannot serve now. */
+export const unavailableStatuses = [502, 503, 504];
 const responseBytesMax = 8 * 1_048_576;
 const pinnedTimeoutMs = 30_000;
 /** Shorter than the time for which a node keeps an idle connection. */
 const singleConnectionIdleMs = 60_000;
 const unpinned = { pin: anyKey };
+
+/** Keeps the path of the member's URL, which a proxy may need. `new URL(path, member)` would drop it. */
+export function memberUrl(member: string, path: string): URL {
+  return new URL(member.replace(/\/*$/, () => path));
+}
 
 /**
  * Sends a GET request. By default it accepts every certificate, and the caller decides how far to trust the response's
@@ -103,27 +122,28 @@ export function post(url: URL | string, body: object, timeoutMs: number): Promis
  * Posts data that no intermediary may see. The node's TLS key is checked before anything is sent.
  *
  * @returns the JSON document in the response
- * @throws Error that names the node, if the node is unreachable, has a different key, or refuses the request;
- * NotMemberError if the response does not match the schema
+ * @throws UnavailableError; Error that names the node, if it refuses the request; NotMemberError if the response does
+ * not match the schema
  */
 export async function postPinned<Body>(
   url: URL,
   body: object,
-  tls: TlsOptions,
+  { signal, ...tls }: TlsOptions & Pick<HttpRequest, "signal">,
   schema: z.ZodType<Body>,
 ): Promise<Body> {
   const { status, text } = await sendAndRead(
     url,
-    jsonRequest("POST", body),
+    { ...jsonRequest("POST", body), signal },
     pinnedTimeoutMs,
     createTransport(tls),
   ).catch((cause: unknown) => {
-    throw new Error(`${url.origin}: ${describeError(cause)}${pinAdvice(cause)}`, { cause });
+    const message = `${url.origin}: ${describeError(cause)}${pinAdvice(cause)}`;
+    throw new UnavailableError(message, { cause, hasResponded: false });
   });
   if (status === 200) return parseResponse(url, text, schema);
-  throw new Error(
-    `${url.origin} responded with status ${status}: ${printable(readErrorDetail(text))}`,
-  );
+  const message = `${url.origin} responded with status ${status}: ${printable(readErrorDetail(text))}`;
+  if (!unavailableStatuses.includes(status)) throw new Error(message);
+  throw new UnavailableError(message, { hasResponded: true });
 }
 
 /** Parses the body of a successful response. @throws NotMemberError if it does not match the schema */
@@ -143,14 +163,16 @@ async function sendAndRead(
   timeoutMs: number,
   transport: Pick<Transport, "send">,
 ): Promise<TextResponse> {
-  const signal = AbortSignal.timeout(timeoutMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
+  const signal =
+    request.signal === undefined ? timeout : AbortSignal.any([timeout, request.signal]);
   try {
     const response = await transport.send(url, { ...request, signal });
     const peer = readPeer(response);
     const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
     return { status: response.statusCode ?? 0, text, peer };
   } catch (error) {
-    throw signal.aborted ? new ResponseTimeoutError(`no response in ${timeoutMs} ms`) : error;
+    throw timeout.aborted ? new ResponseTimeoutError(`no response in ${timeoutMs} ms`) : error;
   }
 }
 

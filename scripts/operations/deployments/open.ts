@@ -21,7 +21,7 @@ export async function openCluster(options: OpenClusterOptions) {
   const members = await findMembers(options);
   if (options.contract !== undefined) await fetchDomain(members, options.contract);
   const { call } = openClient(members, token).service<typeof deployments>();
-  const failover = createFailover(members);
+  const failover = createFailover(members, { discovers: true });
   /** Fetches from the members' own routes, for which the client has no types. */
   async function text(path: string): Promise<string> {
     const bytes = await transferBytes({ failover, token }, "GET", path, {});

@@ -10,6 +10,7 @@ import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { memberUrl } from "../../target/request.ts";
 import { defaultTransport } from "../../target/transport.ts";
 import { type Etcd, openEtcd } from "../store/etcd.ts";
 
@@ -148,14 +149,14 @@ async function signIn({ url, token, password }: ClusterAccess, side: string) {
 async function call<Answer>(url: string, path: string, init: RequestInit): Promise<Answer | null> {
   try {
     const signal = AbortSignal.timeout(callMsMax);
-    const response = await defaultTransport.fetch(new URL(path, url), { ...init, signal });
+    const response = await defaultTransport.fetch(memberUrl(url, path), { ...init, signal });
     const text = await response.text();
     if (response.status === 404) return null;
     if (!response.ok) throw new Error(`status ${response.status}, ${text.slice(0, 500)}`);
     return JSON.parse(text) as Answer;
   } catch (cause) {
     const hint = url.startsWith("https:") ? "; reach a CVM through `dstack-cluster connect`" : "";
-    throw new Error(`${new URL(path, url)}: ${describeError(cause)}${hint}`, { cause });
+    throw new Error(`${memberUrl(url, path)}: ${describeError(cause)}${hint}`, { cause });
   }
 }
 

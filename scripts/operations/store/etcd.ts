@@ -5,6 +5,7 @@ import { readResponseBody } from "../../../node/src/runtime/calls/httpResponse.t
 import { readPem } from "../../../node/src/textFile.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../target/failover.ts";
+import { memberUrl, unavailableStatuses } from "../../target/request.ts";
 import { pinAdvice } from "../../target/tls.ts";
 import {
   createTransport,
@@ -66,8 +67,6 @@ const responseBytesMax = 512 * 1_024 * 1_024 - 32;
 /** How long to wait for a new leader. */
 const electionMsMax = 30_000;
 const unauthorized = 401;
-/** Statuses that mean that the member, or a proxy in front of it, cannot serve now. */
-const unavailableStatuses = [502, 503, 504];
 
 type Call = {
   readonly path: string;
@@ -215,7 +214,7 @@ async function post(
   }
 
   try {
-    const response = await transport.send(new URL(url.replace(/\/*$/, () => call.path)), {
+    const response = await transport.send(memberUrl(url, call.path), {
       method,
       body: isBytes ? body : JSON.stringify(body),
       headers: {

@@ -57,7 +57,7 @@ export async function openMarket({
   const { call } = client.service<never>() as unknown as {
     call(route: string, options: object): Promise<never>;
   };
-  const failover = createFailover(members);
+  const failover = createFailover(members, { discovers: true });
   const address = signerAddress(signer);
   const signTypedData: Account["signTypedData"] = async ({ message: { route, body, nonce } }) =>
     signCall(signer, domain, { route, body: JSON.parse(body), nonce: Number(nonce) }).signature;

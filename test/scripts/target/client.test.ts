@@ -39,6 +39,39 @@ test.each(["{}", "<html></html>"])(
   },
 );
 
+test("a download goes on at a discovered member if the only given one is cut off", async () => {
+  const other = await startMember();
+  const given = await serveHttp(({ url }, response) => {
+    if (url === "/members") response.end(JSON.stringify([{ endpoint: other, role: "leader" }]));
+    else response.writeHead(503).end("{}");
+  });
+  const failover = createFailover([given], { discovers: true });
+  const bytes = await transferBytes({ failover }, "GET", "/ipfs/any", {});
+  expect(Buffer.from(bytes).toString()).toBe('"served"');
+});
+
+test("a refusal with 404 does not wait for a member that is down", async () => {
+  let requests = 0;
+  const member = await serveHttp((_request, response) => {
+    requests += 1;
+    const problem = { status: 404, code: "job.unknown", title: "Unknown", outcome: "definite" };
+    response.writeHead(404, { "content-type": "application/problem+json" });
+    response.end(JSON.stringify(problem));
+  });
+  const failover = createFailover([refused, member]);
+  await expect(transferBytes({ failover }, "GET", "/api/v1/jobs/c9", {})).rejects.toThrow(
+    "job.unknown",
+  );
+  expect(requests).toBe(1);
+});
+
+test("a transfer keeps the path of a member's URL", async () => {
+  const proxy = await serveHttp(({ url }, response) =>
+    response.end(url === "/cluster/status" ? JSON.stringify({ chain: { id: 1, contract } }) : url),
+  );
+  expect(Buffer.from(await download([`${proxy}/cluster`])).toString()).toBe("/cluster/ipfs/any");
+});
+
 test("a refused connection is not retried if no member has responded yet", async () => {
   await expect(listDeployments([refused])).rejects.toMatchObject({
     cause: expect.any(DoNotRetryError),
