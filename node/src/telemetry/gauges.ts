@@ -3,7 +3,7 @@
 import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import type { NodeStatus } from "../runtime/nodeApi.ts";
-import type { NodeState } from "../runtime/nodeState.ts";
+import { getClusterTime, type NodeState } from "../runtime/nodeState.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
 import { findDiskProblem, getHealth, getNodeStatus, hasLeader } from "../runtime/report/report.ts";
 import { readClusterVersion } from "../stateMachine/clusterVersion.ts";
@@ -32,7 +32,7 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
   gauge("mandate", () => status().mandate);
   gauge("leader_unrecorded_seconds", () => {
     const sinceMs = nodeState.member?.unrecordedSinceMs() ?? null;
-    return sinceMs === null ? 0 : Math.max(0, Date.now() - sinceMs) / 1_000;
+    return sinceMs === null ? 0 : Math.max(0, getClusterTime(nodeState) - sinceMs) / 1_000;
   });
   gauge("healthy", () => (getHealth(nodeState, now()).ok ? 1 : 0));
   gauge("disk_healthy", () => (findDiskProblem(nodeState) === null ? 1 : 0));

@@ -1,7 +1,9 @@
 /** `job`: posts, shows, reviews and settles paid jobs, and publishes worker reputations on other chains. */
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { toPlainText } from "../../lib/programOutput.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { cancelJob } from "../../operations/jobs/cancel.ts";
+import { requireRightClock } from "../../operations/jobs/clockCheck.ts";
 import { showLog } from "../../operations/jobs/logs.ts";
 import {
   openJobs,
@@ -40,9 +42,8 @@ async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOut
     }
     case "logs": {
       const { market } = await openReadOnly(options);
-      return {
-        document: await showLog(market, task, { print: printLine, printStatus: printError }),
-      };
+      const print = (lines: string) => printLine(toPlainText(lines));
+      return { document: await showLog(market, task, { print, printStatus: printError }) };
     }
     case "schedules":
       return listSchedules((await openReadOnly(options)).market);
@@ -55,7 +56,7 @@ async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOut
       const { request } = task;
       await readJobFiles(request);
       if (request.notBefore !== undefined) requireFilesKept(request, request.notBefore);
-      const posted = await postJob(await openJobs(options), request, printLine);
+      const posted = await postJob(await openToPost(options), request, printLine);
       const waitsFor =
         request.after || request.notBefore
           ? "its start conditions, and then for a worker"
@@ -68,7 +69,7 @@ async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOut
     case "series": {
       const startTimes = computeStartTimes(task, task.request);
       await readJobFiles(task.request);
-      return postSeries(await openJobs(options), task.request, startTimes, printLine);
+      return postSeries(await openToPost(options), task.request, startTimes, printLine);
     }
     case "confirm":
     case "dispute":
@@ -80,6 +81,12 @@ async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOut
     default:
       return task satisfies never;
   }
+}
+
+async function openToPost(options: SigningJobsOptions): Promise<JobContext> {
+  const context = await openJobs(options);
+  await requireRightClock(context.market);
+  return context;
 }
 
 async function reviewResult(

@@ -39,7 +39,7 @@ export type HealthChecks = {
 /** Timeout for connecting and the TLS handshake, after which the next member is tried. */
 const connectTimeoutMs = 3_000;
 /** The longest timer that Node.js allows. */
-const timerMsMax = 2 ** 31 - 1;
+const clockCheckEveryMs = 60_000;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
 const http2Preface = "PRI";
 
@@ -192,11 +192,24 @@ async function checkPinned(
   }
 }
 
-/** Members refuse an expired certificate. The client reconnects with the next one. */
-function closeOnExpiry({ expiresAtMs: endsMs }: Identity, socket: Socket): void {
-  const remainingMs = endsMs - Date.now();
-  if (remainingMs <= 0) return;
-  const timer = setTimeout(() => socket.destroy(), Math.min(remainingMs, timerMsMax)).unref();
+/**
+ * Members refuse an expired certificate. The client reconnects with the next one. The clock is read again and again,
+ * because it may be corrected while the connection is open.
+ */
+export function closeOnExpiry(
+  { expiresAtMs }: Pick<Identity, "expiresAtMs">,
+  socket: Socket,
+): void {
+  let wasValid = false;
+  let timer: NodeJS.Timeout | undefined;
+  function check(): void {
+    const remainingMs = expiresAtMs - Date.now();
+    if (remainingMs > 0) wasValid = true;
+    else if (wasValid) return void socket.destroy();
+    const waitMs = wasValid ? Math.min(remainingMs, clockCheckEveryMs) : clockCheckEveryMs;
+    timer = setTimeout(check, waitMs).unref();
+  }
+  check();
   socket.once("close", () => clearTimeout(timer));
 }
 

@@ -287,13 +287,17 @@ const jobVisibleTimeoutMs = 60_000;
 
 /** Waits until a quorum of members has seen the job on the chain. */
 export async function waitUntilKnown(market: Market, id: string): Promise<void> {
-  const deadlineMs = Date.now() + jobVisibleTimeoutMs;
+  const deadlineMs = performance.now() + jobVisibleTimeoutMs;
   for (;;) {
     try {
       await market.call("GET /api/v1/jobs/:id", { params: { id } });
       return;
     } catch (error) {
-      if (!(error instanceof RefusedError) || error.status !== 404 || Date.now() > deadlineMs)
+      if (
+        !(error instanceof RefusedError) ||
+        error.status !== 404 ||
+        performance.now() > deadlineMs
+      )
         throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, 500));

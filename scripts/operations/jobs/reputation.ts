@@ -45,8 +45,8 @@ export type ReputationContext = {
 
 /** This may take a while, because the leader first has to get the wallet from its enclave. */
 async function fetchWriter(market: ReputationContext["market"]): Promise<string> {
-  const deadlineMs = Date.now() + walletTimeoutMs;
-  while (Date.now() < deadlineMs) {
+  const deadlineMs = performance.now() + walletTimeoutMs;
+  while (performance.now() < deadlineMs) {
     const { wallet } = await market.call<{ readonly wallet: string | null }>(
       "POST /api/v1/reputation/wallet",
     );

@@ -73,11 +73,11 @@ export async function settleJob(
 
 /** Members sign the decision some seconds after it was written. */
 async function waitForProof(market: Market, key: string): Promise<string> {
-  const deadlineMs = Date.now() + decisionTimeoutMs;
+  const deadlineMs = performance.now() + decisionTimeoutMs;
   for (;;) {
     const proof = await market.proof(key);
     const { held } = JSON.parse(proof) as { readonly held: unknown };
-    if (held !== null || Date.now() > deadlineMs) return proof;
+    if (held !== null || performance.now() > deadlineMs) return proof;
     await pause(pollMs);
   }
 }

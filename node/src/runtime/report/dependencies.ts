@@ -6,6 +6,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { NoteProblem } from "../../framework/atMember.ts";
+import { toleranceMs } from "../clock/clusterClock.ts";
 import type { Count } from "../ports.ts";
 
 /** Times are in ISO 8601, by this node's clock. */
@@ -43,6 +44,8 @@ const reasonLengthMax = 300;
 
 export function createDependencies(count: Count, wallMs = Date.now): Dependencies {
   const statuses = new Map<string, DependencyStatus>();
+  /** The monotonic clock at each dependency's last outcome. */
+  const checkedAtMs = new Map<string, number>();
   const probes: (() => Promise<unknown>)[] = [];
   let outages: readonly Outage[] = [];
   let probedMs = Number.NEGATIVE_INFINITY;
@@ -52,7 +55,8 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
     const previous = statuses.get(part);
     const ok = problem === null;
     const checked = new Date(wallMs()).toISOString();
-    const since = previous?.ok === ok ? previous.since : checked;
+    const since = previous?.ok === ok ? correctSince(previous, checked) : checked;
+    checkedAtMs.set(part, performance.now());
     const current = {
       part,
       ok,
@@ -67,6 +71,14 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
     outages = [...statuses.values()].flatMap(({ part, since, reason, affects }) =>
       reason === undefined ? [] : { part, since, reason, affects },
     );
+  }
+
+  /** If the clock has jumped since the last outcome, moves `since` with it, so that it keeps its true age. */
+  function correctSince(previous: DependencyStatus, checked: string): string {
+    const elapsedMs = performance.now() - (checkedAtMs.get(previous.part) ?? 0);
+    const jumpMs = Date.parse(checked) - Date.parse(previous.checked) - elapsedMs;
+    if (Math.abs(jumpMs) <= toleranceMs) return previous.since;
+    return new Date(Date.parse(previous.since) + jumpMs).toISOString();
   }
 
   function addToMetrics({ part, affects, ok, since }: DependencyStatus, sign: 1 | -1): void {

@@ -21,7 +21,7 @@ export type UnrecordedLogOptions = {
 export type UnrecordedLog = {
   /** Call this several times a second. */
   sweep(): void;
-  /** Since when the contract has been behind, in milliseconds since the Unix epoch; null if it is not behind. */
+  /** Since when the contract has been behind, in cluster time; null if it is not behind. */
   sinceMs(): number | null;
 };
 

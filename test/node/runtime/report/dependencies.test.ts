@@ -34,6 +34,16 @@ test("a dependency is reported as unreachable from its first failure until it re
   expect(lines()?.map((line) => line.at(-1))).toEqual(["0", "0"]);
 });
 
+test("the start of an outage is corrected with the clock", () => {
+  const { clock, dependencies, note } = setUp();
+  const twoDaysMs = 172_800_000;
+  clock.ms = 3 * twoDaysMs;
+  note("refused");
+  clock.ms -= twoDaysMs;
+  note("refused");
+  expect(Date.parse(dependencies.outages()[0]?.since ?? "")).toBeLessThanOrEqual(clock.ms);
+});
+
 test("an outage's reason is truncated and contains no password", () => {
   const { dependencies, note } = setUp();
   note(`postgres://me:p@ss@db/x ${"long ".repeat(999)}`);

@@ -134,7 +134,7 @@ test("the tunnel presents the current client certificate, until it expires", asy
   expect(() => createIdentityLoader(files)).toThrow("c.pem: there is no such file");
   await (await write("ada"))();
   const send = await open([await startMember("a")], neverCalled, createIdentityLoader(files));
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"] });
   onTestFinished(() => void vi.useRealTimers());
   const first = send("1");
   expect(await readResponse(first)).toBe("ada http/1.1 1");
