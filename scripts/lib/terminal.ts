@@ -22,7 +22,8 @@ export function humanStream(): NodeJS.WriteStream {
 
 /** @param text the text to print, without a trailing newline */
 export function printLine(text: string): void {
-  humanStream().write(`${printableLines(text)}\n`);
+  // Tabs only move the cursor to the right, so they hide nothing.
+  humanStream().write(`${text.split("\t").map(printableLines).join("\t")}\n`);
 }
 
 /** Prints what a command is waiting for, but only on a terminal. */

@@ -2,7 +2,7 @@
 
 import { change, read, readText } from "./api.js";
 import { h, setAttribute, setText, syncList } from "./dom.js";
-import { count, duration, errorMessage, formatTime, hostOf } from "./format.js";
+import { count, duration, errorMessage, formatTime, hostOf, plainOutput } from "./format.js";
 import { memberName } from "./names.js";
 import { liveTable } from "./table.js";
 
@@ -290,6 +290,16 @@ function describeEvent(event) {
 }
 
 /**
+ * Once its colours are dropped, a line of output could look like another replica's header.
+ *
+ * @param {string} line
+ */
+function plainLogLine(line) {
+  if (line.startsWith("==>")) return line;
+  return plainOutput(line).replace(/\n$/, "").replaceAll(/^==>/gm, " ==>");
+}
+
+/**
  * The logs are fetched only while the user has them open.
  *
  * @param {string} name
@@ -304,7 +314,7 @@ function logView(name) {
       if (!element.open || performance.now() - fetchedMs < logsIntervalMs) return;
       fetchedMs = performance.now();
       readText(`deployments/${name}/logs`).then(
-        (logs) => setText(text, logs),
+        (logs) => setText(text, logs.split("\n").map(plainLogLine).join("\n")),
         (error) => setText(text, errorMessage(error)),
       );
     },

@@ -138,3 +138,15 @@ export const abbreviate = (address) => `${address.slice(0, 6)}…${address.slice
 /** @param {unknown} error an Error, or a plain object from a wallet */
 export const errorMessage = (error) =>
   String(/** @type {{ message?: unknown }} */ (error)?.message ?? error);
+
+/**
+ * Drops the sequences with which a program sets a terminal's colours and styles, and ends a line at a carriage return.
+ *
+ * @param {string} output
+ */
+export function plainOutput(output) {
+  const decoration = /\p{Cc}(?:\[[0-9;:]*[mK]|\[\?25[hl]|\(B)/gu;
+  return output
+    .replaceAll(decoration, (sequence) => (sequence.startsWith("\u001b") ? "" : sequence))
+    .replaceAll(/\r+\n?/g, "\n");
+}

@@ -2,7 +2,7 @@
 
 import { read } from "./api.js";
 import { h, pairs, setAttribute, setText, syncList } from "./dom.js";
-import { abbreviate, amount, cores, count, duration, formatTime } from "./format.js";
+import { abbreviate, amount, cores, count, duration, formatTime, plainOutput } from "./format.js";
 import { liveTable } from "./table.js";
 
 /** @import { Job, JobEvent, JobStats } from "../../browser/responses.ts" */
@@ -224,7 +224,7 @@ function outputView() {
       text: "",
     }));
     const none = hasResult ? "No output." : "No output yet, or the worker does not share it.";
-    setText(text, response.output || response.text || none);
+    setText(text, plainOutput(response.output || response.text || none));
   }
 
   return {

@@ -3,6 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Output } from "../../../node/src/services/deployments/member/output.ts";
 import { describeError } from "../../lib/failure.ts";
+import { toPlainText } from "../../lib/programOutput.ts";
 import type { Cluster } from "./open.ts";
 import { fetchDeployment } from "./wait.ts";
 
@@ -46,6 +47,14 @@ export async function follow(cluster: Pick<Cluster, "call" | "text">, options: F
   }
 }
 
+/** @param logs the response of `GET …/logs`, in which only a replica's header begins with `==>` */
+export function formatLogs(logs: string): string {
+  const format = (line: string) =>
+    // Once its colours are dropped, a line of output could look like another replica's header.
+    line.startsWith("==>") ? line : toPlainText(line).replaceAll(/^==>/gm, " ==>");
+  return logs.split("\n").map(format).join("\n").trimEnd();
+}
+
 /** @returns a function that prints the replica's new lines. A slow member holds up only its own replicas */
 function createLogReader(
   { text }: Pick<Cluster, "text">,
@@ -72,7 +81,7 @@ function createLogReader(
     // Report a problem only when it repeats: a replica that has ended since it was listed fails once, and is not polled
     // again.
     else if (repeats === 1) warn(`${id}: ${output.problem}`);
-    const lines = output.text === "" ? [] : output.text.replace(/\n$/, "").split("\n");
+    const lines = output.text === "" ? [] : toPlainText(output.text).replace(/\n$/, "").split("\n");
     for (const line of lines) print(`${id} | ${line}`);
     [after, problem, isBusy] = [output.until, output.problem, false];
   };

@@ -5,6 +5,7 @@ import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { attemptsMax } from "../../../node/src/services/jobs/lifecycle.ts";
 import { columns } from "../../lib/columns.ts";
+import { toPlainText } from "../../lib/programOutput.ts";
 import type { Content } from "../worker/content.ts";
 import type { Market } from "../worker/market.ts";
 import { readJobFee } from "./book.ts";
@@ -107,7 +108,8 @@ export function formatJob(job: JobDetails): string {
     ...unwritten.map(({ path, reason }) => ["only by CID", `${path}: ${reason}`] as const),
   ];
   const filledRows = rows.flatMap(([name, text]) => (text ? [[name, text]] : []));
-  const outputLines = output === null || output === "" ? [] : ["output:", output.trimEnd()];
+  const outputLines =
+    output === null || output === "" ? [] : ["output:", toPlainText(output).trimEnd()];
   return [id, ...columns(filledRows), ...outputLines].join("\n");
 }
 
