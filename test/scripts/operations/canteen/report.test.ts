@@ -46,7 +46,9 @@ test("during an update a replica is listed with the image that it runs, and seal
     "GET /api/v1/machines": [{ member: bert, sealed: true }],
     "POST /v3/kv/range": { kvs: [{ value: btoa(JSON.stringify(row)) }] },
   };
-  const client = { call: async (route: string, ..._: readonly unknown[]) => responses[route] as never };
+  const client = {
+    call: async (route: string, ..._: readonly unknown[]) => responses[route] as never,
+  };
   expect(await fetchReport(client, client)).toEqual({
     images: [
       { name: "web:2", requested: 1, healthy: 0 },
