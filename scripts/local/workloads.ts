@@ -9,6 +9,7 @@ import {
 } from "../../node/src/services/deployments/member/containers.ts";
 import { findWorkloadHost } from "../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { removeGuards } from "../../node/src/services/deployments/member/guard.ts";
+import { listRelays } from "../../node/src/services/deployments/project/relayContainers.ts";
 import { describeError } from "../lib/failure.ts";
 import { nodeName, nodeUrl } from "../target/addresses.ts";
 import type { Layout } from "../target/layout.ts";
@@ -40,10 +41,10 @@ export async function removeWorkloads(
     });
     await removeGuards(workloadHost.engine, workloadHost.label);
     const containers = await listContainers(workloadHost);
+    const relays = await listRelays(workloadHost);
+    const ids = [...[...containers.values()].map(({ id }) => id), ...relays.map(([, id]) => id)];
     // No grace period is needed, because the containers write only to memory.
-    await Promise.all(
-      [...containers.values()].map(({ id }) => removeContainer(workloadHost, id, 0)),
-    );
+    await Promise.all(ids.map((id) => removeContainer(workloadHost, id, 0)));
     return [...containers.keys()];
   });
   try {

@@ -20,7 +20,8 @@ export async function connectToPeers(
 ): Promise<Peers> {
   const { config, identity, log, metrics } = context;
   // Import this before opening the peers: peer events must not fire before the caller has received the peers.
-  const streams = hasStreams(config) ? await import("./streams.ts") : null;
+  const needsStreams = hasStreams(config) || config.dockerSocket !== null;
+  const streams = needsStreams ? await import("./streams.ts") : null;
   const peers = await openPeers({
     identity,
     cluster: { chainId, contract },

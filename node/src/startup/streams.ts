@@ -1,10 +1,11 @@
-/** Connects streams to this node's member. Loaded only if the configuration has shared ports or `FRONT_PORTS`. */
+/** Connects streams to this node's member. Loaded only with shared ports, `FRONT_PORTS` or `DOCKER_SOCKET`. */
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 import { validBoot } from "../consensus/state/membership.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import { findMember } from "../consensus/state/roster.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { StreamAccess } from "../transport/peers.ts";
+import { openRelayEntrance, relayProgramPath } from "../transport/streams/relaySockets.ts";
 import { sharePorts } from "../transport/streams/sharedPorts.ts";
 import { createStreamListeners } from "../transport/streams/streamListeners.ts";
 import { createStreams } from "../transport/streams/streams.ts";
@@ -28,6 +29,8 @@ export function startStreams(context: NodeContext, member: Member, access: Strea
     host: config.httpHost,
     offer: streams.offer,
     createEntrances: () => createStreamListeners(streams, failed),
+    relayProgramPath,
+    openRelayEntrance: (options) => openRelayEntrance(streams.passEnd, options),
   };
   if (config.sharedPorts.length === 0) return;
   void sharePorts({

@@ -4,6 +4,12 @@ import type { Served, Timer } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { frontsAfterRollback, type PortRange, requireFreeFronts } from "./front/fronts.ts";
 import { scheduleReconcile, stopReplica } from "./placement.ts";
+import {
+  describeOwner,
+  findOwnerConflict,
+  isSameOwner,
+  markLeftVolumes,
+} from "./project/ownership.ts";
 import { type DeploymentSpec, deploymentSpec, mergeFields, sameTemplate } from "./spec.ts";
 import {
   type Deployment,
@@ -30,18 +36,29 @@ export function requireDeployment({ params, deployments, refuse }: NamedCall): D
 
 type ChangeContext = DeploymentTables & Pick<DeploymentCall, "caller" | "refuse">;
 
-/** Runs the deployment from now on, in place of an earlier one with the same name. */
+/**
+ * Runs the deployment from now on, in place of an earlier one with the same name.
+ * @param resolvesAgain whether to forget the image to which its tag was resolved, which replaces all replicas
+ */
 export function startDeployment(
   context: ChangeContext,
   name: string,
   spec: DeploymentSpec,
   reconcileTimer: Timer<null>,
+  resolvesAgain = false,
 ) {
-  return applyDeployment(
-    context,
-    buildDeployment(context, name, spec, context.caller),
-    reconcileTimer,
-  );
+  const deployment = buildDeployment(context, name, spec, context.caller);
+  const unresolved = resolvesAgain &&
+    !isPinned(spec.image) && { image: null, generation: context.index, wasHealthy: false };
+  return applyDeployment(context, { ...deployment, ...unresolved }, reconcileTimer);
+}
+
+/** Refuses a spec that would take over the deployment, the volumes or the secrets of another project's service. */
+export function requireOwnName(context: ChangeContext, name: string, spec: DeploymentSpec): void {
+  const conflict = findOwnerConflict(context, name, spec);
+  if (conflict === null) return;
+  const detail = `${conflict}. With ?replace=true, this deployment takes the name and its volumes`;
+  context.refuse(409, "deployment.taken", { detail, name });
 }
 
 function applyDeployment(
@@ -90,7 +107,9 @@ export function storeDeployment(
   name: string,
   deployment: Deployment | null,
 ): void {
+  const existing = context.deployments.get(name);
   if (deployment === null) {
+    if (existing !== undefined) markLeftVolumes(context, name, existing.spec.project);
     context.deployments.delete(name);
     context.formers.delete(name);
     deleteVersions(context, name);
@@ -99,7 +118,7 @@ export function storeDeployment(
     return;
   }
   const rollbackVersion = findRollbackVersion(context, deployment);
-  const existing = context.deployments.get(name);
+  if (existing === undefined) markLeftVolumes(context, name, undefined);
   if (existing !== undefined && existing.generation !== deployment.generation)
     storeVersions(context, existing);
   if (rollbackVersion === null) context.formers.delete(name);
@@ -166,6 +185,12 @@ export function rollBack(
   const deployment = requireDeployment(context);
   const { spec } = deployment;
   const rollbackVersion = toRollbackVersion(findVersionToRestore(context, deployment, number));
+  const { project } = rollbackVersion.spec;
+  const isBeforeAdoption = project === undefined && spec.project?.service === deployment.name;
+  if (!isBeforeAdoption && !isSameOwner(project, spec.project)) {
+    const detail = `that version belongs to ${describeOwner(project)}, which was replaced: deploy it again instead`;
+    context.refuse(409, "deployment.taken", { detail, name: deployment.name });
+  }
   const restored = {
     ...deployment,
     ...rollbackVersion,
@@ -245,15 +270,22 @@ export function removeVolume(
   scheduleReconcile(context, reconcileTimer);
 }
 
-/** Merges the fields that the client sent, without schema defaults, over the existing deployment's spec. */
+/**
+ * Merges the fields that the client sent, without schema defaults, over the existing deployment's spec. Nothing is kept
+ * from the deployment of another project's service.
+ */
 export function mergeSpec(
-  context: Pick<DeploymentCall, "deployments" | "sent" | "refuse">,
+  context: Pick<DeploymentCall, "deployments" | "volumes" | "sent" | "refuse">,
   name: string,
+  project: DeploymentSpec["project"],
 ) {
   const { name: _name, ...fields } = fromSnakeCase(deploymentSpec, context.sent.body) as {
     readonly name?: string;
   };
-  return parseSpec(mergeFields(context.deployments.get(name)?.spec, fields), context.refuse);
+  const isOtherOwner =
+    project !== undefined && findOwnerConflict(context, name, { project }) !== null;
+  const existing = isOtherOwner ? undefined : context.deployments.get(name)?.spec;
+  return parseSpec(mergeFields(existing, fields), context.refuse);
 }
 
 function parseSpec(fields: object, refuse: NamedCall["refuse"]): DeploymentSpec {
@@ -264,6 +296,9 @@ function parseSpec(fields: object, refuse: NamedCall["refuse"]): DeploymentSpec 
   );
   return refuse(400, "request.invalid", { detail: problems.join("; ") });
 }
+
+/** Whether the image is named by its content, and not by a tag. */
+export const isPinned = (image: string): boolean => /^sha256:|@sha256:/.test(image);
 
 /** The deployment after a change. If its template changes, its replicas get a new generation. */
 export function buildDeployment(
@@ -278,14 +313,13 @@ export function buildDeployment(
     sameTemplate(existing.spec, spec) &&
     // Each replica keeps the policy with which it started, so a new policy needs a new generation.
     JSON.stringify(existing.spec.policy) === JSON.stringify(spec.policy);
-  const isPinned = /^sha256:|@sha256:/.test(spec.image);
   // Keep the resolved image. The tag may point to a different image by now, but the caller did not ask for an update.
   const previousImage = existing?.spec.image === spec.image ? existing.image : null;
   return {
     name,
     spec,
     by: changedBy,
-    image: isPinned ? spec.image : previousImage,
+    image: isPinned(spec.image) ? spec.image : previousImage,
     generation: isSameTemplate ? existing.generation : context.index,
     createdMs: existing?.createdMs ?? context.now,
     changedMs: context.now,

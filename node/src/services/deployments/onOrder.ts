@@ -7,6 +7,7 @@ import type { ChainEvent } from "../events/handlers.ts";
 import { type Change, parseDeploymentBookEvent } from "./book.ts";
 import { buildDeployment, storeDeployment } from "./changes.ts";
 import { scheduleReconcile } from "./placement.ts";
+import { findOwnerConflict } from "./project/ownership.ts";
 import { namedSpec } from "./spec.ts";
 import type { Deployment, DeploymentTables } from "./tables.ts";
 import { deleteVersions } from "./versions.ts";
@@ -55,6 +56,8 @@ function resolveOrder(context: DeploymentTables, order: Change): DesiredChange |
   const parsed = namedSpec.safeParse({ ...desired, name });
   if (!parsed.success) return z.prettifyError(parsed.error);
   const { name: _name, ...spec } = parsed.data;
+  const conflict = findOwnerConflict(context, name, spec);
+  if (conflict !== null) return conflict;
   return { name, deployment: buildDeployment(context, name, spec, orderedByContract) };
 }
 

@@ -12,7 +12,7 @@ import type { Rows } from "../../framework/tables.ts";
 import { onChain } from "../events/handlers.ts";
 import { strategies } from "../scheduler/strategy.ts";
 import { sealedCapacity, verdict } from "./sealedCapacity/schema.ts";
-import { deploymentName, storedSpec } from "./spec.ts";
+import { deploymentName, projectSchema, storedSpec } from "./spec.ts";
 
 const time = z.number();
 const guarded = { guarded: true } as const;
@@ -68,6 +68,8 @@ const volume = z.object({
   wasUsed: z.boolean(),
   /** false once the volume is marked for deletion, until its member reports that it is deleted. */
   wanted: z.boolean(),
+  /** The project of the removed deployment that left it. Absent while a deployment has its name. */
+  project: projectSchema.optional(),
 });
 export type Volume = z.output<typeof volume>;
 
@@ -76,6 +78,8 @@ const states = [
   ...(["stopping", "lost"] as const),
 ] as const;
 export type State = (typeof states)[number];
+
+export const listeningPortsMax = 64;
 
 const url = z.object({ port: z.int(), url: z.string() });
 const reportedFields = {
@@ -87,6 +91,10 @@ const reportedFields = {
   restarts: z.int().min(0),
   /** Where clients reach its ports. */
   urls: z.array(url).max(16),
+  /** The ports on which the other services of its project reach it. Only with `hostNames`. */
+  listening: z.array(z.int()).max(listeningPortsMax).optional(),
+  /** Whether its image has a HEALTHCHECK. Only with the health kind `image`. */
+  hasImageCheck: z.boolean().optional(),
 };
 
 const replica = z.object({

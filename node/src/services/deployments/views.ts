@@ -58,6 +58,10 @@ export function toReplicaView(tables: Pick<ViewTables, "members">, replica: Repl
     /** Why the replica's member was chosen; null if the leader that chose it ran commit e48c7c7e. */
     placement: replica.placement ?? null,
     volumes: replica.volumes ?? [],
+    /** The ports on which the other services of its project reach it. */
+    listening: replica.listening ?? [],
+    /** Whether its image has a HEALTHCHECK; null until it has started, or if its health kind is not `image`. */
+    hasImageCheck: replica.hasImageCheck ?? null,
   };
 }
 

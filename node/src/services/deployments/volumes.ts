@@ -89,7 +89,11 @@ export function findVolumeUser(
 
 /** All volumes as clients see them, including those of removed deployments. */
 export function listVolumeViews(
-  context: Volumes & { readonly replicas: Rows<Replica>; readonly members: Rows<Member> },
+  context: Volumes & {
+    readonly deployments: Rows<Deployment>;
+    readonly replicas: Rows<Replica>;
+    readonly members: Rows<Member>;
+  },
 ) {
   return [...context.volumes.entries()].map(([, volume]) => {
     const { deployment, id, name, member, createdMs, wanted } = volume;
@@ -97,6 +101,8 @@ export function listVolumeViews(
       deployment,
       id,
       name,
+      /** The Compose project and service to which it belongs; null if there is none. */
+      project: context.deployments.get(deployment)?.spec.project ?? volume.project ?? null,
       slot: findSlot(context, member),
       member,
       endpoint: context.members.get(member)?.endpoint ?? null,

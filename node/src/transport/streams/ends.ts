@@ -25,7 +25,6 @@ export type StreamEnd = {
 
 const keepAliveMark = 0;
 const endMark = 0xffff_ffff;
-const lineBytesMax = 255;
 
 /** @param socket with `allowHalfOpen` */
 export function createLocalEnd(socket: Socket): StreamEnd {
@@ -119,7 +118,11 @@ function u32(value: number): Buffer {
 }
 
 /** Reads a line and nothing after it. @returns null if the socket closes first, or the line is late or too long */
-export function readLine(socket: Socket, msMax: number): Promise<string | null> {
+export function readLine(
+  socket: Socket,
+  msMax: number,
+  lineBytesMax = 255,
+): Promise<string | null> {
   const { promise, resolve } = Promise.withResolvers<string | null>();
   const onClose = () => resolve(null);
   const timer = setTimeout(onClose, msMax);

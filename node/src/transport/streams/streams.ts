@@ -10,15 +10,16 @@
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Boot, type BootKey, type MemberId, memberId } from "../../consensus/state/ids.ts";
-import type { Address, FindTarget, Route } from "../../framework/streams.ts";
+import type { Address, FindTarget, Route, TargetAddress } from "../../framework/streams.ts";
 import type { Count } from "../../runtime/ports.ts";
 import type { BootIdentity } from "../identity.ts";
 import type { Limits } from "../limits.ts";
 import type { StreamAccess } from "../peers.ts";
 import { accepted, createDial, type Refusal, type RemoteRefusal } from "./dial.ts";
-import { createLocalEnd, createMemberEnd, readLine, reset, type StreamEnd } from "./ends.ts";
+import { createLocalEnd, createMemberEnd, readLine, type StreamEnd } from "./ends.ts";
 import { createOpenStreams } from "./openStreams.ts";
 import { createPacer, relay } from "./relay.ts";
+import { sendToRelay } from "./relaySockets.ts";
 
 export type Streams = {
   /** Lets members open streams to this name here. Names have no spaces, and each has its own bounds and metrics. */
@@ -29,6 +30,8 @@ export type Streams = {
    * @param socket paused, with `allowHalfOpen`
    */
   pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void>;
+  /** Like `pass`, for any kind of connection. */
+  passEnd(end: StreamEnd, name: string, routes: readonly Route[]): Promise<void>;
   /** Whether a stream to that member could be opened now, as far as this member knows. */
   reaches(member: MemberId): boolean;
   /** Resets all streams. */
@@ -66,19 +69,19 @@ export function createStreams(options: StreamsOptions): Streams {
   const dial = createDial({ identity, limits, findRoute: findCurrentRoute });
   access.onStream((key, socket) => void receive(key, socket));
 
-  async function pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void> {
-    socket.on("error", () => socket.destroy());
+  async function passEnd(end: StreamEnd, name: string, routes: readonly Route[]): Promise<void> {
+    end.socket.on("error", () => end.socket.destroy());
     const refusal = await limiter.runLimited(name, "entrance", async () => {
       let lastRefusal: Refusal = "no-listener";
       for (const route of routes) {
         const remote = await openRoute(name, route);
-        if (typeof remote !== "string") return await relayStream(socket, remote, name, "entrance");
+        if (typeof remote !== "string") return await relayStream(end, remote, name, "entrance");
         rejections.logFailure(`a stream to ${name}`, route.member, remote);
         lastRefusal = remote;
       }
       return lastRefusal;
     });
-    if (refusal !== null) reset(socket);
+    if (refusal !== null) end.abort();
   }
 
   async function openRoute(name: string, { member, target }: Route): Promise<RemoteEnd | Refusal> {
@@ -89,7 +92,7 @@ export function createStreams(options: StreamsOptions): Streams {
     if (typeof connection === "string") return connection;
     return "boot" in connection
       ? { end: createMemberEnd(connection.socket), boot: connection.boot }
-      : { end: createLocalEnd(connection), boot: null };
+      : { end: connection, boot: null };
   }
 
   async function receive(key: BootKey, socket: TLSSocket): Promise<void> {
@@ -107,23 +110,22 @@ export function createStreams(options: StreamsOptions): Streams {
     if (refusal !== null) refuse(socket, refusal, limits);
   }
 
-  async function connectToTarget(name: string, target: string): Promise<Socket | RemoteRefusal> {
+  async function connectToTarget(name: string, target: string): Promise<StreamEnd | RemoteRefusal> {
     try {
       const address = (await offers.get(name)?.(target)) ?? null;
-      return address === null ? "not-shared" : await connectTo(address, limits.connectMs);
+      return address === null ? "not-shared" : await openExit(address, limits.connectMs);
     } catch {
       return "no-listener";
     }
   }
 
   async function relayStream(
-    socket: Socket,
+    localEnd: StreamEnd,
     remote: RemoteEnd,
     name: string,
     side: Side,
   ): Promise<null> {
     count("streams_total", { name, side, outcome: "opened" });
-    const localEnd = createLocalEnd(socket);
     const [sent, received] = [
       { name, side, direction: "sent" },
       { name, side, direction: "received" },
@@ -137,7 +139,8 @@ export function createStreams(options: StreamsOptions): Streams {
 
   return {
     offer: (name, find) => offers.set(name, find),
-    pass,
+    pass: (socket, name, routes) => passEnd(createLocalEnd(socket), name, routes),
+    passEnd,
     reaches: (member) => member === self || findCurrentRoute(member) !== null,
     close: openStreams.close,
   };
@@ -175,6 +178,14 @@ function refuse(
 ): void {
   setTimeout(() => socket.destroy(), closeMs).unref();
   socket.end(`${reason}\n`);
+}
+
+async function openExit(
+  { host, port, relayFolder }: TargetAddress,
+  msMax: number,
+): Promise<StreamEnd> {
+  if (relayFolder === undefined) return createLocalEnd(await connectTo({ host, port }, msMax));
+  return createMemberEnd(await sendToRelay(relayFolder, `connect ${host} ${port}`, msMax));
 }
 
 function connectTo(address: Address, msMax: number): Promise<Socket> {

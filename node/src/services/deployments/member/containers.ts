@@ -4,10 +4,16 @@
  */
 import { stat } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
+import { findNetworkProject, replicaHostName } from "../project/services.ts";
 import type { Template } from "../spec.ts";
 import type { Replica } from "../tables.ts";
 import { publishedUrl } from "../urls.ts";
-import { buildContainerConfig, type Mount, templateHash } from "./containerConfig.ts";
+import {
+  buildContainerConfig,
+  type FileMount,
+  type Mount,
+  templateHash,
+} from "./containerConfig.ts";
 import { decodeOutput, type Engine, EngineError } from "./engine.ts";
 import type { Machine } from "./machine.ts";
 import { ignoreStatus, type Networks } from "./networks.ts";
@@ -34,6 +40,14 @@ export type Container = {
   readonly ports: Readonly<Record<string, readonly Binding[] | null>>;
   /** The inode of the folder that holds its workload socket; null if the container has no such label. */
   readonly folder: string | null;
+  /** Its image's id. */
+  readonly image: string;
+  /** The TCP ports that it or its image declares. */
+  readonly exposedPorts: readonly number[];
+  /** Its folders in memory. */
+  readonly tmpfsPaths: readonly string[];
+  /** The paths of its other mounts. */
+  readonly mountPaths: readonly string[];
 };
 type Binding = { readonly HostIp: string; readonly HostPort: string };
 
@@ -139,7 +153,13 @@ export async function inspectContainer(
         readonly OOMKilled: boolean;
         readonly Error: string;
       };
-      readonly Config: { readonly Labels: Readonly<Record<string, string>> };
+      readonly Image: string;
+      readonly Config: {
+        readonly Labels: Readonly<Record<string, string>>;
+        readonly ExposedPorts?: object | null;
+      };
+      readonly HostConfig?: { readonly Tmpfs?: object | null };
+      readonly Mounts?: readonly { readonly Destination: string }[] | null;
       readonly NetworkSettings: { readonly Ports: Container["ports"] };
     }>("GET", `/containers/${id}/json`)
     .catch(ignoreMissing);
@@ -149,7 +169,21 @@ export async function inspectContainer(
   const { Ports: ports } = inspected.NetworkSettings;
   const hasRun = Status !== "created";
   const folder = inspected.Config.Labels[folderLabel] ?? null;
-  return { id, isRunning: Running, hasRun, exitCode: ExitCode, exitReason, ports, folder };
+  return {
+    id,
+    isRunning: Running,
+    hasRun,
+    exitCode: ExitCode,
+    exitReason,
+    ports,
+    folder,
+    image: inspected.Image,
+    exposedPorts: Object.keys(inspected.Config.ExposedPorts ?? {})
+      .filter((name) => name.endsWith("/tcp"))
+      .map((name) => Number.parseInt(name, 10)),
+    tmpfsPaths: Object.keys(inspected.HostConfig?.Tmpfs ?? {}),
+    mountPaths: (inspected.Mounts ?? []).map(({ Destination }) => Destination),
+  };
 }
 
 /**
@@ -169,6 +203,8 @@ export type CreateContainerOptions = {
   readonly image: string;
   readonly volumes: readonly string[];
   readonly mounts: readonly Mount[];
+  /** `source` is a path that this node sees. */
+  readonly fileMounts?: readonly FileMount[];
   readonly env: Readonly<Record<string, string>>;
   /** The folder that holds its workload socket, as a path that this node sees. */
   readonly folder: string;
@@ -180,10 +216,20 @@ export async function createContainer(
   options: CreateContainerOptions,
 ): Promise<string> {
   const { machine, networks, label } = workloadHost;
-  const { replicaKey, stopAfterDisconnectMs, template, folder } = options;
+  const { replicaKey, stopAfterDisconnectMs, template, folder, fileMounts = [] } = options;
   const [labelName = "", nodeId = ""] = label.split("=");
-  const body = buildContainerConfig({
+  const project = findNetworkProject(template);
+  const projectNetwork = project === null ? null : await networks.ensureProjectNetwork(project);
+  const outerNetwork =
+    template.ports.length === 0 && !template.egress && !template.uses?.length
+      ? null
+      : await networks.ensureNetwork(template);
+  const config = buildContainerConfig({
     ...options,
+    fileMounts: fileMounts.map(({ source, path }) => ({
+      source: machine.toEnginePath(source),
+      path,
+    })),
     labels: {
       ...emptyComposeLabels,
       [labelName]: nodeId,
@@ -195,15 +241,25 @@ export async function createContainer(
         : { [disconnectLimitLabel]: String(stopAfterDisconnectMs) }),
     },
     socketFolder: machine.toEnginePath(folder),
-    network:
-      template.ports.length === 0 && !template.egress && !template.uses?.length
-        ? null
-        : await networks.ensureNetwork(template),
+    network: projectNetwork ?? outerNetwork,
     publishAddresses: machine.publishAddresses,
   });
-  return createNamedContainer(workloadHost, replicaKey.replace("/", "-"), body).catch(
+  const endpoints = projectNetwork !== null && {
+    [projectNetwork]: { Aliases: [replicaHostName(replicaKey)] },
+  };
+  const body = {
+    ...config,
+    ...(endpoints && { NetworkingConfig: { EndpointsConfig: endpoints } }),
+  };
+  const id = await createNamedContainer(workloadHost, replicaKey.replace("/", "-"), body).catch(
     template.sealedEnv === null ? rethrow : rethrowRedacted,
   );
+  // Before version 25, an engine creates a container with only one network.
+  if (projectNetwork !== null && outerNetwork !== null) {
+    const connection = { body: { Container: id } };
+    await workloadHost.engine.bytes("POST", `/networks/${outerNetwork}/connect`, connection);
+  }
+  return id;
 }
 
 /**

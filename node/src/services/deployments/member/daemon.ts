@@ -5,9 +5,11 @@
  * members' clocks. A member that is cut off uses this clock to stop its at-most-once replicas before other members
  * start replacements. If this process fails to stop them, its guard does.
  */
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../../errors.ts";
 import type { At } from "../../../framework/service.ts";
+import { createRelays } from "../project/relays.ts";
 import { capacityKey, sealCapacity } from "../sealedRoom.ts";
 import { lostMs } from "../silence.ts";
 import {
@@ -22,14 +24,21 @@ import {
 } from "../tables.ts";
 import { type Boot, createBoot } from "./boot.ts";
 import { listContainers, removeContainer, type WorkloadHost } from "./containers.ts";
+import { removeFiles } from "./fileMounts.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
 import { nowMs } from "./guard.ts";
 import { resolveImage } from "./image.ts";
 import { createLastHeard } from "./lastHeard.ts";
 import { oneAtATime } from "./oneAtATime.ts";
-import { buildRegistryAuth, decryptEnv } from "./openSecrets.ts";
+import { buildRegistryAuth, decryptEnv, decryptFile } from "./openSecrets.ts";
 import { pendingReports, pendingWithoutEngine } from "./pendingReports.ts";
-import { type ReplicaSupervisor, superviseReplica, truncateReason } from "./replica.ts";
+import {
+  type ReplicaSupervisor,
+  type SupervisorDependencies,
+  socketFolderName,
+  superviseReplica,
+  truncateReason,
+} from "./replica.ts";
 import { createGuardClient } from "./startGuard.ts";
 import { deleteVolume } from "./volumes.ts";
 
@@ -63,6 +72,7 @@ export async function runWorkloads(
   const pollEngine = createEngineMonitor(context, machine);
   const images = createImageResolver(context);
   const deleter = createVolumeDeleter(context);
+  const relays = createRelays(context);
   const runOrphanCleanup = oneAtATime(context, "removing orphaned containers failed", retryMs);
   const guard = createGuardClient({
     socket: machine.socket ?? "",
@@ -86,29 +96,7 @@ export async function runWorkloads(
     const { engineState, reason } = pollEngine();
     if (engineState !== null) {
       const { workloadHost } = engineState;
-      const supervision = {
-        workloadHost,
-        memberContext: context,
-        addresses: context.addresses,
-        folder: context.folder,
-        guard,
-        boot,
-        readReplica: (replicaKey: string) =>
-          context.read(({ replicas }) => replicas.get(replicaKey)),
-        readVolumes: ({ deployment, volumes = [] }: Replica) =>
-          context.read((tables) =>
-            volumes.flatMap((id) => tables.volumes.get(`${deployment}/${id}`) ?? []),
-          ),
-        loadEnv: (deployment: Deployment) => decryptEnv(context, deployment),
-        // Read the current version, because an invalid registry login can be replaced while the replica keeps retrying.
-        loadRegistryAuth: (deployment: Deployment) =>
-          buildRegistryAuth(
-            context,
-            context.read((tables) =>
-              findReplicaVersion(tables, { ...deployment, deployment: deployment.name }),
-            ) ?? deployment,
-          ),
-      };
+      const supervision = { ...connectSupervisors(context), workloadHost, guard, boot, relays };
       if (
         [...ownReplicas.values()].some(
           ({ stopAfterDisconnectMs }) => stopAfterDisconnectMs !== null,
@@ -130,10 +118,10 @@ export async function runWorkloads(
           );
         },
       );
-      if (isCurrent)
-        runOrphanCleanup(() =>
-          removeOrphans(workloadHost, (replicaKey) => supervisors.has(replicaKey)),
-        );
+      if (isCurrent) {
+        runOrphanCleanup(() => removeOrphans(workloadHost, context.folder, supervisors));
+        relays.update(workloadHost);
+      }
       images.update(workloadHost, deployments);
       deleter.update(workloadHost, view.unwantedVolumes);
     }
@@ -155,6 +143,32 @@ export async function runWorkloads(
       signal: context.signal,
     });
   }
+}
+
+/** What supervisors need from the member's context. */
+function connectSupervisors(
+  context: MemberContext,
+): Omit<SupervisorDependencies, "workloadHost" | "guard" | "boot" | "relays"> {
+  return {
+    memberContext: context,
+    addresses: context.addresses,
+    folder: context.folder,
+    readReplica: (replicaKey: string) => context.read(({ replicas }) => replicas.get(replicaKey)),
+    readVolumes: ({ deployment, volumes = [] }: Replica) =>
+      context.read((tables) =>
+        volumes.flatMap((id) => tables.volumes.get(`${deployment}/${id}`) ?? []),
+      ),
+    loadEnv: (deployment: Deployment) => decryptEnv(context, deployment),
+    openSecret: (deployment, file) => decryptFile(context, deployment, file),
+    // Read the current version, because an invalid registry login can be replaced while the replica keeps retrying.
+    loadRegistryAuth: (deployment: Deployment) =>
+      buildRegistryAuth(
+        context,
+        context.read((tables) =>
+          findReplicaVersion(tables, { ...deployment, deployment: deployment.name }),
+        ) ?? deployment,
+      ),
+  };
 }
 
 /** Sends heartbeats, and tracks which one the cluster has received. */
@@ -376,10 +390,13 @@ function syncSupervisors(
 /** Removes containers with this member's label that an earlier process left, and that the cluster no longer lists. */
 async function removeOrphans(
   workloadHost: WorkloadHost,
-  isKnown: (replicaKey: string) => boolean,
+  folder: string,
+  supervisors: ReadonlyMap<string, ReplicaSupervisor>,
 ): Promise<void> {
   for (const [replicaKey, { id }] of await listContainers(workloadHost)) {
-    if (!isKnown(replicaKey)) await removeContainer(workloadHost, id, 0);
+    if (supervisors.has(replicaKey)) continue;
+    await removeFiles(join(folder, socketFolderName(replicaKey)));
+    await removeContainer(workloadHost, id, 0);
   }
 }
 

@@ -27,6 +27,8 @@ type RequestOptions = {
   /** Idle timeout: the call fails if no data arrives for this long. */
   readonly idleTimeoutMs?: number;
   readonly signal?: AbortSignal;
+  /** Closes the connection once `bytesMax` bytes have arrived, instead of waiting for the end of the response. */
+  readonly stopsEarly?: boolean;
 };
 
 export type Engine = {
@@ -51,6 +53,7 @@ export function createEngineClient(socket: string, defaultIdleTimeoutMs = 30_000
       body,
       headers,
       signal,
+      stopsEarly = false,
       idleTimeoutMs = defaultIdleTimeoutMs,
     }: RequestOptions = {},
     bytesMax = responseBytesMax,
@@ -73,14 +76,18 @@ export function createEngineClient(socket: string, defaultIdleTimeoutMs = 30_000
           (response) => {
             const chunks: Buffer[] = [];
             let size = 0;
+            const finish = () => {
+              const responseBody = Buffer.concat(chunks).subarray(0, bytesMax);
+              resolve({ status: response.statusCode ?? 0, responseBody });
+            };
             response.on("data", (chunk: Buffer) => {
               if (size < bytesMax) chunks.push(chunk);
               size += chunk.length;
+              if (!stopsEarly || size < bytesMax) return;
+              finish();
+              outgoing.destroy();
             });
-            response.on("end", () => {
-              const responseBody = Buffer.concat(chunks).subarray(0, bytesMax);
-              resolve({ status: response.statusCode ?? 0, responseBody });
-            });
+            response.on("end", finish);
             response.on("error", reject);
           },
         );

@@ -89,28 +89,49 @@ type ExecState = { readonly Running: boolean; readonly ExitCode: number | null }
  */
 function createExecCheck(
   { command }: Extract<Health, { kind: "exec" }>,
-  { engine, container }: CheckTarget,
+  target: CheckTarget,
 ): Check {
-  const inspectExec = (id: string) => engine.json<ExecState>("GET", `/exec/${id}/json`);
   let lastExecId: string | null = null;
+  const onCreated = (id: string) => {
+    lastExecId = id;
+  };
   return async (signal) => {
-    if (lastExecId !== null && (await inspectExec(lastExecId)).Running) {
+    if (lastExecId !== null && (await inspectExec(target.engine, lastExecId)).Running) {
       throw new Error(`${command[0]} is still running from an earlier check`);
     }
-    const body = { Cmd: command, AttachStdout: true, AttachStderr: true };
-    const createOptions = { body, signal };
-    const { Id } = await engine.json<{ Id: string }>(
-      "POST",
-      `/containers/${container}/exec`,
-      createOptions,
-    );
-    lastExecId = Id;
-    // The engine responds once the command has exited.
-    const startOptions = { body: { Detach: false, Tty: false }, signal };
-    const output = await engine.bytes("POST", `/exec/${Id}/start`, startOptions, 4_096);
-    const { ExitCode } = await inspectExec(Id);
+    const options = { signal, outputBytesMax: 4_096, onCreated };
+    const { id, output } = await runInContainer(target, command, options);
+    const { ExitCode } = await inspectExec(target.engine, id);
     if (ExitCode === 0) return;
-    const outputText = decodeOutput(output).trim();
+    const outputText = output.trim();
     throw new Error(`${command[0]} exited with ${ExitCode}${outputText && `: ${outputText}`}`);
   };
+}
+
+const inspectExec = (engine: Engine, id: string) =>
+  engine.json<ExecState>("GET", `/exec/${id}/json`);
+
+type RunOptions = {
+  readonly signal: AbortSignal;
+  readonly outputBytesMax: number;
+  /** Called with the id of the exec command, before it starts. */
+  readonly onCreated?: (id: string) => void;
+};
+
+/** Runs a command in a container, and resolves once it has exited. */
+export async function runInContainer(
+  { engine, container }: Pick<CheckTarget, "engine" | "container">,
+  command: readonly string[],
+  { signal, outputBytesMax, onCreated }: RunOptions,
+): Promise<{ readonly id: string; readonly output: string }> {
+  const body = { Cmd: command, AttachStdout: true, AttachStderr: true };
+  const { Id: id } = await engine.json<{ Id: string }>("POST", `/containers/${container}/exec`, {
+    body,
+    signal,
+  });
+  onCreated?.(id);
+  // `signal` limits the time, which may be longer than the engine client's idle timeout.
+  const startOptions = { body: { Detach: false, Tty: false }, signal, idleTimeoutMs: 0 };
+  const output = await engine.bytes("POST", `/exec/${id}/start`, startOptions, outputBytesMax);
+  return { id, output: decodeOutput(output) };
 }

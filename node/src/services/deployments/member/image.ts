@@ -1,11 +1,26 @@
 /** Resolves images' tags, and pulls images that this machine lacks. */
+import type { DeclaredHealth, Health } from "../spec.ts";
 import type { Engine } from "./engine.ts";
 import { ignoreStatus } from "./networks.ts";
 
 type Image = {
   readonly Id: string;
   readonly RepoDigests: readonly string[] | null;
-  readonly Config: { readonly Volumes?: object | null } | null;
+  readonly Config: {
+    readonly Volumes?: object | null;
+    readonly Healthcheck?: ImageCheck | null;
+    readonly Shell?: readonly string[] | null;
+  } | null;
+};
+
+/** Times are in nanoseconds. 0 means Docker's default. */
+type ImageCheck = {
+  readonly Test?: readonly string[] | null;
+  readonly Interval?: number;
+  readonly Timeout?: number;
+  readonly Retries?: number;
+  readonly StartPeriod?: number;
+  readonly StartInterval?: number;
 };
 
 type PullProgress = {
@@ -79,6 +94,40 @@ export async function ensureImage(
  */
 export async function fetchDigests(engine: Engine, id: string): Promise<readonly string[]> {
   return (await inspectImage(engine, id))?.RepoDigests ?? [];
+}
+
+/** `startEveryMs` replaces `everyMs` until the first check has passed, or `startMs` is over. */
+export type TimedHealth = Health & { readonly startEveryMs?: number };
+
+/** Docker's defaults for a HEALTHCHECK. */
+const checkDefaults = { everyMs: 30_000, timeoutMs: 30_000, failuresMax: 3, startEveryMs: 5_000 };
+/** An image may ask for any interval, but timers take no more than a day, and a member has other work to do. */
+const checkMs = { min: 100, max: 86_400_000 } as const;
+
+/** @returns the image's HEALTHCHECK; null if it has none */
+export async function fetchImageCheck(
+  engine: Engine,
+  image: string,
+  declared: Extract<DeclaredHealth, { kind: "image" }>,
+): Promise<TimedHealth | null> {
+  const { Config } = await engine.json<Image>("GET", `/images/${image}/json`);
+  const { Test, Interval, Timeout, Retries, StartPeriod, StartInterval } =
+    Config?.Healthcheck ?? {};
+  const [form, ...words] = Test ?? [];
+  if (words.length === 0 || (form !== "CMD" && form !== "CMD-SHELL")) return null;
+  const toMs = (ns = 0) =>
+    ns > 0 ? Math.min(Math.max(Math.ceil(ns / 1e6), checkMs.min), checkMs.max) : undefined;
+  const everyMs = declared.everyMs ?? toMs(Interval) ?? checkDefaults.everyMs;
+  return {
+    kind: "exec",
+    command: form === "CMD" ? words : [...(Config?.Shell ?? ["/bin/sh", "-c"]), ...words],
+    everyMs,
+    timeoutMs: declared.timeoutMs ?? toMs(Timeout) ?? checkDefaults.timeoutMs,
+    failuresMax: declared.failuresMax ?? (Retries || checkDefaults.failuresMax),
+    // Docker's first check comes after one interval, so earlier failures must not count.
+    startMs: Math.max(declared.startMs ?? toMs(StartPeriod) ?? 0, everyMs),
+    startEveryMs: Math.min(toMs(StartInterval) ?? checkDefaults.startEveryMs, everyMs),
+  };
 }
 
 function inspectImage(engine: Engine, image: string): Promise<Image | null> {

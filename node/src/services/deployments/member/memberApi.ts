@@ -2,13 +2,15 @@
 import { getErrorMessage } from "../../../errors.ts";
 import { type At, type Served, z } from "../../../framework/service.ts";
 import { sortedJson } from "../../typedCall.ts";
-import { requireDeployment } from "../changes.ts";
+import { isPinned, requireDeployment } from "../changes.ts";
 import { type deploymentTables, listReplicas, memberName } from "../tables.ts";
 import { toReplicaView } from "../views.ts";
 import { templateHash } from "./containerConfig.ts";
 import { fetchLogs, findContainer, listContainers, type WorkloadHost } from "./containers.ts";
+import { createEngineClient } from "./engine.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
-import { fetchDigests } from "./image.ts";
+import { fetchDigests, resolveImage } from "./image.ts";
+import { buildRegistryAuth } from "./openSecrets.ts";
 import { fetchOutput, timestampPattern } from "./output.ts";
 import { fetchUsage, type Usage } from "./usage.ts";
 
@@ -143,6 +145,28 @@ export async function serveUsage(call: NamedRequest, context: MemberContext): Pr
     });
   });
   return Response.json((await Promise.all(responses)).flat());
+}
+
+/** Resolves the deployment's tag now, so that its owner can see whether the tag has moved. It changes nothing. */
+export async function serveImage(
+  { params, refuse }: NamedRequest,
+  context: MemberContext,
+  socket: string | null,
+): Promise<Response> {
+  const deployment = context.read(({ deployments }) =>
+    requireDeployment({ params, deployments, refuse }),
+  );
+  const tag = deployment.spec.image;
+  if (isPinned(tag)) return Response.json({ image: tag });
+  if (socket === null) {
+    const detail = "this member has no container engine (DOCKER_SOCKET): ask another member";
+    return refuse(409, "engine.missing", { detail });
+  }
+  const login = await buildRegistryAuth(context, deployment);
+  const image = await resolveImage(createEngineClient(socket), tag, login).catch((error) =>
+    refuse(409, "image.unresolved", { detail: `${tag}: ${getErrorMessage(error)}` }),
+  );
+  return Response.json({ image });
 }
 
 /** Indents lines that look like headers, so that a replica cannot forge another replica's header. */

@@ -9,6 +9,9 @@
  * fronts of a node that runs in a container. It allows such connections only from networks with NAT. So replicas that
  * use other deployments are on a third, "linked" network. Its packets are translated to a dummy source address, so
  * again no reply comes back.
+ *
+ * Each Compose project has one more network, and only there do containers reach each other. It is internal, and the
+ * machine has no address on it, so no packet leaves it.
  */
 import type { Template } from "../spec.ts";
 import { type Engine, EngineError } from "./engine.ts";
@@ -19,6 +22,12 @@ export type Networks = {
    * @throws EngineError if the network would not isolate workloads
    */
   ensureNetwork(template: Pick<Template, "egress" | "uses">): Promise<string>;
+  /** Like `ensureNetwork`, for the network of a Compose project. */
+  ensureProjectNetwork(project: string): Promise<string>;
+  /**
+   * Keeps all networks while `start` runs. To an engine, a network is unused until a container on it has started.
+   */
+  withNetworks<Result>(start: () => Promise<Result>): Promise<Result>;
   /** Removes the networks that no container uses any more. */
   removeUnused(): Promise<void>;
 };
@@ -41,49 +50,95 @@ const dummyAddress = "192.0.0.8";
  * @param label the label by which this member finds its own networks
  */
 export function createNetworks(engine: Engine, nodeId: string, label: string): Networks {
+  /** Changes run one after the other, so that a removal never overtakes a creation. */
+  let lastChange: Promise<unknown> = Promise.resolve();
+  function enqueue<Result>(change: () => Promise<Result>): Promise<Result> {
+    const result = lastChange.then(change);
+    lastChange = result.catch(() => undefined);
+    return result;
+  }
+  let [userCount, isRemovalDue] = [0, false];
+
+  function removeUnused(): Promise<void> {
+    return enqueue(async () => {
+      isRemovalDue = userCount > 0;
+      if (!isRemovalDue) await removeDangling(engine, label);
+    });
+  }
+
   return {
-    async ensureNetwork({ egress, uses = [] }) {
+    ensureNetwork({ egress, uses = [] }) {
       const isolatedKind = uses.length > 0 ? "linked" : "closed";
       const kind = egress ? "open" : isolatedKind;
-      const Name = `dstack-cluster-${nodeId}-${kind}`;
       const Options = {
         [`${bridge}.enable_icc`]: "false",
         [`${bridge}.enable_ip_masquerade`]: String(kind !== "closed"),
         ...(kind === "linked" && { "com.docker.network.host_ipv4": dummyAddress }),
       };
-      const [key = "", value = ""] = label.split("=");
       // An engine may enable IPv6 by default, and would give IPv6 packets the machine's real address.
       const ipv6Options = kind === "linked" && { EnableIPv6: false };
-      const body = { Name, Driver: "bridge", Options, Labels: { [key]: value }, ...ipv6Options };
-      const query = { filters: JSON.stringify({ label: [label] }) };
-      const findNetwork = async () => {
-        const networks = await engine.json<readonly Network[]>("GET", "/networks", { query });
-        return networks.find((network) => network.Name === Name);
+      const settings = { Name: `dstack-cluster-${nodeId}-${kind}`, Options, ...ipv6Options };
+      return enqueue(() => createIfMissing(engine, label, settings));
+    },
+    ensureProjectNetwork(project) {
+      const settings = {
+        Name: `dstack-cluster-${nodeId}-project-${project}`,
+        Options: { [`${bridge}.inhibit_ipv4`]: "true" },
+        Internal: true,
+        EnableIPv6: false,
       };
-      let network = await findNetwork();
-      if (network === undefined) {
-        await engine.json("POST", "/networks/create", { body }).catch(ignoreStatus(conflictStatus));
-        network = await findNetwork();
-      }
-      // An engine may leave out options that it does not know.
-      for (const [option, expected] of Object.entries(Options)) {
-        if (network?.Options?.[option] === expected) continue;
-        const problem = `the engine has no network ${Name} with ${option}=${expected}`;
-        throw new EngineError(0, `${problem}; that option is required to isolate workloads`);
-      }
-      return Name;
+      return enqueue(() => createIfMissing(engine, label, settings));
     },
-    async removeUnused() {
-      const query = { filters: JSON.stringify({ label: [label], dangling: ["true"] }) };
-      const unused = await engine.json<readonly { readonly Id: string }[]>("GET", "/networks", {
-        query,
-      });
-      // If a container has joined meanwhile, the engine refuses, and the network stays.
-      for (const { Id } of unused) {
-        await engine.json("DELETE", `/networks/${Id}`).catch(ignoreStatus(403, 404, 409));
+    async withNetworks(start) {
+      userCount += 1;
+      try {
+        return await start();
+      } finally {
+        userCount -= 1;
+        // If this fails, the next removal of a container tries again.
+        if (isRemovalDue) void removeUnused().catch(() => undefined);
       }
     },
+    removeUnused,
   };
+}
+
+async function createIfMissing(
+  engine: Engine,
+  label: string,
+  settings: { readonly Name: string; readonly Options: Readonly<Record<string, string>> },
+): Promise<string> {
+  const { Name, Options } = settings;
+  const [key = "", value = ""] = label.split("=");
+  const body = { ...settings, Driver: "bridge", Labels: { [key]: value } };
+  const query = { filters: JSON.stringify({ label: [label] }) };
+  const findNetwork = async () => {
+    const networks = await engine.json<readonly Network[]>("GET", "/networks", { query });
+    return networks.find((network) => network.Name === Name);
+  };
+  let network = await findNetwork();
+  if (network === undefined) {
+    await engine.json("POST", "/networks/create", { body }).catch(ignoreStatus(conflictStatus));
+    network = await findNetwork();
+  }
+  // An engine may leave out options that it does not know.
+  for (const [option, expected] of Object.entries(Options)) {
+    if (network?.Options?.[option] === expected) continue;
+    const problem = `the engine has no network ${Name} with ${option}=${expected}`;
+    throw new EngineError(0, `${problem}; that option is required to isolate workloads`);
+  }
+  return Name;
+}
+
+async function removeDangling(engine: Engine, label: string): Promise<void> {
+  const query = { filters: JSON.stringify({ label: [label], dangling: ["true"] }) };
+  const unused = await engine.json<readonly { readonly Id: string }[]>("GET", "/networks", {
+    query,
+  });
+  // If a container has joined meanwhile, the engine refuses, and the network stays.
+  for (const { Id } of unused) {
+    await engine.json("DELETE", `/networks/${Id}`).catch(ignoreStatus(403, 404, 409));
+  }
 }
 
 /** For `catch`: turns errors with these statuses into null. */

@@ -1,6 +1,7 @@
 /** Decrypts the secrets that owners have sealed to the members. */
 import type { At } from "../../../framework/service.ts";
 import { type Env, tryOpenEnv } from "../../sealedEnv.ts";
+import type { FileEntry } from "../files.ts";
 import { loginOwner, parseRegistry } from "../registry.ts";
 import { templateSchema } from "../spec.ts";
 import type { Deployment } from "../tables.ts";
@@ -23,6 +24,22 @@ export async function decryptEnv(context: MemberContext, { name, spec }: Deploym
   if (envSchema.safeParse(sealed).success) return { ...spec.env, ...sealed };
   throw new Error(
     "expected sealed variables that a program can have: at most 500, named without = and NUL, with values without NUL of at most 65536 characters",
+  );
+}
+
+/**
+ * Returns the content of a secret file.
+ * @throws Error if it was sealed to another key, or for another deployment
+ */
+export async function decryptFile(
+  context: MemberContext,
+  { name }: Pick<Deployment, "name">,
+  { path, sealed }: Extract<FileEntry, { kind: "secret" }>,
+): Promise<Buffer> {
+  const { content } = (await tryDecrypt(context, sealed, name)) ?? {};
+  if (content !== undefined) return Buffer.from(content, "base64");
+  throw new Error(
+    `${path}: expected \`content\` that was sealed to this cluster's key, for ${name}`,
   );
 }
 

@@ -22,16 +22,24 @@ export function pendingReports(
       gone.push(replicaKey);
       continue;
     }
-    const { state, reason, exitCode, restarts, urls } = supervisor.report();
-    const isUnchanged =
-      row.state === state &&
-      row.reason === reason &&
-      row.exitCode === exitCode &&
-      row.restarts === restarts &&
-      JSON.stringify(row.urls) === JSON.stringify(urls);
-    if (!isUnchanged) changed.push([replicaKey, { state, reason, exitCode, restarts, urls }]);
+    const report = pickReported(supervisor.report());
+    if (JSON.stringify(report) !== JSON.stringify(pickReported(row)))
+      changed.push([replicaKey, report]);
   }
   return { gone, replicas: Object.fromEntries(changed) };
+}
+
+function pickReported(report: ReplicaReport): ReplicaReport {
+  const { state, reason, exitCode, restarts, urls, listening, hasImageCheck } = report;
+  return {
+    state,
+    reason,
+    exitCode,
+    restarts,
+    urls,
+    ...(listening !== undefined && { listening }),
+    ...(hasImageCheck !== undefined && { hasImageCheck }),
+  };
 }
 
 /**

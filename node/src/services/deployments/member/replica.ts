@@ -4,6 +4,8 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../../errors.ts";
+import type { Relays } from "../project/relays.ts";
+import { findNetworkProject } from "../project/services.ts";
 import { isDone } from "../rollout.ts";
 import type { Deployment, Replica, State, Volume } from "../tables.ts";
 import { requireNotMemberPort } from "../urls.ts";
@@ -21,6 +23,8 @@ import {
   type WorkloadHost,
 } from "./containers.ts";
 import { EngineError } from "./engine.ts";
+import { type OpenSecret, removeFiles, writeFiles } from "./fileMounts.ts";
+import { describeHiddenFiles } from "./hiddenFiles.ts";
 import { ensureImage } from "./image.ts";
 import type { GuardClient } from "./startGuard.ts";
 import { mountVolumes } from "./volumes.ts";
@@ -37,6 +41,8 @@ export type SupervisorDependencies = {
   readonly loadEnv: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
   /** The headers that authenticate the engine at a registry. */
   readonly loadRegistryAuth: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
+  readonly openSecret: OpenSecret;
+  readonly relays: Pick<Relays, "waitUntilReady">;
   readonly guard: Pick<GuardClient, "waitUntilSafeToStart">;
   readonly boot: Pick<Boot, "mayStart">;
   /** Returns the replica's current row. */
@@ -116,6 +122,7 @@ export function superviseReplica(
         ...reported,
         exitCode: null,
         urls: [],
+        ...(reported.listening && { listening: [] }),
         ...details,
         reason: truncatedReason,
         state,
@@ -272,14 +279,17 @@ async function runOnce(context: ReplicaContext, deployment: Deployment, isFirstA
   }
   if (container === null) throw new Error("its container was removed by another process");
   const { id } = container;
-  const health = isOldGeneration ? null : deployment.spec.health;
-  const problem = container.isRunning ? await watchContainer(context, health, container) : null;
+  const note = await describeHiddenFiles(workloadHost.engine, container);
+  const template = isOldGeneration ? null : deployment.spec;
+  const problem = container.isRunning
+    ? await watchContainer(context, template, container, note)
+    : null;
   if (problem !== null) await stopContainer(workloadHost, id, stopGraceSeconds(context.replica));
   const lastLogLines = (await fetchLogs(workloadHost, id, tailLines).catch(() => "")).trim();
   const exitedContainer = await inspectContainer(workloadHost, id);
   const exitCause = problem ?? exitedContainer?.exitReason ?? "";
-  const exitDescription =
-    exitCause === "" ? `it ended with ${exitedContainer?.exitCode ?? "its container"}` : exitCause;
+  const cause = exitCause || `it ended with ${exitedContainer?.exitCode ?? "its container"}`;
+  const exitDescription = note === null ? cause : `${cause} (${note})`;
   const reason = lastLogLines === "" ? exitDescription : `${exitDescription}: ${lastLogLines}`;
   return {
     exitCode: problem === null ? (exitedContainer?.exitCode ?? null) : null,
@@ -322,21 +332,27 @@ async function startNewContainer(
   setState("starting");
   const env = await loadEnv(deployment);
   const mounts = await mountVolumes(workloadHost, template, context.readVolumes(replica));
+  const fileMounts = await writeFiles(folder, deployment, volumes, context.openSecret);
+  const project = findNetworkProject(template);
+  if (project !== null) await context.relays.waitUntilReady(workloadHost, project);
   signal.throwIfAborted();
-  const id = await createContainer(workloadHost, {
-    replicaKey,
-    template,
-    image,
-    volumes,
-    mounts,
-    env,
-    folder,
-    stopAfterDisconnectMs: replica.stopAfterDisconnectMs,
+  return workloadHost.networks.withNetworks(async () => {
+    const id = await createContainer(workloadHost, {
+      replicaKey,
+      template,
+      image,
+      volumes,
+      mounts,
+      fileMounts,
+      env,
+      folder,
+      stopAfterDisconnectMs: replica.stopAfterDisconnectMs,
+    });
+    await guard.waitUntilSafeToStart(replica);
+    signal.throwIfAborted();
+    await startContainer(workloadHost, id);
+    return inspectContainer(workloadHost, id);
   });
-  await guard.waitUntilSafeToStart(replica);
-  signal.throwIfAborted();
-  await startContainer(workloadHost, id);
-  return inspectContainer(workloadHost, id);
 }
 
 /**
@@ -358,6 +374,7 @@ async function removeReplica(
       if (container !== null) await removeContainer(workloadHost, container.id, getGraceSeconds());
       await socket?.close();
       await rm(folder, { recursive: true, force: true });
+      await removeFiles(folder);
       return;
     } catch (error) {
       setState("stopping", { reason: getErrorMessage(error) });

@@ -2,15 +2,12 @@
  * Runs a guard next to this node. A replica that must stop when its member is disconnected does not start until the
  * guard is running.
  */
-import { existsSync } from "node:fs";
-import { realpath } from "node:fs/promises";
 import { connect } from "node:net";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { makeFolder } from "../../../folder.ts";
 import type { Replica } from "../tables.ts";
 import { createNamedContainer, emptyComposeLabels, type WorkloadHost } from "./containers.ts";
-import type { Engine } from "./engine.ts";
 import {
   guardIdleMs,
   guardLabel,
@@ -20,8 +17,7 @@ import {
   nowMs,
   removeGuards,
 } from "./guard.ts";
-import type { OwnContainer } from "./machine.ts";
-import { ignoreStatus } from "./networks.ts";
+import { buildHelperConfig } from "./helperContainer.ts";
 
 export type GuardClient = {
   /**
@@ -42,11 +38,6 @@ export type GuardClient = {
 const responseTimeoutMs = 2_000;
 const startMsMax = 30_000;
 const pollIntervalMs = 100;
-/**
- * The heap fits the engine's longest container list, both as text and parsed, plus the garbage from the previous list.
- */
-export const guardNodeFlags = ["--max-old-space-size=80", "--max-semi-space-size=1"];
-const libraryFolders = ["/lib", "/lib64", "/usr"];
 
 type GuardOptions = {
   /** The engine's socket. */
@@ -115,72 +106,13 @@ async function startGuardContainer(
   guardOptions: GuardOptions,
 ): Promise<void> {
   const { socket, folder, lastHeartbeatMs } = guardOptions;
-  const { ownContainer, toEnginePath } = machine;
-  const { image, user, capabilities, groups } = ownContainer ?? (await describeThisProcess(engine));
+  const command = [guardProgramPath, guardRole, socket, label, String(lastHeartbeatMs())];
   const body = {
-    Image: image,
-    User: user,
-    Entrypoint: [process.execPath],
-    WorkingDir: folder,
-    Cmd: [...guardNodeFlags, guardProgramPath, guardRole, socket, label, String(lastHeartbeatMs())],
+    ...(await buildHelperConfig({ engine, machine }, { command, folder, sharedPaths: [socket] })),
     Labels: { ...emptyComposeLabels, [guardLabel]: label },
-    Healthcheck: { Test: ["NONE"] },
-    HostConfig: {
-      RestartPolicy: { Name: "on-failure" },
-      NetworkMode: "none",
-      ReadonlyRootfs: true,
-      Init: true,
-      CapDrop: ["ALL"],
-      CapAdd: capabilities,
-      GroupAdd: groups,
-      SecurityOpt: ["no-new-privileges:true"],
-      Mounts: [
-        ...(ownContainer === null ? await listProgramMounts() : []),
-        ...[socket, folder].map((path) => ({
-          Type: "bind",
-          Source: toEnginePath(path),
-          Target: path,
-        })),
-      ],
-    },
   };
   // Removes a guard that hangs, or could not be started.
   await removeGuards(engine, label);
   const id = await createNamedContainer({ engine, label }, "dstack-cluster-guard", body);
   await engine.bytes("POST", `/containers/${id}/start`);
-}
-
-/** The end of a tar archive, and so an empty archive. */
-const emptyArchive = Buffer.alloc(1_024);
-
-/**
- * Returns the guard's container settings for a node that does not run in a container. The image is empty and created
- * locally, so no registry is needed.
- */
-async function describeThisProcess(engine: Engine): Promise<OwnContainer> {
-  const query = { fromSrc: "-", repo: "dstack-cluster-guard" };
-  // Reuse the existing image. Each new image would take over the name, and leave the previous image dangling.
-  const existingImage = await engine
-    .json("GET", `/images/${query.repo}/json`)
-    .catch(ignoreStatus(404));
-  if (existingImage === null)
-    await engine.bytes("POST", "/images/create", { query, body: emptyArchive });
-  const user = `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;
-  const groups = (process.getgroups?.() ?? []).map(String);
-  // DAC_OVERRIDE lets the guard read other users' files, as root can outside a container.
-  return { image: query.repo, user, capabilities: ["DAC_OVERRIDE"], groups };
-}
-
-/** Returns read-only mounts of the folders that the guard needs: its code, its packages, and the system's libraries. */
-async function listProgramMounts(): Promise<readonly object[]> {
-  const programPaths = await Promise.all(
-    [process.execPath, guardProgramPath].map((path) => realpath(path)),
-  );
-  const folders = new Set([
-    ...programPaths.map((path) => `/${path.split("/")[1]}`),
-    ...libraryFolders,
-  ]);
-  return [...folders]
-    .filter((path) => existsSync(path))
-    .map((path) => ({ Type: "bind", Source: path, Target: path, ReadOnly: true }));
 }

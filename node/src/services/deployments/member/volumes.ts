@@ -29,11 +29,11 @@ export async function mountVolumes(
   volumes: readonly Volume[],
 ): Promise<readonly Mount[]> {
   const mounts: Mount[] = [];
-  for (const { name, path } of declaredVolumes) {
+  for (const { name, path, readOnly } of declaredVolumes) {
     const volume = volumes.find((candidate) => candidate.name === name && candidate.wanted);
     if (volume === undefined) throw new Error(`its volume ${name} was removed`);
     await requireVolume(host, volume);
-    mounts.push({ volume: engineVolumeName(host, volume), path });
+    mounts.push({ volume: engineVolumeName(host, volume), path, ...(readOnly && { readOnly }) });
   }
   return mounts;
 }

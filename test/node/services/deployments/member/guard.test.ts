@@ -14,7 +14,7 @@ import {
   guardSocket,
   nowMs,
 } from "../../../../../node/src/services/deployments/member/guard.ts";
-import { guardNodeFlags } from "../../../../../node/src/services/deployments/member/startGuard.ts";
+import { helperNodeFlags } from "../../../../../node/src/services/deployments/member/helperContainer.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
 import { patienceMs } from "../../../../support/patience.ts";
 
@@ -51,7 +51,7 @@ async function startGuard(containers: readonly Container[]) {
   const socket = join(folder, "engine.sock");
   await new Promise<void>((resolve) => server.listen(socket, resolve));
   const args = [
-    ...guardNodeFlags,
+    ...helperNodeFlags,
     guardProgramPath,
     guardRole,
     socket,
