@@ -143,7 +143,16 @@ test("everything that is new since 0.2.0 is refused while a member lacks it, exc
   // Members of 0.2.0 ignore these tables and fields, and drop such a field when they rewrite its row. Add to this list
   // only if that is harmless, or if the data is written only for a request that those members reject.
   expect([...new Set(ignored)].toSorted()).toEqual([
+    // The queries `?replace` and `?resolve`. Only the leader reads them, and they write nothing of a new format.
+    "POST /api/v1/deployments",
+    "POST /api/v1/deployments/:/plan",
+    "POST /deploy",
+    "PUT /api/v1/deployments/:",
     "dstack-cluster/deployments/members/ .name",
+    // These three are written only for specs with `health.kind: "image"` or `project`, which those members reject.
+    "dstack-cluster/deployments/replicas/ .hasImageCheck",
+    "dstack-cluster/deployments/replicas/ .listening",
+    "dstack-cluster/deployments/volumes/ .project",
     "dstack-cluster/jobs/book-versions/",
     // Only a restore writes it, which needs all members to be upgraded.
     "dstack-cluster/jobs/jobs/ .former",
