@@ -18,8 +18,8 @@ export function createLeaseRenewer(
 
   /** Failures are ignored here: the client's own calls will report them. */
   async function sendWorkerHeartbeat(): Promise<void> {
-    if (Date.now() < lastHeartbeatMs + heartbeatMs) return;
-    lastHeartbeatMs = Date.now();
+    if (performance.now() < lastHeartbeatMs + heartbeatMs) return;
+    lastHeartbeatMs = performance.now();
     await market.signedCall("POST /api/v1/workers/heartbeat").catch(() => undefined);
   }
 
