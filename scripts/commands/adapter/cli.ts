@@ -10,6 +10,8 @@ import { withCluster } from "../shared/clientOptions.ts";
 export type AdapterOptions = SigningJobsOptions &
   Program & {
     readonly port: number;
+    /** The folder for the records of payments. */
+    readonly payments?: string;
     readonly origin: readonly string[];
     /** The maximum to spend on jobs, in wei. */
     readonly budget?: bigint;
@@ -17,7 +19,7 @@ export type AdapterOptions = SigningJobsOptions &
 
 const notes = `
 It listens only on 127.0.0.1, where every local program can use its key. Web pages cannot, unless --origin allows
-them. An adapter signs as one address, so each creator, worker or device needs its own.
+them. An adapter signs as one address, so each creator or worker needs its own.
 
 It signs: registering a worker or device, heartbeats, posting, assigning, completing and cancelling a job, and changing
 its status. Unsupported fields are returned under "ignored". Reads are forwarded. Responses use the client's
@@ -26,12 +28,17 @@ field names.
 A job with a reward is funded on the chain. Rewards and their gas count against --budget, which resets at each
 start; the gas of the last job may exceed it. \`job settle\` refunds a job that was cancelled or has expired.
 
-A post that repeats a chain_job_id or Idempotency-Key seen since the start is not paid again. Other duplicates are.
-Ctrl-C waits for funded posts to finish. If a kill leaves a funded job without a description, the next start reports it.
+Each payment is recorded in --payments before it is sent. A post that repeats a chain_job_id or Idempotency-Key is not
+paid again, even after a kill: it gets the same job, or 409 with the job's id if the adapter has returned that job since
+its start. A post with neither counts as a new job. The next start finishes a post that was paid but interrupted.
 
-A worker is online while it polls for available jobs with its ?worker_address. The adapter renews its claims until their
-deadlines, even if the client has exited, and settles its earnings. A worker's own quality_score is ignored: the job
-is paid after an hour, or once its creator completes it too.
+A worker is online while it polls for available jobs, with its ?worker_address. The adapter renews
+its claims until their deadlines, even if the client has exited, and settles its earnings. A worker's own quality_score
+is ignored: the job is paid after an hour, or once its creator completes it too.
+
+For Fog Compute it also stakes, unstakes, proposes and votes. The gas counts against --budget, and so does each staked
+token, as one coin. Under /fog, responses have Fog Compute's form even where ours differs. Names of jobs and devices are
+kept in <key>.fog.json.
 `;
 
 export function command(): Command {
@@ -50,7 +57,11 @@ export function command(): Command {
   return withCluster(adapter)
     .option("--key <file>", "the owner's private key; created if missing", "adapter.key")
     .option("--port <port>", "the port to listen on", (text) => wholeNumber(text, 1, 65_535), 8_000)
-    .option("--budget <coins>", "the maximum to spend on jobs (default: 0)", wei)
+    .option(
+      "--payments <dir>",
+      "where payments are recorded (default: the --key file's name with .payments)",
+    )
+    .option("--budget <coins>", "the maximum to spend on jobs, stakes and votes (default: 0)", wei)
     .option(
       "--image <name@sha256:…>",
       "the image that jobs run; a worker sees only jobs with this image",

@@ -1,13 +1,22 @@
 /** `adapter`: serves an unmodified legacy client, and signs with its owner's key. */
+import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { loadOrCreateKey } from "../../lib/key.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { withBudget } from "../../operations/adapter/budget.ts";
 import { createFogExtension } from "../../operations/adapter/fog/extension.ts";
 import { createLeaseRenewer } from "../../operations/adapter/leases.ts";
-import { createPayments, reportHalfPostedJobs } from "../../operations/adapter/payments.ts";
+import { openPaymentRecords } from "../../operations/adapter/paymentRecords.ts";
+import { createPayments } from "../../operations/adapter/payments.ts";
+import {
+  createPosts,
+  finishInterruptedPosts,
+  reportHalfPostedJobs,
+} from "../../operations/adapter/posts.ts";
 import { createServer } from "../../operations/adapter/server.ts";
+import { createRecordingAccount } from "../../operations/adapter/transactions.ts";
 import { createWriteHandlers } from "../../operations/adapter/writes.ts";
 import { listen } from "../../operations/connect/tunnel.ts";
 import { openJobs } from "../../operations/jobs/open.ts";
@@ -25,28 +34,48 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 export async function openAdapter(options: AdapterOptions, log: (sentence: string) => void) {
   const jobContext = await openJobs(options);
+  const { market, rpc } = jobContext;
+  const privateKey = await loadOrCreateKey(options.key);
   const [spendingAbort, serverAbort] = [new AbortController(), new AbortController()];
-  const account = withBudget(jobContext.account, options.budget ?? 0n, spendingAbort.signal);
+  const account = withBudget(
+    createRecordingAccount(privateKey, rpc),
+    options.budget ?? 0n,
+    spendingAbort.signal,
+  );
   const budgetedContext = { ...jobContext, account };
-  const payments = createPayments(account, log);
-  const leases = createLeaseRenewer(budgetedContext.market, log, serverAbort.signal);
-  const adapter = { jobContext: budgetedContext, program: options, leases, payments, log };
+  const recordsFolder = `${market.chainId}-${market.contract}-${market.address}`.toLowerCase();
+  const records = await openPaymentRecords(
+    join(options.payments ?? `${options.key}.payments`, recordsFolder),
+  );
+  const payments = createPayments({ account, rpc, records, log });
+  const posts = createPosts({ jobContext: budgetedContext, payments, records, log });
+  const leases = createLeaseRenewer(market, log, serverAbort.signal);
+  const adapter = {
+    jobContext: budgetedContext,
+    options,
+    program: options,
+    leases,
+    payments,
+    posts,
+    log,
+  };
   const members = await findMembers(options);
-  const server = createServer({
+  const serverOptions = {
     ...options,
     members,
-    address: budgetedContext.market.address,
+    address: market.address,
     writes: createWriteHandlers(adapter),
-    extension: createFogExtension(adapter),
+    extensions: [createFogExtension(adapter)],
     onPoll: leases.sendWorkerHeartbeat,
     stopSignal: serverAbort.signal,
-  });
-  await reportHalfPostedJobs(budgetedContext.market, log);
-  await listen(server, options.port);
+  };
+  await finishInterruptedPosts({ jobContext, records, log });
+  await reportHalfPostedJobs(market, log);
+  await listen(createServer(serverOptions), options.port);
   const settling = settleEarnings({ ...budgetedContext, log }, serverAbort.signal);
   return {
     url: `http://${host}:${options.port}`,
-    address: budgetedContext.market.address,
+    address: market.address,
     async close(): Promise<void> {
       spendingAbort.abort();
       await payments.finish();

@@ -1,5 +1,6 @@
 /** Limits what an account spends. */
 import * as Value from "ox/Value";
+import { RefusedError } from "../../../node/client/errors.ts";
 import { RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { Account, MinedTransaction, OutgoingTransaction } from "../jobs/account.ts";
@@ -45,6 +46,8 @@ export function withBudget(account: Account, budget: bigint, stopSignal?: AbortS
     try {
       return await account.send(purpose, outgoing);
     } catch (error) {
+      // The adapter itself has refused the transaction before sending it.
+      if (error instanceof RefusedError) remaining += value;
       const { cause, message } = error as Error;
       if (!(cause instanceof RpcRefusal) || cause.revertData === null) throw error;
       // The simulated call reverted, so nothing was sent.

@@ -1,6 +1,5 @@
 /** What one client adds to the adapter's server. The server checks a request's origin before any of this runs. */
 import type { Context, Hono } from "hono";
-import type { WebSocket } from "ws";
 import type { WriteHandler } from "./writes.ts";
 
 /** Sends the request to a member, optionally with another path or query, and converts the response. */
@@ -16,6 +15,4 @@ export type Extension = {
   addRoutes(app: Hono, forward: Forward): void;
   /** @returns undefined if the path is not this client's */
   convertResponse(path: string, body: unknown): unknown;
-  /** @returns a function that serves the WebSocket at this URL, or undefined to relay a member's */
-  findSocket(url: string): ((client: WebSocket) => void) | undefined;
 };

@@ -1,15 +1,26 @@
 /** Parses the requests of VeriFrame and Fog Compute clients. */
 import { z } from "zod";
 import { RefusedError } from "../../../node/client/errors.ts";
+import { parseSteps } from "../../../node/src/http/message/parse.ts";
 import { vramInMb } from "../../../node/src/services/aliasResponses.ts";
+import { finish } from "../../../node/src/store/steps.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
 /** @param detail what was wrong, and what was expected */
-export function refuse(status: number, code: string, detail: string): never {
+export function refuse(status: number, code: string, detail: string, fields: Fields = {}): never {
   const outcome = "definite";
-  const problem = { status, code, title: code, outcome, detail } as const;
+  const problem = { ...fields, status, code, title: code, outcome, detail } as const;
   throw new RefusedError(problem, { outcome, idempotencyKey: null });
+}
+
+/** Integers that JavaScript would round are kept as strings, because rewards in wei must be exact. */
+export function parseBody(body: string): Fields {
+  const parseNumber = (digits: string) =>
+    /^\d+$/.test(digits) && !Number.isSafeInteger(Number(digits)) ? digits : Number(digits);
+  const input = finish(parseSteps(body || "{}", parseNumber));
+  if (typeof input === "object" && input !== null && !Array.isArray(input)) return input as Fields;
+  return refuse(400, "request.invalid", "the body: expected a JSON object");
 }
 
 /** @throws RefusedError request.invalid */
@@ -87,6 +98,17 @@ export const worker = z.object({
 
 const tiers = { platinum: "fast", gold: "standard", silver: "standard", bronze: "batch" } as const;
 
+const requirements = hardware
+  .extend({
+    /** As the form in VeriFrame's front end suggests it. */
+    ram: z
+      .string()
+      .regex(/^[1-9]\d* ?GB$/i, 'expected a size such as "32GB"')
+      .optional(),
+  })
+  .strict()
+  .transform(({ ram, ...rest }) => (ram ? { ram_gb: Number.parseInt(ram, 10), ...rest } : rest));
+
 export const job = z.object({
   chain_job_id: z.int().optional(),
   creator_address: text,
@@ -98,8 +120,8 @@ export const job = z.object({
   deadline: seconds.optional(),
   min_reputation: z.int().optional(),
   // Unknown fields are refused, because ignoring a requirement would pay a worker that does not meet it.
-  required_capabilities: jsonText(hardware.strict()),
-  requirements: jsonText(hardware.strict()),
+  required_capabilities: jsonText(requirements),
+  requirements: jsonText(requirements),
   sla_tier: z
     .enum(["platinum", "gold", "silver", "bronze"])
     .transform((name) => tiers[name])

@@ -1,93 +1,207 @@
-/** Funds each of a client's jobs once, and reports any job that was funded but not fully posted. */
+/**
+ * Pays for each of a client's requests at most once, even if the adapter is killed in the middle of one.
+ *
+ * Each transaction is signed, then recorded on the disk with the client's names for the request, and only then sent.
+ * When a name is repeated, the chain shows what became of the recorded transactions. A new one is sent only if each of
+ * them has failed, or has a nonce that the new one would use up.
+ *
+ * Safety assumes: the records are kept, and the endpoint still has the transactions of unfinished requests.
+ */
 import { RefusedError } from "../../../node/client/errors.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import type { Account } from "../jobs/account.ts";
-import type { JobView } from "../jobs/show.ts";
-import type { Market } from "../worker/market.ts";
+import type { Account, MinedTransaction } from "../jobs/account.ts";
 import { refuse } from "./fields.ts";
+import type { PaymentRecord, PaymentRecords } from "./paymentRecords.ts";
+import { findOutcome, type RecordedTransaction, type SignedTransaction } from "./transactions.ts";
 
 export type Payments = ReturnType<typeof createPayments>;
-type Log = (message: string) => void;
-type Job = { readonly id: string };
-type PostJob = (account: Account) => Promise<Job>;
+type Result = { readonly id: string };
 
-export function createPayments(account: Account, log: Log) {
+type PaymentContext = {
+  /** From `createRecordingAccount`. */
+  readonly account: Account;
+  readonly rpc: Endpoint;
+  readonly records: PaymentRecords;
+  readonly log: (message: string) => void;
+};
+
+export type Payment<Paid extends Result> = Pick<PaymentRecord, "what" | "names" | "post"> & {
+  /** Must send at most one transaction through this account. */
+  pay(account: Account): Promise<Paid>;
+  /** Whether a record is of an earlier attempt at this payment, although it has none of its names. */
+  isEarlierAttempt?(record: PaymentRecord): boolean;
+  /** Whether a record's result is certain to exist. If it is not, the chain decides whether it was paid for. */
+  hasResult?(record: PaymentRecord): Promise<boolean>;
   /**
-   * The outcome of each job submission, keyed by the client's identifier for it. A client that repeats a call must not
-   * pay twice.
+   * Called instead of `pay` if an earlier attempt was paid. By default, the request is refused.
+   * @param receipt null if the record has its result
    */
-  const outcomes = new Map<string, string>();
-  const postsInFlight = new Set<Promise<unknown>>();
+  repeat?(record: PaymentRecord, receipt: MinedTransaction | null): Promise<Paid>;
+};
 
-  async function pay(names: readonly string[], post: PostJob): Promise<Job> {
-    for (const name of names) {
-      const outcome = outcomes.get(name);
-      if (outcome !== undefined) refuse(409, "job.exists", `${name} is not paid again: ${outcome}`);
-    }
-    const record = (outcome: string) => {
-      for (const name of names) outcomes.set(name, outcome);
-    };
-    record("it is being posted");
-    let isSent = false;
-    const send: Account["send"] = (...args) => {
-      isSent = true;
-      return account.send(...args);
-    };
-    try {
-      const job = await post({ ...account, send });
-      record(`it is the job ${job.id}`);
-      return job;
-    } catch (error) {
-      const isRefused = error instanceof RefusedError || error instanceof UsageError;
-      if (isSent && !isRefused) {
-        record(describeError(error));
-        // Log the error too, because the client may have disconnected.
-        log(`a post may have been paid: ${describeError(error)}`);
-        throw error;
-      }
-      for (const name of names) outcomes.delete(name);
-      if (isRefused) throw error;
-      return refuse(503, "funding.unsent", `nothing was paid: ${describeError(error)}`);
-    }
+export function createPayments(context: PaymentContext) {
+  const namesInFlight = new Set<string>();
+  const inFlight = new Set<Promise<unknown>>();
+
+  async function pay<Paid extends Result>(payment: Payment<Paid>): Promise<Paid> {
+    const { what, names } = payment;
+    const busyName = names.find((name) => namesInFlight.has(`${what} ${name}`));
+    if (busyName !== undefined) refuseRepeat(what, busyName, "it is being posted");
+    for (const name of names) namesInFlight.add(`${what} ${name}`);
+    const paid = payUnlessPaid(context, payment);
+    inFlight.add(paid);
+    return await paid.finally(() => {
+      inFlight.delete(paid);
+      for (const name of names) namesInFlight.delete(`${what} ${name}`);
+    });
   }
 
   return {
+    pay,
     /**
-     * Funds and posts a job at most once.
-     * @param names the client's identifiers for this submission
+     * Runs `send`, unless a request with one of these names was paid for.
+     * @param names the client's identifiers for this request
      */
-    payOnce(names: readonly string[], post: PostJob): Promise<Job> {
-      const paid = pay(names, post);
-      postsInFlight.add(paid);
-      return paid.finally(() => postsInFlight.delete(paid));
+    payOnce<Paid extends Result>(
+      names: readonly string[],
+      send: Payment<Paid>["pay"],
+      what = "job",
+    ): Promise<Paid> {
+      return pay({ what, names: [...names], post: null, pay: send });
     },
-    /** Waits for the job submissions that are in flight. */
+    /** Waits for the payments that are in flight. */
     async finish(): Promise<void> {
-      if (postsInFlight.size > 0) log("waiting for paid jobs to be posted before exiting");
-      await Promise.allSettled(postsInFlight);
+      if (inFlight.size > 0) context.log("waiting for paid jobs to be posted before exiting");
+      await Promise.allSettled(inFlight);
     },
   };
 }
 
-const pageSize = 200;
+export function refuseRepeat(what: string, name: string, reason: string, fields = {}): never {
+  return refuse(409, `${what}.exists`, `${name} is not paid again: ${reason}`, fields);
+}
 
-/** Reports jobs that an adapter funded but did not describe before it was killed. Never rejects. */
-export async function reportHalfPostedJobs(market: Pick<Market, "call" | "address">, log: Log) {
-  try {
-    for (let skip = 0; ; skip += pageSize) {
-      const page = { skip: `${skip}`, limit: `${pageSize}` };
-      const query = { creator: market.address, status: "open", ...page };
-      const jobs = await market.call<readonly JobView[]>("GET /api/v1/jobs", { query });
-      for (const { id, kind, isPostponed } of jobs) {
-        if (kind !== null || isPostponed) continue;
-        log(
-          `${id} is funded, but has no description: "job cancel ${id}" and "job settle ${id}" with this --key refund it`,
-        );
-      }
-      if (jobs.length < pageSize) return;
-    }
-  } catch (error) {
-    log(`could not check for partly posted jobs: ${describeError(error)}`);
+/** The name by which a request repeats a record, for messages. */
+export function findSharedName(names: readonly string[], record: PaymentRecord): string {
+  return names.find((name) => record.names.includes(name)) ?? "this request";
+}
+
+function refuseUnsent(error: unknown): never {
+  if (error instanceof RefusedError || error instanceof UsageError) throw error;
+  return refuse(503, "funding.unsent", `nothing was paid: ${describeError(error)}`);
+}
+
+async function payUnlessPaid<Paid extends Result>(
+  context: PaymentContext,
+  payment: Payment<Paid>,
+): Promise<Paid> {
+  const { what, names } = payment;
+  const earlier = await checkEarlierAttempts(context, payment).catch((error: unknown) => {
+    if (error instanceof RefusedError) throw error;
+    const detail = `could not check whether this request was paid before: ${describeError(error)}`;
+    return refuse(503, "funding.unsent", `nothing more was paid: ${detail}`);
+  });
+  if (earlier.paid === null) return await payAndRecord(context, payment, earlier);
+  const { record, receipt } = earlier.paid;
+  if (payment.repeat === undefined) {
+    const reason = `it is the ${what} ${record.result ?? `of the transaction ${record.hash}`}`;
+    refuseRepeat(what, findSharedName(names, record), reason);
   }
+  const result = await payment.repeat(record, receipt);
+  await saveResult(context, record, result);
+  return result;
+}
+
+type EarlierAttempts = {
+  readonly paid: {
+    readonly record: PaymentRecord;
+    readonly receipt: MinedTransaction | null;
+  } | null;
+  /** The hashes of the attempts that were checked. */
+  readonly checked: readonly string[];
+  /** A transaction with a higher nonce could be mined in addition to an earlier attempt. */
+  readonly nonceMax: number;
+};
+
+async function checkEarlierAttempts(
+  { account, rpc, records }: PaymentContext,
+  payment: Payment<Result>,
+): Promise<EarlierAttempts> {
+  const attempts = (await records.refresh()).filter(
+    (record) => sharesName(payment, record) || payment.isEarlierAttempt?.(record),
+  );
+  const checked = attempts.map(({ hash }) => hash);
+  let nonceMax = Infinity;
+  for (const record of attempts) {
+    const { hash, nonce, result } = record;
+    if (nonce === null) continue;
+    if (result !== null && (await (payment.hasResult?.(record) ?? true)))
+      return { paid: { record, receipt: null }, checked, nonceMax };
+    const outcome = await findOutcome(rpc, account.address, { hash, nonce });
+    if (outcome.kind === "mined")
+      return { paid: { record, receipt: outcome.receipt }, checked, nonceMax };
+    if (outcome.kind === "pending") {
+      const reason = `its transaction ${hash} is not mined yet; repeat the request later`;
+      refuseRepeat(payment.what, findSharedName(payment.names, record), reason);
+    }
+    if (outcome.kind === "unknown") nonceMax = Math.min(nonceMax, nonce);
+  }
+  return { paid: null, checked, nonceMax };
+}
+
+function sharesName({ what, names }: Payment<Result>, record: PaymentRecord): boolean {
+  return record.what === what && names.some((name) => record.names.includes(name));
+}
+
+async function payAndRecord<Paid extends Result>(
+  context: PaymentContext,
+  payment: Payment<Paid>,
+  { checked, nonceMax }: EarlierAttempts,
+): Promise<Paid> {
+  const { account, records, log } = context;
+  const { what, names, post } = payment;
+  let sent = null as PaymentRecord | null;
+
+  async function record({ hash, nonce }: SignedTransaction): Promise<void> {
+    if (nonce > nonceMax) throw new Error("an earlier attempt may still be mined; try again later");
+    const unfinished = { signedMs: Date.now(), result: null, isAnswered: false };
+    const saved = { format: 1 as const, hash, nonce, what, names, post, ...unfinished };
+    await records.save(saved);
+    // Each adapter writes before it reads, so if two have the same request, at least one sees the other's record.
+    const rival = (await records.refresh()).find(
+      (other) => sharesName(payment, other) && ![hash, ...checked].includes(other.hash),
+    );
+    if (rival !== undefined)
+      refuseRepeat(what, findSharedName(names, rival), "another adapter is posting it");
+    sent = saved;
+  }
+
+  const send: Account["send"] = (purpose, outgoing) => {
+    const recorded: RecordedTransaction = {
+      ...outgoing,
+      beforeSend: (signed) => record(signed).catch(refuseUnsent),
+    };
+    return account.send(purpose, recorded);
+  };
+  const result = await payment.pay({ ...account, send }).catch((error: unknown) => {
+    if (sent === null) refuseUnsent(error);
+    // Log the error too, because the client may have disconnected.
+    log(`a post may have been paid: ${describeError(error)}`);
+    throw error;
+  });
+  if (sent !== null) await saveResult(context, sent, result);
+  return result;
+}
+
+/** Never rejects, because the client has paid, and the transaction's record is enough to prevent a second payment. */
+export async function saveResult(
+  { records, log }: Pick<PaymentContext, "records" | "log">,
+  record: PaymentRecord,
+  { id }: Result,
+): Promise<void> {
+  await records
+    .save({ ...record, result: id })
+    .catch((error: unknown) => log(`${id}: could not update its record: ${describeError(error)}`));
 }

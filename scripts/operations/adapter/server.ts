@@ -14,16 +14,15 @@ import { cors } from "hono/cors";
 import { WebSocket, WebSocketServer } from "ws";
 import { CallError, RefusedError } from "../../../node/client/errors.ts";
 import { readBody } from "../../../node/src/http/message/body.ts";
-import { JsonError, parseSteps } from "../../../node/src/http/message/parse.ts";
+import { JsonError } from "../../../node/src/http/message/parse.ts";
 import { problemResponse, RequestError } from "../../../node/src/http/message/problem.ts";
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseResponses.ts";
-import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createFailover, type Failover, MemberError } from "../../target/failover.ts";
 import { defaultTransport } from "../../target/transport.ts";
-import type { Extension } from "./extension.ts";
-import { type Fields, refuse } from "./fields.ts";
+import type { Extension, Forward } from "./extension.ts";
+import { parseBody, refuse } from "./fields.ts";
 import { isLegacyPath, toLegacyResponse } from "./legacyResponses.ts";
 import type { Program } from "./program.ts";
 import type { WriteHandler } from "./writes.ts";
@@ -36,8 +35,8 @@ export type ServerOptions = Program & {
   /** The address of the adapter's key. */
   readonly address: string;
   readonly writes: Readonly<Record<string, WriteHandler>>;
-  /** The routes and responses that only Fog Compute uses. */
-  readonly extension?: Extension;
+  /** The routes and responses that only one system's clients use. */
+  readonly extensions?: readonly Extension[];
   /** Called when the worker that uses the adapter's key polls for jobs. */
   readonly onPoll: () => Promise<void>;
   readonly stopSignal: AbortSignal;
@@ -45,6 +44,7 @@ export type ServerOptions = Program & {
 
 type ServerContext = ServerOptions & { readonly failover: Failover };
 
+const availablePath = "/api/v1/jobs/available";
 const bodyBytesMax = 65_536;
 const responseMsMax = 10_000;
 const unsentBytesMax = 1_048_576;
@@ -57,17 +57,25 @@ export function createServer(settings: ServerOptions): Server {
     return refusal === null ? next() : refuse(403, "request.origin", refusal);
   });
   app.use(cors({ origin: [...options.origin], credentials: true }));
-  options.extension?.addRoutes(app, (context, target) => forward(options, context, target));
-  const writes = { ...options.writes, ...options.extension?.writes };
+  const forwardFor: Forward = (context, target) =>
+    context.req.path === availablePath
+      ? listAvailableJobs(options, context, target?.search)
+      : forward(options, context, target);
+  const writes = { ...options.writes };
+  for (const extension of options.extensions ?? []) {
+    extension.addRoutes(app, forwardFor);
+    Object.assign(writes, extension.writes);
+  }
   for (const [route, write] of Object.entries(writes)) {
     const [method = "", path = ""] = route.split(" ");
     app.on(method, path, async ({ req }) => {
       const input = { ...req.query(), ...parseBody(await readBody(req.raw, bodyBytesMax)) };
-      const result = await write(input, req.param("id") ?? "", req.header("idempotency-key"));
-      return Response.json(convertResponse(options, req.path, result));
+      const [key, authorization] = [req.header("idempotency-key"), req.header("authorization")];
+      const result = await write(input, req.param("id") ?? "", key, authorization);
+      return Response.json(await convertResponse(options, req.path, result));
     });
   }
-  app.get("/api/v1/jobs/available", (context) => listAvailableJobs(options, context));
+  app.get(availablePath, (context) => listAvailableJobs(options, context));
   // Events have no time, so the statistics cover all of them, whatever `hours` asks for.
   app.get("/api/v1/events/summary/stats", (context) => forward(options, context, { search: "" }));
   app.get("/api/v1/events", (context) => forward(options, context, eventsOverrides(context)));
@@ -93,8 +101,12 @@ export function createServer(settings: ServerOptions): Server {
   return server.on("upgrade", (...input) => relay(options, sockets, ...input));
 }
 
-function convertResponse({ extension }: ServerContext, path: string, body: unknown): unknown {
-  return extension?.convertResponse(path, body) ?? toLegacyResponse(path, body);
+async function convertResponse({ extensions = [] }: ServerContext, path: string, body: unknown) {
+  for (const extension of extensions) {
+    const converted = await extension.convertResponse(path, body);
+    if (converted !== undefined) return converted;
+  }
+  return toLegacyResponse(path, body);
 }
 
 /**
@@ -115,15 +127,6 @@ function checkOrigin(
   return isAdmitted
     ? null
     : "the request comes from a web page: expected one of the adapter's --origin";
-}
-
-/** Integers that JavaScript would round are kept as strings, because rewards in wei must be exact. */
-function parseBody(body: string): Fields {
-  const parseNumber = (digits: string) =>
-    /^\d+$/.test(digits) && !Number.isSafeInteger(Number(digits)) ? digits : Number(digits);
-  const input = finish(parseSteps(body || "{}", parseNumber));
-  if (typeof input === "object" && input !== null && !Array.isArray(input)) return input as Fields;
-  return refuse(400, "request.invalid", "the body: expected a JSON object");
 }
 
 /** Legacy clients read the `detail` field, and only if the content type is `application/json`. */
@@ -148,13 +151,18 @@ function toErrorResponse(error: Error): Response {
  * The client's worker always runs the same program, whichever program a job names. So only the jobs for that program
  * are listed.
  */
-async function listAvailableJobs(options: ServerContext, context: Context): Promise<Response> {
-  const worker = context.req.query("worker_address") ?? context.req.query("worker");
+async function listAvailableJobs(
+  options: ServerContext,
+  context: Context,
+  search = new URL(context.req.url).search,
+): Promise<Response> {
+  const query = new URLSearchParams(search);
+  const worker = query.get("worker_address") ?? query.get("worker");
   if (worker?.toLowerCase() === options.address) await options.onPoll();
   const program = options.image ?? options.module;
   const isWanted = ({ image, module }: Program) =>
     program === undefined || program === (image ?? module);
-  return await forward(options, context, { isWanted });
+  return await forward(options, context, { search, isWanted });
 }
 
 const chainFilters = ["source", "contract_address", "from_block", "to_block"];
@@ -233,7 +241,7 @@ async function forward(
   const responseBody: unknown = await response.json();
   const filteredBody =
     isWanted && Array.isArray(responseBody) ? responseBody.filter(isWanted) : responseBody;
-  return Response.json(ok ? convertResponse(options, req.path, filteredBody) : responseBody, {
+  return Response.json(ok ? await convertResponse(options, req.path, filteredBody) : responseBody, {
     status,
   });
 }
@@ -263,8 +271,6 @@ function relay(
   socket.on("error", () => socket.destroy());
   const refusal = checkOrigin(options, (name) => request.headers[name]?.toString());
   if (refusal !== null || !/^\/[^#]*$/.test(url)) return void rejectUpgrade("403 Forbidden");
-  const serve = options.extension?.findSocket(url);
-  if (serve !== undefined) return void sockets.handleUpgrade(request, socket, head, serve);
   const headers = token === undefined ? {} : { authorization: token };
   const clientClosed = new AbortController();
   socket.once("close", () => clientClosed.abort());

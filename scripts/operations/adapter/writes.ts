@@ -1,7 +1,7 @@
 /** Translates each write of a VeriFrame or Fog Compute client into signed calls. The adapter signs nothing else. */
 import type { z } from "zod";
-import type { toJobView } from "../../../node/src/services/jobs/views.ts";
-import { type JobContext, postFunded } from "../jobs/post.ts";
+import type { SigningJobsOptions } from "../jobs/open.ts";
+import type { JobContext } from "../jobs/post.ts";
 import type { Market } from "../worker/market.ts";
 import * as fields from "./fields.ts";
 import {
@@ -14,19 +14,30 @@ import {
 } from "./fields.ts";
 import type { Leases } from "./leases.ts";
 import type { Payments } from "./payments.ts";
+import type { Job, Posts } from "./posts.ts";
 import type { Program } from "./program.ts";
 
-/** @param id the path's parameter, if it has one @param key the call's `Idempotency-Key` */
-export type WriteHandler = (input: Fields, id: string, key?: string) => Promise<object>;
+/**
+ * @param id the path's parameter, if it has one
+ * @param key the call's `Idempotency-Key`
+ * @param authorization the call's header of that name
+ */
+export type WriteHandler = (
+  input: Fields,
+  id: string,
+  key?: string,
+  authorization?: string,
+) => Promise<object>;
 
 export type Adapter = {
   readonly jobContext: JobContext;
+  readonly options: SigningJobsOptions;
   readonly program: Program;
   readonly leases: Pick<Leases, "renew">;
   readonly payments: Pick<Payments, "payOnce">;
+  readonly posts: Posts;
   readonly log: (sentence: string) => void;
 };
-type Job = ReturnType<typeof toJobView>;
 
 /** The time allowed for jobs that name no deadline. Jobs of the slowest tier start within a day. */
 const defaultDeadlineSeconds = 2 * 86_400;
@@ -101,8 +112,7 @@ function workerWrites(adapter: Adapter): Readonly<Record<string, WriteHandler>> 
 export function createPostHandler({
   jobContext,
   program: { image, module },
-  payments,
-  log,
+  posts,
 }: Adapter): WriteHandler {
   const { market } = jobContext;
   return defineWrite(fields.job, async (input, _id, key) => {
@@ -114,7 +124,7 @@ export function createPostHandler({
         "jobs have no program to run: start the adapter with --image or --module",
       );
     }
-    const body = {
+    const description = {
       ...(module === undefined ? { kind: "docker", image } : { kind: "wasm", module }),
       inputs: joinCid(input.asset_cid, input.asset_cid_part1, input.asset_cid_part2),
       requirements: toCapabilities({
@@ -129,17 +139,12 @@ export function createPostHandler({
       tier: input.sla_tier,
       reviewSeconds,
     };
-    const reward = input.reward_amount ?? input.reward ?? 0n;
-    if (reward === 0n) return await market.signedCall("POST /api/v1/jobs", body);
-    const names = [
-      ...(input.chain_job_id === undefined ? [] : [`chain_job_id ${input.chain_job_id}`]),
-      ...(key === undefined ? [] : [`Idempotency-Key ${key}`]),
-    ];
-    const funded = { body, reward, files: new Map() };
-    return await payments.payOnce(names, async (account) => {
-      const { id } = await postFunded({ ...jobContext, account }, funded, log);
-      // An error here would make the client pay again.
-      return await fetchJob(market, id).catch(() => ({ id, jobId: id }));
+    return await posts.post({
+      description,
+      reward: input.reward_amount ?? input.reward ?? 0n,
+      hasDefaultDeadline: input.deadline === undefined,
+      chainJobId: input.chain_job_id ?? null,
+      idempotencyKey: key ?? null,
     });
   });
 }

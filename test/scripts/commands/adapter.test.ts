@@ -6,10 +6,7 @@ import { WebSocket, WebSocketServer } from "ws";
 import { withBudget } from "../../../scripts/operations/adapter/budget.ts";
 import { refuse } from "../../../scripts/operations/adapter/fields.ts";
 import { createLeaseRenewer } from "../../../scripts/operations/adapter/leases.ts";
-import {
-  createPayments,
-  reportHalfPostedJobs,
-} from "../../../scripts/operations/adapter/payments.ts";
+import { reportHalfPostedJobs } from "../../../scripts/operations/adapter/posts.ts";
 import { createServer } from "../../../scripts/operations/adapter/server.ts";
 import { listenLocally } from "../../support/servers.ts";
 
@@ -195,58 +192,6 @@ test("rewards, gas and transactions with an unknown outcome all use up the budge
 test("a read fails over from a partitioned member", async () => {
   const { ask: sendRequest } = await serve({ isFirstCutOff: true });
   expect(await sendRequest("GET /api/v1/jobs")).toMatchObject({ status: 200 });
-});
-
-const fundedAccount = {
-  address: "0xab",
-  balance: async () => 1_000n,
-  send: async () => ({ logs: [] }),
-};
-const outgoing = { to: "0xcd", data: "0x", value: 1n } as const;
-
-test("posting a job is retried only if no transaction was sent; otherwise the error reports the outcome", async () => {
-  const reports: string[] = [];
-  const { payOnce } = createPayments(fundedAccount, (sentence) => reports.push(sentence));
-  const post = (name: string, failsAt?: "start" | "end") =>
-    payOnce([name], async (account) => {
-      if (failsAt === "start") throw new Error("no chain");
-      await account.send("fund", outgoing);
-      if (failsAt === "end") throw new Error("not mined yet");
-      return { id: "c1" };
-    }).then(
-      ({ id }) => id,
-      (error) => error.problem?.detail ?? error.message,
-    );
-  expect(await post("a", "start")).toBe("nothing was paid: no chain");
-  expect(await Promise.all([post("a"), post("a")])).toEqual([
-    "c1",
-    "a is not paid again: it is being posted",
-  ]);
-  expect(await post("a")).toBe("a is not paid again: it is the job c1");
-  expect(await post("b", "end")).toBe("not mined yet");
-  expect(await post("b")).toBe("b is not paid again: not mined yet");
-  expect(reports).toEqual(["a post may have been paid: not mined yet"]);
-});
-
-test("stopping the adapter waits for a job that is already funded, and funds no further job", async () => {
-  const stopping = new AbortController();
-  const { payOnce, finish } = createPayments(
-    withBudget(fundedAccount, 100n, stopping.signal),
-    () => undefined,
-  );
-  const described: string[] = [];
-  const post = (id: string) =>
-    payOnce([], async (account) => {
-      await account.send("fund", outgoing);
-      stopping.abort();
-      await new Promise(setImmediate);
-      described.push(id);
-      return { id };
-    }).catch((error) => error.code);
-  const posts = [post("c1"), post("c2")];
-  await finish();
-  expect(described).toEqual(["c1"]);
-  expect(await Promise.all(posts)).toEqual([{ id: "c1" }, "funding.unsent"]);
 });
 
 test("the adapter reports at start-up the jobs that are funded but have no description", async () => {

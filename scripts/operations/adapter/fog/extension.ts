@@ -24,6 +24,5 @@ export function createFogExtension(adapter: Adapter): Extension {
       app.post("/api/betanet/deploy", (context) => forward(context));
     },
     convertResponse: toFogResponse,
-    findSocket: () => undefined,
   };
 }

@@ -1,0 +1,115 @@
+/**
+ * The adapter's records of its payments: one small file for each transaction, which is on the disk before the
+ * transaction is sent. They are kept beside the key, not in the cluster, because a creator may lack permission to write
+ * there.
+ *
+ * Several adapters may share the folder. A file is replaced only as a whole, and is never deleted.
+ */
+import { randomBytes } from "node:crypto";
+import { mkdir, open, readdir, readFile, rename } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { z } from "zod";
+import { readJson } from "../../lib/readJson.ts";
+
+const paymentRecord = z.object({
+  format: z.literal(1),
+  /** The transaction's hash. A job without a reward has a random value here. */
+  hash: z.string().regex(/^0x[0-9a-f]{64}$/),
+  /** null for a job without a reward, which is recorded only for its `chainJobId`. */
+  nonce: z.int().nullable(),
+  signedMs: z.number(),
+  /** What is paid for, such as "job". */
+  what: z.string(),
+  /** The client's identifiers for the request. */
+  names: z.array(z.string()),
+  /** The id of what was paid for; null until the adapter has finished the request. */
+  result: z.string().nullable(),
+  /** Whether the adapter has sent the result to a client. */
+  isAnswered: z.boolean(),
+  /** Only for jobs. */
+  post: z
+    .object({
+      /** A hash of the client's request. */
+      fingerprint: z.string(),
+      /** The client's own number for the job. */
+      chainJobId: z.int().nullable(),
+      /** The description whose hash is in the transaction. */
+      description: z.looseObject({ deadline: z.int() }),
+    })
+    .nullable(),
+});
+export type PaymentRecord = z.output<typeof paymentRecord>;
+export type PaymentRecords = Awaited<ReturnType<typeof openPaymentRecords>>;
+
+/** The folder is created with the first record. @throws Error if a record cannot be read */
+export async function openPaymentRecords(folder: string) {
+  const records = new Map<string, PaymentRecord>();
+
+  /** Reads the records that other adapters have added. @returns all records, newest first */
+  async function refresh(): Promise<readonly PaymentRecord[]> {
+    for (const name of await listFiles(folder)) {
+      if (!name.endsWith(".json") || records.has(name)) continue;
+      const record = await readRecord(join(folder, name));
+      if (!records.has(name)) records.set(name, record);
+    }
+    return list();
+  }
+
+  function list(): readonly PaymentRecord[] {
+    return [...records.values()].sort((one, other) => other.signedMs - one.signedMs);
+  }
+
+  /** Resolves once the record would survive a power cut. */
+  async function save(record: PaymentRecord): Promise<void> {
+    const name = `${record.hash}.json`;
+    records.set(name, record);
+    await replaceFile(resolve(folder, name), `${JSON.stringify(record)}\n`);
+  }
+
+  await refresh();
+  return { refresh, list, save };
+}
+
+async function listFiles(folder: string): Promise<readonly string[]> {
+  return await readdir(folder).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === "ENOENT") return [];
+    throw error;
+  });
+}
+
+/** An unreadable record is not skipped, because its payment could then be repeated. */
+async function readRecord(file: string): Promise<PaymentRecord> {
+  const parsed = readJson(await readFile(file, "utf8"), paymentRecord);
+  if (parsed.ok) return parsed.value;
+  throw new Error(
+    `${file}: expected a payment record of format 1 (${parsed.problem}). Use the release that wrote it, or delete ` +
+      "the file if its request will not be repeated",
+  );
+}
+
+async function replaceFile(file: string, text: string): Promise<void> {
+  const folder = dirname(file);
+  const firstCreated = await mkdir(folder, { recursive: true, mode: 0o700 });
+  const partial = join(folder, `.${randomBytes(6).toString("hex")}.partial`);
+  await sync(partial, text);
+  await rename(partial, file);
+  // The name of a new file or folder is durable only once the folder that contains it is.
+  const outermost = firstCreated === undefined ? folder : dirname(firstCreated);
+  for (let current = folder; ; current = dirname(current)) {
+    await sync(current);
+    if (current === outermost) return;
+  }
+}
+
+/** @param text the content of a new file; without it, the path is a folder */
+async function sync(path: string, text?: string): Promise<void> {
+  // Windows cannot open a folder.
+  if (text === undefined && process.platform === "win32") return;
+  const handle = await open(path, text === undefined ? "r" : "wx", 0o600);
+  try {
+    if (text !== undefined) await handle.writeFile(text);
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}

@@ -1,0 +1,74 @@
+/** Lets the adapter record a transaction before it is sent, and find out later what became of it. */
+import * as Hash from "ox/Hash";
+import type { Hex } from "ox/Hex";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
+import {
+  type Account,
+  createAccount,
+  type MinedTransaction,
+  type OutgoingTransaction,
+} from "../jobs/account.ts";
+
+export type SignedTransaction = { readonly hash: string; readonly nonce: number };
+
+export type RecordedTransaction = OutgoingTransaction & {
+  /** Called once the transaction is signed. If it rejects, nothing is sent, and `send` rejects with the same error. */
+  readonly beforeSend?: (signed: SignedTransaction) => Promise<void>;
+};
+
+/** An account whose `send` accepts a `RecordedTransaction`. */
+export function createRecordingAccount(privateKey: string, rpc: Endpoint): Account {
+  return {
+    ...createAccount(privateKey, rpc),
+    async send(purpose, outgoing: RecordedTransaction) {
+      let recording: Promise<void> | undefined;
+      const call: Endpoint["call"] = async (method, params, takeItem) => {
+        if (method === "eth_sendRawTransaction") {
+          const raw = params[0] as Hex;
+          const { nonce = 0 } = (await import("viem")).parseTransaction(raw);
+          recording = outgoing.beforeSend?.({ hash: Hash.keccak256(raw), nonce });
+        }
+        // After a failure, this also ends the account's search for a transaction that was never sent.
+        await recording;
+        return await rpc.call(method, params, takeItem);
+      };
+      try {
+        return await createAccount(privateKey, { ...rpc, call }).send(purpose, outgoing);
+      } catch (error) {
+        await recording;
+        throw error;
+      }
+    },
+  };
+}
+
+export type Outcome =
+  | { readonly kind: "mined"; readonly receipt: MinedTransaction }
+  /** It reverted, or another transaction has used its nonce. */
+  | { readonly kind: "failed" }
+  /** The endpoint has it, and may mine it. */
+  | { readonly kind: "pending" }
+  /** The endpoint does not have it, but another one might, and its nonce is still unused. */
+  | { readonly kind: "unknown" };
+
+/** An endpoint may consist of several machines, one of which reports a nonce before another has the receipt. */
+const receiptLagMs = 2_000;
+
+/** @throws if the chain cannot be reached */
+export async function findOutcome(
+  rpc: Endpoint,
+  address: string,
+  signed: SignedTransaction,
+): Promise<Outcome> {
+  const [viem, hash] = [createViemActions(rpc), signed.hash as Hex];
+  // The nonce is read first. Otherwise a transaction that is mined between the two reads would seem to have failed.
+  const isNonceUsed = (await viem.getTransactionCount({ address: address as Hex })) > signed.nonce;
+  const receipt = await waitForReceipt(rpc, hash, isNonceUsed ? receiptLagMs : 0);
+  if (receipt !== null)
+    return receipt.status === "success" ? { kind: "mined", receipt } : { kind: "failed" };
+  // `waitForReceipt` also returns null after errors. This call throws them.
+  const isKnown = (await rpc.call("eth_getTransactionByHash", [hash])) !== null;
+  if (isKnown) return { kind: "pending" };
+  return { kind: isNonceUsed ? "failed" : "unknown" };
+}

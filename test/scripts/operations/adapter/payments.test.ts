@@ -1,0 +1,190 @@
+/** A request is paid at most once, on a real chain. Each `start` is a new run of the adapter with the same records. */
+import { randomBytes } from "node:crypto";
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { withBudget } from "../../../../scripts/operations/adapter/budget.ts";
+import { openPaymentRecords } from "../../../../scripts/operations/adapter/paymentRecords.ts";
+import { createPayments } from "../../../../scripts/operations/adapter/payments.ts";
+import { createRecordingAccount } from "../../../../scripts/operations/adapter/transactions.ts";
+import { type Account, createAccount } from "../../../../scripts/operations/jobs/account.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+let anvil: Anvil;
+beforeAll(async () => {
+  anvil = await startAnvil();
+});
+afterAll(() => anvil.stop());
+
+const randomHex = (bytes: number) => `0x${randomBytes(bytes).toString("hex")}`;
+const forever = new Promise<never>(() => undefined);
+
+async function setUp() {
+  const [key, payee, folder] = [randomHex(32), randomHex(20), join(temporaryFolder(), "records")];
+  const chain = createRpcEndpoint(anvil.url, 0, 30_000);
+  const owner = createAccount(key, chain);
+  await anvil.rpc("anvil_setBalance", [owner.address, "0xde0b6b3a7640000"]);
+  const transfer = (account: Account) => account.send("pay", { to: payee, data: "0x", value: 1n });
+
+  async function start({
+    call = chain.call,
+    budget = 10n ** 18n,
+    stop = new AbortController(),
+  } = {}) {
+    const rpc = { ...chain, call };
+    const account = withBudget(createRecordingAccount(key, rpc), budget, stop.signal);
+    const [records, logged] = [await openPaymentRecords(folder), [] as string[]];
+    const payments = createPayments({ account, rpc, records, log: (line) => logged.push(line) });
+    const pay = async (paying: Account) => transfer(paying).then(() => ({ id: "c1" }));
+    /** @returns the id, or the error's code and message */
+    const post = (name: string, run = pay): Promise<string> =>
+      payments.payOnce([name], run).then(
+        ({ id }) => id,
+        (error) => error.message,
+      );
+    return { post, finish: payments.finish, logged };
+  }
+
+  /** Posts with an adapter that stops for good when it is about to send its transaction, or has just sent it. */
+  async function postAndDie(name: string, when: "before" | "after") {
+    const death = Promise.withResolvers<string>();
+    const call: Endpoint["call"] = async (method, params) => {
+      if (method !== "eth_sendRawTransaction") return await chain.call(method, params);
+      if (when === "after") await chain.call(method, params);
+      death.resolve(`${params[0]}`);
+      return await forever;
+    };
+    void (await start({ call })).post(name);
+    return await death.promise;
+  }
+
+  const countPayments = async () => Number(await anvil.rpc("eth_getBalance", [payee, "latest"]));
+  return { start, postAndDie, countPayments, transfer, owner, chain, folder };
+}
+
+test("a repeat is refused while the request is in flight, afterwards, and after a restart", async () => {
+  const { start, countPayments } = await setUp();
+  const { post } = await start();
+  expect(await Promise.all([post("a"), post("a")])).toEqual([
+    "c1",
+    "job.exists: a is not paid again: it is being posted",
+  ]);
+  expect(await post("a")).toBe("job.exists: a is not paid again: it is the job c1");
+  expect(await (await start()).post("a")).toBe("job.exists: a is not paid again: it is the job c1");
+  expect(await countPayments()).toBe(1);
+});
+
+test("a request that fails before its transaction may be repeated, and one that fails after it may not", async () => {
+  const { start, countPayments, transfer } = await setUp();
+  const { post, logged } = await start();
+  const fail = () => Promise.reject(new Error("no member"));
+  expect(await post("a", fail)).toBe("funding.unsent: nothing was paid: no member");
+  expect(await post("a", (account) => transfer(account).then(fail))).toBe("no member");
+  expect(await post("a")).toMatch(/^job.exists: .* of the transaction 0x/);
+  expect([await countPayments(), logged]).toEqual([1, ["a post may have been paid: no member"]]);
+});
+
+test("a transaction that a killed adapter left pending is not paid again, before or after it is mined", async () => {
+  const { start, postAndDie, countPayments } = await setUp();
+  await anvil.rpc("evm_setAutomine", [false]);
+  onTestFinished(async () => void (await anvil.rpc("evm_setAutomine", [true])));
+  await postAndDie("a", "after");
+  const { post } = await start();
+  expect(await post("a")).toMatch(/^job.exists: .* is not mined yet/);
+  await anvil.rpc("evm_mine");
+  expect(await post("a")).toMatch(/^job.exists: .* of the transaction 0x/);
+  expect(await countPayments()).toBe(1);
+});
+
+test("a transaction that a killed adapter never sent is replaced, and can no longer be mined", async () => {
+  const { start, postAndDie, countPayments } = await setUp();
+  const unsent = await postAndDie("a", "before");
+  expect(await (await start()).post("a")).toBe("c1");
+  await anvil.rpc("eth_sendRawTransaction", [unsent]).catch(() => undefined);
+  expect(await countPayments()).toBe(1);
+});
+
+test("a request is paid if another transaction has used the nonce of its first attempt", async () => {
+  const { start, postAndDie, countPayments, owner } = await setUp();
+  await postAndDie("a", "before");
+  await owner.send("use the nonce", { to: owner.address, data: "0x" });
+  expect(await (await start()).post("a")).toBe("c1");
+  expect(await countPayments()).toBe(1);
+});
+
+test("a repeat is not sent if the first attempt reaches the chain after it was checked", async () => {
+  const { start, postAndDie, countPayments, transfer } = await setUp();
+  const delayed = await postAndDie("a", "before");
+  const { post } = await start({ budget: 1n });
+  const result = await post("a", async (account) => {
+    await anvil.rpc("eth_sendRawTransaction", [delayed]);
+    return await transfer(account).then(() => ({ id: "c2" }));
+  });
+  expect(result).toMatch(/^funding.unsent: .* may still be mined/);
+  // The refused transaction has not used up the budget.
+  expect(await post("b")).toBe("c1");
+  expect(await countPayments()).toBe(2);
+});
+
+test("two adapters with the same records do not both pay", async () => {
+  const { start, countPayments, transfer } = await setUp();
+  const [first, second] = [await start(), await start()];
+  const result = await second.post("a", async (account) => {
+    await first.post("a");
+    return await transfer(account).then(() => ({ id: "c2" }));
+  });
+  expect(result).toBe("job.exists: a is not paid again: another adapter is posting it");
+  expect(await countPayments()).toBe(1);
+});
+
+test("nothing is paid if the record cannot be written, or if the chain cannot say what was paid", async () => {
+  const [unwritable, cutOff] = [await setUp(), await setUp()];
+  const { post } = await unwritable.start();
+  const result = await post("a", async (account) => {
+    writeFileSync(unwritable.folder, "");
+    return await unwritable.transfer(account).then(() => ({ id: "c1" }));
+  });
+  expect(result).toMatch(/^funding.unsent: nothing was paid: .*records/);
+  expect(await unwritable.countPayments()).toBe(0);
+
+  await cutOff.postAndDie("a", "after");
+  const call: Endpoint["call"] = (method, params) =>
+    /Receipt|ByHash/.test(method)
+      ? Promise.reject(new Error("too many requests"))
+      : cutOff.chain.call(method, params);
+  expect(await (await cutOff.start({ call })).post("a")).toMatch(/^funding.unsent: .*too many/);
+  expect(await cutOff.countPayments()).toBe(1);
+});
+
+test("stopping the adapter waits for a request that is already paid, and pays for no further one", async () => {
+  const { start, transfer } = await setUp();
+  const stop = new AbortController();
+  const { post, finish } = await start({ stop });
+  const [paid, finished] = [Promise.withResolvers<void>(), [] as string[]];
+  const first = post("a", async (account) => {
+    await transfer(account);
+    stop.abort();
+    paid.resolve();
+    finished.push(await post("b"));
+    return { id: "c1" };
+  });
+  await paid.promise;
+  await finish();
+  expect(finished).toEqual(["funding.unsent: nothing was paid: the adapter is stopping"]);
+  expect(await first).toBe("c1");
+});
+
+test("records of format 1 are read, and one of a later format stops the adapter", async () => {
+  const folder = temporaryFolder();
+  const file = join(folder, `0x${"ab".repeat(32)}.json`);
+  const text = `{"format":1,"hash":"0x${"ab".repeat(32)}","nonce":3,"what":"job","names":["chain_job_id 77"],"post":{"fingerprint":"cd","chainJobId":77,"description":{"kind":"docker","deadline":1900000000}},"signedMs":1,"result":"c1","isAnswered":true}`;
+  writeFileSync(file, text);
+  // A kill can leave such a file.
+  writeFileSync(join(folder, ".0123456789ab.partial"), '{"form');
+  expect((await openPaymentRecords(folder)).list()).toEqual([JSON.parse(text)]);
+  writeFileSync(file, text.replace('"format":1', '"format":2'));
+  await expect(openPaymentRecords(folder)).rejects.toThrow("expected a payment record of format 1");
+  expect(readdirSync(folder)).toHaveLength(2);
+});
