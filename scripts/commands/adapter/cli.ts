@@ -10,6 +10,7 @@ import { withCluster } from "../shared/clientOptions.ts";
 export type AdapterOptions = SigningJobsOptions &
   Program & {
     readonly port: number;
+    readonly ipfsPort?: number;
     /** The folder for the records of payments. */
     readonly payments?: string;
     readonly origin: readonly string[];
@@ -32,9 +33,13 @@ Each payment is recorded in --payments before it is sent. A post that repeats a 
 paid again, even after a kill: it gets the same job, or 409 with the job's id if the adapter has returned that job since
 its start. A post with neither counts as a new job. The next start finishes a post that was paid but interrupted.
 
-A worker is online while it polls for available jobs, with its ?worker_address. The adapter renews
+A worker is online while it polls for available jobs, after signing in or with its ?worker_address. The adapter renews
 its claims until their deadlines, even if the client has exited, and settles its earnings. A worker's own quality_score
 is ignored: the job is paid after an hour, or once its creator completes it too.
+
+VeriFrame's sign-in is answered, but it is not authentication: no signature is verified, any address may sign in, and no
+call needs a token. Whoever signs in acts, pays and is paid as the adapter's address. Files that are sent to IPFS's
+/api/v0/add are stored in the cluster.
 
 For Fog Compute it also stakes, unstakes, proposes and votes. The gas counts against --budget, and so does each staked
 token, as one coin. Under /fog, responses have Fog Compute's form even where ours differs. Names of jobs and devices are
@@ -57,6 +62,11 @@ export function command(): Command {
   return withCluster(adapter)
     .option("--key <file>", "the owner's private key; created if missing", "adapter.key")
     .option("--port <port>", "the port to listen on", (text) => wholeNumber(text, 1, 65_535), 8_000)
+    .option(
+      "--ipfs-port <port>",
+      "a second port to listen on; VeriFrame's frontend uploads files to 5001",
+      (text) => wholeNumber(text, 1, 65_535),
+    )
     .option(
       "--payments <dir>",
       "where payments are recorded (default: the --key file's name with .payments)",

@@ -1,4 +1,5 @@
 /** `adapter`: serves an unmodified legacy client, and signs with its owner's key. */
+import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
@@ -17,6 +18,7 @@ import {
 } from "../../operations/adapter/posts.ts";
 import { createServer } from "../../operations/adapter/server.ts";
 import { createRecordingAccount } from "../../operations/adapter/transactions.ts";
+import { createVeriframeExtension } from "../../operations/adapter/veriframe/extension.ts";
 import { createWriteHandlers } from "../../operations/adapter/writes.ts";
 import { listen } from "../../operations/connect/tunnel.ts";
 import { openJobs } from "../../operations/jobs/open.ts";
@@ -60,18 +62,25 @@ export async function openAdapter(options: AdapterOptions, log: (sentence: strin
     log,
   };
   const members = await findMembers(options);
+  const tokenSecret = createHash("sha256").update(`adapter tokens ${privateKey}`).digest("hex");
   const serverOptions = {
     ...options,
     members,
     address: market.address,
     writes: createWriteHandlers(adapter),
-    extensions: [createFogExtension(adapter)],
+    extensions: [createFogExtension(adapter), createVeriframeExtension(adapter, tokenSecret)],
     onPoll: leases.sendWorkerHeartbeat,
     stopSignal: serverAbort.signal,
   };
   await finishInterruptedPosts({ jobContext, records, log });
   await reportHalfPostedJobs(market, log);
-  await listen(createServer(serverOptions), options.port);
+  try {
+    for (const port of new Set([options.port, options.ipfsPort ?? options.port]))
+      await listen(createServer(serverOptions), port);
+  } catch (error) {
+    serverAbort.abort();
+    throw error;
+  }
   const settling = settleEarnings({ ...budgetedContext, log }, serverAbort.signal);
   return {
     url: `http://${host}:${options.port}`,

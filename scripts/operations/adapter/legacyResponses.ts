@@ -29,16 +29,20 @@ function withLegacyFields(body: unknown, statuses: Statuses): unknown {
   return "logIndex" in body ? toLegacyEvent(body as ChainEvent) : body;
 }
 
-const toIsoTime = (ms: number): string | null => new Date(ms).toJSON();
+export const toIsoTime = (ms: number): string | null => new Date(ms).toJSON();
 
 export const completedStatuses = { submitted: "completed", confirmed: "completed" };
 /** VeriFrame has no status for a running job. */
+export const veriframeStatuses: Statuses = {
+  ...completedStatuses,
+  preparing: "assigned",
+  running: "assigned",
+};
+
 function legacyStatuses(path: string): Statuses {
   // A job that is offered to a worker is shown as open, because the client still has to assign it.
   if (path.endsWith("/available")) return { assigned: "open" };
-  return path.startsWith("/api/v1/")
-    ? { ...completedStatuses, preparing: "assigned", running: "assigned" }
-    : completedStatuses;
+  return path.startsWith("/api/v1/") ? veriframeStatuses : completedStatuses;
 }
 
 function toLegacyJob(job: Job, statuses: Statuses) {

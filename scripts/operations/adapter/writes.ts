@@ -48,8 +48,6 @@ export function createWriteHandlers(adapter: Adapter): Readonly<Record<string, W
   return {
     ...workerWrites(adapter),
     "POST /api/v1/jobs": createPostHandler(adapter),
-    "POST /api/v1/jobs/:id/assign": createStatusHandler(adapter, "assigned"),
-    "POST /api/v1/jobs/:id/complete": createStatusHandler(adapter, "completed"),
     "PUT /api/jobs/:id/status": createStatusHandler(adapter),
   };
 }
