@@ -5,6 +5,7 @@
 import { z } from "zod";
 import { overview } from "./jobs/totals.ts";
 import { worker as storedWorker } from "./market/workers.ts";
+import type { Circuit } from "./privacy/members.ts";
 import type { WorkerView } from "./workers/view.ts";
 
 const mbPerGb = 1_024;
@@ -67,13 +68,13 @@ export const schedulerStatsSchema = overview.extend({
   queueLength: z.int(),
   slaCompliance: z.record(z.string(), percentage),
   resourceUtilization: z.object({ cpu: percentage }),
-  optimizationScore: percentage,
+  optimizationScore: z.number().nullable().describe("null: plans are not stored, so none is rated"),
 });
 
 export function schedulerStats(
   stats: z.output<typeof overview>,
 ): z.output<typeof schedulerStatsSchema> {
-  const { promises, capacity, attempts, attemptsFailed } = stats;
+  const { promises, capacity } = stats;
   const compliance = Object.entries(promises).map(([tier, { kept, broken }]) => {
     return [tier, percent(kept, kept + broken)] as const;
   });
@@ -82,13 +83,17 @@ export function schedulerStats(
     queueLength: stats.queue.length,
     slaCompliance: Object.fromEntries(compliance),
     resourceUtilization: { cpu: capacity.usedShare === null ? null : 100 * capacity.usedShare },
-    /** How well jobs were placed: the share of claims that did not end without a result. */
-    optimizationScore: percent(attempts - attemptsFailed, attempts),
+    optimizationScore: null,
   };
 }
 
 function percent(part: number, total: number): number | null {
   return total === 0 ? null : (100 * part) / total;
+}
+
+/** For these clients, a circuit exists only while requests use it. */
+export function circuitsInUse(circuits: readonly Circuit[]): readonly Circuit[] {
+  return circuits.filter(({ isInUse }) => isInUse);
 }
 
 type Status = {

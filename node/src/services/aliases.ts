@@ -5,6 +5,7 @@
  */
 import type { Alias, AliasChoice, AliasTarget } from "../framework/alias.ts";
 import {
+  circuitsInUse,
   completedJobs,
   computeNodeSchema,
   providerSchema,
@@ -136,9 +137,17 @@ export const aliases: readonly Alias[] = [
     names: { proposalId: "proposal", support: "side" },
   },
   { route: "GET /api/betanet/status", to: "GET /api/v1/privacy/relays" },
-  { route: "POST /api/betanet/deploy", to: "POST /api/v1/privacy/relays" },
+  {
+    route: "POST /api/betanet/deploy",
+    to: "POST /api/v1/privacy/relays",
+    defaults: { nodeType: "relay" },
+  },
   { route: "GET /api/privacy/stats", to: "GET /api/v1/privacy" },
-  { route: "GET /api/privacy/circuits", to: "GET /api/v1/privacy/circuits" },
+  {
+    route: "GET /api/privacy/circuits",
+    to: "GET /api/v1/privacy/circuits",
+    mapResponse: circuitsInUse,
+  },
   { route: "GET /api/v1/events/blocks/:block", to: "GET /api/v1/events" },
   { route: "GET /api/v1/events/transactions/:transaction", to: "GET /api/v1/events" },
   { route: "GET /api/benchmarks/data", to: "GET /api/v1/benchmark" },

@@ -112,9 +112,8 @@ export const fogCompute: readonly Row[] = [
       "/api/betanet/status",
       having({ member, relays: true, region: "eu-west" }),
     );
-    expect(await sendRequest("POST /api/betanet/deploy", { node_type: "mixnode" })).toMatchObject({
-      status: 409,
-    });
+    const another = { node_type: "mixnode", region: "us-east" };
+    expect(await sendRequest("POST /api/betanet/deploy", another)).toMatchObject({ status: 409 });
   }),
   row("F9", "an account's balance equals its balance on the chain", async () => {
     await staked();
@@ -172,7 +171,7 @@ export const fogCompute: readonly Row[] = [
       const waiting = await read("/api/scheduler/jobs?status=pending");
       expect(stats).toMatchObject({ queueLength: waiting.length, slaCompliance: { batch: 100 } });
       expect(stats.resourceUtilization.cpu).toBeGreaterThan(0);
-      expect(stats.optimizationScore).toBeCloseTo((100 * (stats.attempts - 1)) / stats.attempts);
+      expect(stats.optimizationScore).toBeNull();
     },
   ),
   row(
@@ -278,7 +277,8 @@ export const fogCompute: readonly Row[] = [
     const { value } = await client.call("POST /increment");
     expect(await read("/counter")).toMatchObject({ value });
     await soon(async () => (await read("/api/privacy/stats")).answered).toBeGreaterThan(0);
-    await soon(() => read("/api/privacy/circuits")).toHaveLength(6);
+    await soon(() => read("/api/privacy/circuits")).toEqual(having({ isInUse: true }));
+    expect(await read("/api/privacy/circuits")).not.toEqual(having({ relayed: 0 }));
   }),
   row(
     "F21",

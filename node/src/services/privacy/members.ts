@@ -23,7 +23,12 @@ export type Traffic = {
   readonly failed: number;
   /** Requests that it decrypted itself. */
   readonly answered: number;
+  /** What it relayed to each gateway, keyed by wallet. Members of earlier releases report neither this nor `uptimeMs`. */
+  readonly paths?: Readonly<Record<string, PathTraffic>>;
+  readonly uptimeMs?: number;
 };
+
+export type PathTraffic = Pick<Traffic, "relayed" | "failed"> & { readonly isInUse: boolean };
 
 /**
  * The first byte of a message between members. For the type `request`, the client's encrypted request follows that
@@ -84,7 +89,7 @@ export const fetchKeyStatement = (
 ): Promise<KeyStatement | null> =>
   queryMember<KeyStatement>(member, messageType.key, context).catch(() => null);
 
-type MemberTraffic = { readonly member: string } & (
+export type MemberTraffic = { readonly member: string } & (
   | ({ readonly isHealthy: true; readonly endpoint: string } & Traffic)
   | { readonly isHealthy: false; readonly reason: string }
 );
@@ -143,6 +148,11 @@ export function sumTraffic(reports: readonly MemberTraffic[]) {
   };
 }
 
+export type Circuit = ReturnType<typeof listCircuits>[number];
+
+const unusedPath: PathTraffic = { relayed: 0, failed: 0, isInUse: false };
+const uncountedPath = { relayed: null, failed: null, isInUse: null };
+
 /** Pairs each relay with each other member that can act as its gateway. */
 export function listCircuits(reports: readonly MemberTraffic[]) {
   const healthy = reports.flatMap((report) => (report.isHealthy ? report : []));
@@ -151,7 +161,13 @@ export function listCircuits(reports: readonly MemberTraffic[]) {
     .flatMap((relay) =>
       healthy
         .filter(({ member }) => member !== relay.member)
-        .map((gateway) => ({ relay: toIdentity(relay), gateway: toIdentity(gateway) })),
+        .map((gateway) => ({
+          relay: toIdentity(relay),
+          gateway: toIdentity(gateway),
+          ...(relay.paths === undefined
+            ? uncountedPath
+            : (relay.paths[gateway.member] ?? unusedPath)),
+        })),
     );
 }
 

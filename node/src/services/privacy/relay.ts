@@ -13,7 +13,7 @@ type RelayCall = Served<{ readonly member: string }>;
 
 export type Relay = {
   handle(call: RelayCall, context: MemberContext): Promise<Response>;
-  traffic(): Pick<Traffic, "relayed" | "failed">;
+  traffic(): Pick<Traffic, "relayed" | "failed" | "paths">;
 };
 
 /**
@@ -21,9 +21,11 @@ export type Relay = {
  * block all other clients.
  */
 const inFlightMax = 64;
+/** How long a path to a gateway counts as in use after its last request. */
+const inUseMs = 600_000;
 
-export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
-  let [relayed, failed] = [0, 0];
+export function createRelay({ isSealed }: Pick<Gateway, "isSealed">, nowMs: () => number): Relay {
+  const counters = createPathCounters(nowMs);
   const limiter = createFairLimiter(inFlightMax);
 
   async function forward(
@@ -32,16 +34,16 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
     context: MemberContext,
   ): Promise<Response> {
     const { member } = params;
-    relayed += 1;
+    const path = counters.countRequest(member);
     const response = await forwardToGateway(member, sealed, context).catch((error: unknown) => {
-      failed += 1;
+      path.failed += 1;
       return unavailable("privacy.away", { detail: getErrorMessage(error), outcome: "indefinite" });
     });
     if (typeof response !== "string") {
       const headers = { "content-type": mediaTypes.response, "cache-control": "no-store" };
       return new Response(response, { headers });
     }
-    failed += 1;
+    path.failed += 1;
     switch (response) {
       case "unknown":
         return unknownKey(member);
@@ -58,7 +60,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
   }
 
   return {
-    traffic: () => ({ relayed, failed }),
+    traffic: counters.report,
     async handle(call, context) {
       if (!isRelaying(context)) {
         call.unavailable("privacy.resting", {
@@ -83,6 +85,29 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
       } finally {
         release();
       }
+    },
+  };
+}
+
+function createPathCounters(nowMs: () => number) {
+  /** Keyed by the gateway's wallet. */
+  const paths = new Map<string, { relayed: number; failed: number; lastUsedMs: number }>();
+  const sum = (counter: "relayed" | "failed") =>
+    [...paths.values()].reduce((total, path) => total + path[counter], 0);
+  return {
+    countRequest(gateway: string): { failed: number } {
+      const path = paths.get(gateway) ?? { relayed: 0, failed: 0, lastUsedMs: 0 };
+      paths.set(gateway, path);
+      path.relayed += 1;
+      path.lastUsedMs = nowMs();
+      return path;
+    },
+    report() {
+      // The report is public, so it leaves out the time of a request.
+      const entries = [...paths].map(([gateway, { lastUsedMs, ...counts }]) => {
+        return [gateway, { ...counts, isInUse: nowMs() - lastUsedMs < inUseMs }] as const;
+      });
+      return { relayed: sum("relayed"), failed: sum("failed"), paths: Object.fromEntries(entries) };
     },
   };
 }

@@ -28,6 +28,15 @@ const exceptions: Readonly<Record<string, Record<"requests" | "responses", reado
  */
 const runtimeFieldPattern = /response(\.instance |\.entries\[\]\.content\.|\.reasons\.)/;
 
+/**
+ * Results that were wrong in the scenario: a score that rated no plan, and circuits that no request had used. Both
+ * releases also return null and an empty list here.
+ */
+const corrections = [
+  "GET /api/scheduler/stats: response.optimizationScore was number, is null",
+  "GET /api/privacy/circuits: response[] was object, is missing",
+];
+
 describe.each(Object.entries(exceptions))("release %s", (version, { requests, responses }) => {
   const recording = readRecording(version);
   const routes = Object.keys(recording.schemas);
@@ -54,7 +63,9 @@ describe.each(Object.entries(exceptions))("release %s", (version, { requests, re
           : [`status was ${released.statuses}, is ${statuses}`];
       return found.map((change) => `${route}: ${change}`);
     });
-    expect(changes.filter((change) => !runtimeFieldPattern.test(change))).toEqual(responses);
+    const isExpected = (change: string) =>
+      runtimeFieldPattern.test(change) || corrections.includes(change);
+    expect(changes.filter((change) => !isExpected(change))).toEqual(responses);
   });
 
   test("each route has a successful response in the recording, or is listed as not compared", () => {

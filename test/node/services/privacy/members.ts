@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import { service } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
+import { aliases } from "../../../../node/src/services/aliases.ts";
 import { counter } from "../../../../node/src/services/counter/index.ts";
 import { createPrivacyService } from "../../../../node/src/services/privacy/index.ts";
 import { type Answered, inMemory } from "../../../../node/src/testing/inMemory.ts";
@@ -43,7 +44,11 @@ export function startMembers(): readonly Member[] {
       serve: async (request: Request): Promise<Response> => app.fetch(request),
     };
     const services = [privacy, echo(), counter];
-    const app = createApp({ ...fixture({ getServiceContext: () => context as never }), services });
+    const app = createApp({
+      ...fixture({ getServiceContext: () => context as never }),
+      services,
+      aliases,
+    });
     const handlePeerRequest = async (payload: Uint8Array) =>
       privacy.answering.run?.(payload, context as never) ?? expect.fail();
     return { app, wallet, url, tell: setRelaying, answer: handlePeerRequest };

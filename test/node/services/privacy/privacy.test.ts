@@ -1,5 +1,5 @@
 import { hexToBytes } from "@noble/hashes/utils";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
@@ -78,7 +78,7 @@ test("one member relays a request, and another member responds using only the en
   });
   const relays = (await (await b.app.request("/api/v1/privacy/relays")).json()) as object[];
   const counted = { isHealthy: true, relays: true, failed: 0 };
-  expect(relays.slice(0, 2)).toEqual([
+  expect(relays.slice(0, 2)).toMatchObject([
     { member: a.wallet, endpoint: "http://node1.test", ...counted, relayed: 1, answered: 0 },
     { member: b.wallet, endpoint: "http://node2.test", ...counted, relayed: 0, answered: 1 },
   ]);
@@ -123,14 +123,39 @@ test("a member with relaying turned off still acts as a gateway", async () => {
   });
   const circuits = (await asked("/circuits")) as { relay: object; gateway: object }[];
   const [atA, atB, atC] = [a, b, c].map(({ wallet, url }) => ({ member: wallet, endpoint: url }));
+  const unused = { relayed: 0, failed: 0, isInUse: false };
   expect(circuits).toEqual([
-    ...[atA, atC].map((gateway) => ({ relay: atB, gateway })),
-    ...[atA, atB].map((gateway) => ({ relay: atC, gateway })),
+    { relay: atB, gateway: atA, relayed: 1, failed: 0, isInUse: true },
+    { relay: atB, gateway: atC, ...unused },
+    ...[atA, atB].map((gateway) => ({ relay: atC, gateway, ...unused })),
   ]);
   expect(setRelaying(true).status).toBe(200);
   expect((await postToRelay(a, b.wallet, sealed)).status).toBe(200);
   const nobody = { member: `0x${"99".repeat(20)}` };
   expect(a.tell(nobody)).toMatchObject({ status: 404, body: { code: "privacy.unknown" } });
+});
+
+test("/api/privacy/circuits lists a path only for ten minutes after it relayed a request", async () => {
+  const [a, b, c] = startMembers() as [Member, Member, Member];
+  const listInUse = async () => (await c.app.request("/api/privacy/circuits")).json();
+  expect(await listInUse()).toEqual([]);
+  await sendOblivious(b, a, { path: "/" });
+  expect(await listInUse()).toMatchObject([
+    { relay: { member: b.wallet }, gateway: { member: a.wallet }, relayed: 1 },
+  ]);
+  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 600_000);
+  onTestFinished(() => clock.mockRestore());
+  expect(await listInUse()).toEqual([]);
+});
+
+test("a request for one more relay is refused if all members relay, even with a new region", () => {
+  const [a, b] = startMembers() as [Member, Member];
+  const deploy = () => a.tell({ nodeType: "mixnode", region: "us-east" });
+  expect(deploy()).toMatchObject({ status: 409, body: { code: "privacy.allRelay" } });
+  a.tell({ member: b.wallet, relays: false });
+  expect(deploy()).toMatchObject({ status: 200, body: { member: b.wallet, relays: true } });
+  expect(deploy().status).toBe(409);
+  expect(a.tell({ region: "eu" })).toMatchObject({ status: 200, body: { member: a.wallet } });
 });
 
 test("members sign their gateway keys and attach a quote", async () => {
