@@ -6,52 +6,56 @@ import { describeError } from "../../lib/failure.ts";
 import type { Account, MinedTransaction, OutgoingTransaction } from "../jobs/account.ts";
 import { refuse } from "./fields.ts";
 
+/** A transaction that a client asked for. Its gas counts against the budget even if it has no value. */
+export type ChargedTransaction = OutgoingTransaction & {
+  readonly cost?: {
+    /** The tokens that it moves, in their smallest unit. The token has no price, so one token counts as one coin. */
+    readonly tokens: bigint;
+    /** An approval needs room for its tokens in the budget, but only the transaction that moves them uses it up. */
+    readonly isApproval?: boolean;
+  };
+};
+
 /**
  * Transactions are sent one at a time, so that no two use the same nonce or the same remaining budget. Transactions
- * without a value collect earnings, and do not count against the budget. If it is unknown whether a transaction was
- * mined, its value counts as spent.
+ * with neither a value nor a cost collect earnings, and do not count against the budget. If it is unknown whether a
+ * transaction was mined, it counts as spent.
  *
  * @param budget in wei
- * @param stopSignal once it is aborted, transactions with a value are refused
+ * @param stopSignal once it is aborted, transactions that count against the budget are refused
  */
 export function withBudget(account: Account, budget: bigint, stopSignal?: AbortSignal): Account {
   let remaining = budget;
   let queue: Promise<unknown> = Promise.resolve();
 
-  async function send(purpose: string, outgoing: OutgoingTransaction): Promise<MinedTransaction> {
-    const { value = 0n } = outgoing;
-    if (value === 0n) return await account.send(purpose, outgoing);
-    const requireValueWithin = (limit: bigint, code: string, limitDescription: string) => {
-      const [requested, available] = [value, limit].map((wei) => Value.formatEther(wei));
-      if (value > limit)
-        refuse(
-          402,
-          code,
-          `expected at most ${available} coins, ${limitDescription}, got ${requested}`,
-        );
-    };
-    requireValueWithin(
-      remaining > 0n ? remaining : 0n,
-      "budget.spent",
-      "the rest of the adapter's --budget",
-    );
+  async function send(purpose: string, outgoing: ChargedTransaction): Promise<MinedTransaction> {
+    const { value = 0n, cost } = outgoing;
+    if (value === 0n && cost === undefined) return await account.send(purpose, outgoing);
+    const needed = value + (cost?.tokens ?? 0n);
+    const charged = cost?.isApproval === true ? value : needed;
+    const rest = "the rest of the adapter's --budget";
+    requireWithin(needed, remaining > 0n ? remaining : 0n, "budget.spent", rest);
+    if (remaining <= 0n) {
+      const detail = `cannot ${purpose}: nothing is left for gas. Start the adapter with a larger --budget`;
+      refuse(402, "budget.spent", detail);
+    }
     const refuseUnsent = (reason: string) =>
       refuse(503, "funding.unsent", `nothing was paid: ${reason}`);
     const balanceBefore = await account
       .balance()
       .catch((error: unknown) => refuseUnsent(describeError(error)));
     if (stopSignal?.aborted) refuseUnsent("the adapter is stopping");
-    requireValueWithin(balanceBefore, "account.poor", `the balance of ${account.address}`);
-    remaining -= value;
+    requireWithin(value, balanceBefore, "account.poor", `the balance of ${account.address}`);
+    remaining -= charged;
     try {
       return await account.send(purpose, outgoing);
     } catch (error) {
       // The adapter itself has refused the transaction before sending it.
-      if (error instanceof RefusedError) remaining += value;
+      if (error instanceof RefusedError) remaining += charged;
       const { cause, message } = error as Error;
       if (!(cause instanceof RpcRefusal) || cause.revertData === null) throw error;
       // The simulated call reverted, so nothing was sent.
-      remaining += value;
+      remaining += charged;
       return refuse(400, "funding.refused", `${message}; amounts are in wei, times in seconds`);
     } finally {
       const gasCost = balanceBefore - value - (await account.balance().catch(() => balanceBefore));
@@ -67,4 +71,15 @@ export function withBudget(account: Account, budget: bigint, stopSignal?: AbortS
       return mined;
     },
   };
+}
+
+function requireWithin(
+  amount: bigint,
+  limit: bigint,
+  code: string,
+  limitDescription: string,
+): void {
+  if (amount <= limit) return;
+  const [requested, available] = [amount, limit].map((wei) => Value.formatEther(wei));
+  refuse(402, code, `expected at most ${available} coins, ${limitDescription}, got ${requested}`);
 }
