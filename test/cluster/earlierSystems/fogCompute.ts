@@ -20,6 +20,8 @@ import {
   there,
   third,
 } from "./fixture.ts";
+import { governThroughAdapter } from "./fogGovernance.ts";
+import { buttons, pages, underPrefix } from "./fogPanel.ts";
 import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {
   complete,
@@ -43,6 +45,12 @@ const account = `/api/tokenomics/balance?address=${developmentAccount}`;
 /** Members hold nobody's key: they return the transactions, and the client's wallet sends them. */
 async function act(what: string, body: object): Promise<void> {
   await transact(...(await call(`POST /api/tokenomics/${what}`, body)).toSign);
+}
+
+/** A figure is null while a busy member is slow to report it, so this polls as the page does. */
+async function expectPage({ route, reads }: (typeof pages)[keyof typeof pages]): Promise<void> {
+  const client = await getAdapterClient("creator");
+  await soon(async () => (await client.ask(underPrefix(route))).answer).toMatchObject(reads);
 }
 
 const staked = once(async () => {
@@ -101,19 +109,21 @@ export const fogCompute: readonly Row[] = [
     const [jobs, workers] = [await read("/api/jobs"), await read("/api/scheduler/nodes")];
     const services = { jobs: { jobs: jobs.length }, workers: { workers: workers.length } };
     await expectEventually("/api/dashboard/stats", { status: { members: 3 }, services });
+    await expectPage(pages.home);
   }),
   row("F7", "deploying a mixnode makes a member relay requests", async () => {
     const member = (await read("/status")).node.wallet;
     await call("POST /api/betanet/deploy", { member, relays: false });
     await expectEventually("/api/betanet/status", having({ member, relays: false }));
     const client = await getAdapterClient("creator");
-    await client.call("POST /api/betanet/deploy", { node_type: "mixnode", region: "eu-west" });
+    const { route, body, reads } = buttons.deploy;
+    expect(await client.call(underPrefix(route), body)).toMatchObject({ ...reads, nodeId: member });
     await expectEventually(
       "/api/betanet/status",
-      having({ member, relays: true, region: "eu-west" }),
+      having({ member, relays: true, region: body.region }),
     );
-    const another = { node_type: "mixnode", region: "us-east" };
-    expect(await sendRequest("POST /api/betanet/deploy", another)).toMatchObject({ status: 409 });
+    expect(await client.ask(route, body)).toMatchObject({ status: 409 });
+    await expectPage(pages.betanet);
   }),
   row("F9", "an account's balance equals its balance on the chain", async () => {
     await staked();
@@ -133,14 +143,6 @@ export const fogCompute: readonly Row[] = [
       { id, proposer: developmentAccount },
     ]);
   }),
-  row("F12", "a vote is weighted by the voter's stake", async () => {
-    const id = await proposed();
-    await passSeconds(2);
-    await act("vote", { proposal_id: id, support: "for" });
-    await expectEventually(`/api/v1/governance/proposals/${id}`, {
-      voters: [{ side: "for", weight: tokens(200_000) }],
-    });
-  }),
   row("F8", "the token's statistics count supply, stakers and proposals", async () => {
     await proposed();
     expect(await read("/api/tokenomics/stats")).toMatchObject({
@@ -151,6 +153,19 @@ export const fogCompute: readonly Row[] = [
       proposals: 1,
     });
   }),
+  row(
+    "F12",
+    "a vote is weighted by its stake, and an adapter stakes, proposes and votes",
+    async () => {
+      const id = await proposed();
+      await passSeconds(2);
+      await act("vote", { proposal_id: id, support: "for" });
+      await expectEventually(`/api/v1/governance/proposals/${id}`, {
+        voters: [{ side: "for", weight: tokens(200_000) }],
+      });
+    },
+    governThroughAdapter,
+  ),
   row("F13", "payments to the staking contract become stakers' rewards", async () => {
     await staked();
     const { address: to } = await read("/api/v1/events/sources/staking");
@@ -172,6 +187,11 @@ export const fogCompute: readonly Row[] = [
       expect(stats).toMatchObject({ queueLength: waiting.length, slaCompliance: { batch: 100 } });
       expect(stats.resourceUtilization.cpu).toBeGreaterThan(0);
       expect(stats.optimizationScore).toBeNull();
+      const client = await getAdapterClient("creator");
+      expect(await client.call("GET /api/scheduler/stats")).toMatchObject({
+        totalJobs: stats.jobs,
+        slaCompliance: { batch: 100, bronze: 100 },
+      });
     },
   ),
   row(
@@ -199,8 +219,10 @@ export const fogCompute: readonly Row[] = [
       const [client, jobs] = [await getAdapterClient("creator"), "/api/scheduler/jobs"];
       const request = { name: "sums", sla_tier: "platinum", cpu_required: 64, memory_required: 8 };
       const { jobId, ...posted } = await client.call(`POST ${jobs}`, request);
-      expect(posted).toMatchObject({ success: true, status: "pending", ignored: ["name"] });
-      expect((await client.call(`GET ${jobs}?status=pending`)).jobs).toEqual(having({ id: jobId }));
+      expect(posted).toMatchObject({ success: true, status: "pending", sla: "platinum" });
+      expect((await client.call(`GET ${jobs}?status=pending`)).jobs).toEqual(
+        having({ id: jobId, name: "sums", sla: "platinum", cpu: 64, memory: 8 }),
+      );
       await client.call(`PATCH ${jobs}/${jobId}`, { status: "paused" });
       const requirements = { cpu: 64, memoryMb: 8_192 };
       expect(await read(`${jobs}/${jobId}`)).toMatchObject({
@@ -259,9 +281,23 @@ export const fogCompute: readonly Row[] = [
         { free: false },
         { free: false },
       ]);
-      expect(await phone.ask(`POST ${devices}`, { device_id: "p2" })).toMatchObject({
-        status: 409,
+      const second = { device_id: "p2", device_type: "ios", battery_percent: 40 };
+      const { address } = await phone.call(`POST ${devices}`, second);
+      expect(await read(`${devices}/${address}`)).toMatchObject({ free: true });
+      const listed = (await phone.call(`GET /fog${devices}`)).devices;
+      expect(listed).toEqual(
+        having(
+          { id: "p1", type: "android", battery: 79 },
+          { id: "p2", type: "ios", battery: 40, address },
+        ),
+      );
+      expect(await phone.call(`GET ${devices}?device_type=ios`)).toMatchObject({ total: 1 });
+      expect(await phone.call("GET /api/idle-compute/stats")).toMatchObject({
+        totalResources: { avgBattery: 59.5 },
+        deviceTypes: { android: 1, ios: 1, desktop: 0 },
       });
+      await phone.call(`DELETE ${devices}/p2`);
+      expect(await phone.ask(`POST ${devices}/p2/heartbeat`)).toMatchObject({ status: 404 });
       await phone.call(`DELETE ${devices}/p1`);
       await expectEventually(path, { status: 404 });
     },
@@ -285,9 +321,14 @@ export const fogCompute: readonly Row[] = [
     "a VPN is provided",
     leftOut("a VPN out of an enclave is an open proxy; oblivious calls reach the cluster"),
   ),
-  row("F22", "the network's statistics count both peers", () =>
-    expectEventually("/api/p2p/stats", { peers: 2, connected: 2 }),
-  ),
+  row("F22", "the network's statistics count both peers", async () => {
+    await expectEventually("/api/p2p/stats", { peers: 2, connected: 2 });
+    const client = await getAdapterClient("creator");
+    await soon(() => client.call("GET /api/p2p/stats")).toMatchObject({
+      connectedPeers: 2,
+      networkHealth: 1,
+    });
+  }),
   row(
     "F23",
     "Bluetooth and mesh networking are supported",
@@ -295,14 +336,18 @@ export const fogCompute: readonly Row[] = [
   ),
   row("F24", "a benchmark uses its parameters, or refuses them", async () => {
     const client = await getAdapterClient("creator");
-    const start = (body: object) => client.ask("POST /api/benchmarks/start", body);
+    const start = (body: object) => client.ask(buttons.benchmark.route, body);
     expect(await start({ concurrency: 500 })).toMatchObject({ status: 400 });
-    const { answer } = await start({ type: "stress", duration: 60, concurrency: 2 });
+    const { answer } = await start({ ...buttons.benchmark.body, concurrency: 2 });
+    expect(answer).toMatchObject(buttons.benchmark.reads);
     const [key, end] = ["/", "0"].map((last) => btoa(`dstack-cluster/benchmark/keys${last}`));
     const keys = () => call("POST /v3/kv/range", { key, range_end: end }, { at: there });
     await soon(keys).toMatchObject({ count: "2" });
     expect([answer.lastsMs, (await start({})).status]).toEqual([60_000, 409]);
-    expect(await client.call("POST /api/benchmarks/stop")).toEqual({ stopped: answer.id });
+    const stop = (id: string) => client.ask(`POST /api/benchmarks/stop?benchmark_id=${id}`);
+    expect(await stop("another")).toMatchObject({ status: 409 });
+    expect((await stop(answer.id)).answer).toMatchObject({ success: true, stopped: answer.id });
+    await expectPage(pages.benchmarks);
     await expectEventually("/api/benchmarks/data", { running: null, last: { id: answer.id } });
   }),
   row(

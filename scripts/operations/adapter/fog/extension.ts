@@ -1,28 +1,91 @@
 /** The routes that the adapter serves only for Fog Compute's clients. */
-import type { Extension } from "../extension.ts";
+import type { Context, Hono, Next } from "hono";
+import type { Market } from "../../worker/market.ts";
+import type { Extension, Forward } from "../extension.ts";
+import { refuse } from "../fields.ts";
 import { type Adapter, createPostHandler, createStatusHandler } from "../writes.ts";
-import { createDeviceWrites } from "./devices.ts";
+import { createDeviceWrites, requireDevice } from "./devices.ts";
+import { createDeviceViews } from "./deviceViews.ts";
+import { createGovernanceWrites } from "./governance.ts";
+import { createJobViews, keepJobNames } from "./jobs.ts";
+import { createNetworkViews } from "./networkViews.ts";
+import { type Notes, openNotes } from "./notes.ts";
 import { toFogResponse } from "./responses.ts";
+import { createTokenViews } from "./tokenViews.ts";
+import { addViews } from "./views.ts";
 
 export function createFogExtension(adapter: Adapter): Extension {
   const { market } = adapter.jobContext;
+  const notes = openNotes(`${adapter.options.key}.fog.json`, adapter.log);
+  const views = {
+    ...createNetworkViews(market),
+    ...createTokenViews(market),
+    ...createJobViews(market, notes),
+    ...createDeviceViews(market, notes),
+  };
   return {
     writes: {
-      ...createDeviceWrites(adapter),
-      "POST /api/scheduler/jobs": createPostHandler(adapter),
+      ...createDeviceWrites(adapter, notes),
+      ...createGovernanceWrites(adapter),
+      "POST /api/scheduler/jobs": keepJobNames(createPostHandler(adapter), notes),
       "PATCH /api/scheduler/jobs/:id": createStatusHandler(adapter),
       "DELETE /api/scheduler/jobs/:id": createStatusHandler(adapter, "cancelled"),
     },
     addRoutes(app, forward) {
-      app.get("/api/idle-compute/devices/:id", (context) => {
-        const id = context.req.param("id");
-        const address = /^0x[0-9a-f]{40}$/i.test(id) ? id : market.address;
-        return forward(context, { path: `/api/idle-compute/devices/${address}` });
-      });
-      // These requests need no signature.
-      app.post("/api/benchmarks/:what{start|stop}", (context) => forward(context));
-      app.post("/api/betanet/deploy", (context) => forward(context));
+      app.get("/api/idle-compute/devices", filterDevices);
+      addViews(app, views);
+      addForwardedRoutes(app, forward, market, notes);
     },
     convertResponse: toFogResponse,
   };
+}
+
+function addForwardedRoutes(app: Hono, forward: Forward, market: Market, notes: Notes): void {
+  app.get("/api/idle-compute/devices", (context) => {
+    const { status: _status, device_type: _type, ...query } = context.req.query();
+    return forward(context, { search: `?${new URLSearchParams(query)}` });
+  });
+  app.get("/api/idle-compute/devices/:id", (context) => {
+    const id = context.req.param("id");
+    const isAddress = /^0x[0-9a-f]{40}$/i.test(id) && notes.findDevice(id) === undefined;
+    const address = isAddress ? id : requireDevice(notes, market, id).address;
+    return forward(context, { path: `/api/idle-compute/devices/${address}` });
+  });
+  // The control panel names no address.
+  app.get("/api/tokenomics/:what{balance|rewards}", (context) => {
+    const query = { address: market.address, ...context.req.query() };
+    return forward(context, { search: `?${new URLSearchParams(query)}` });
+  });
+  // These requests need no signature.
+  app.post("/api/betanet/deploy", (context) => forward(context));
+  app.post("/api/benchmarks/start", (context) => forward(context));
+  app.post("/api/benchmarks/stop", async (context) => {
+    const { benchmark_id: id, ...query } = context.req.query();
+    if (id !== undefined) await requireNoOtherBenchmark(market, id);
+    return await forward(context, { search: `?${new URLSearchParams(query)}` });
+  });
+}
+
+/** Members know neither a device's type nor Fog Compute's statuses, so the adapter filters the page that they return. */
+async function filterDevices(context: Context, next: Next): Promise<void> {
+  await next();
+  const { status, device_type: type } = context.req.query();
+  if (!context.res.ok || (status ?? type) === undefined) return;
+  const page = (await context.res.json()) as { devices: { status: string; type: string | null }[] };
+  const devices = page.devices.filter(
+    (device) =>
+      device.status === (status ?? device.status) && device.type === (type ?? device.type),
+  );
+  context.res = Response.json({ devices, total: devices.length });
+}
+
+async function requireNoOtherBenchmark(market: Market, id: string): Promise<void> {
+  type State = { readonly running: { readonly id: string } | null };
+  const { running } = await market.call<State>("GET /api/v1/benchmark");
+  if (running === null || running.id === id) return;
+  refuse(
+    409,
+    "benchmark.other",
+    `benchmark_id: expected the running one, ${running.id}, got ${id}`,
+  );
 }

@@ -1,0 +1,72 @@
+import * as Value from "ox/Value";
+import { expect, test } from "vitest";
+import { withBudget } from "../../../../../scripts/operations/adapter/budget.ts";
+import { createGovernanceWrites } from "../../../../../scripts/operations/adapter/fog/governance.ts";
+import type { Adapter } from "../../../../../scripts/operations/adapter/writes.ts";
+import type { Account } from "../../../../../scripts/operations/jobs/account.ts";
+
+const address = `0x${"ab".repeat(20)}`;
+const gasCost = Value.fromEther("0.25");
+
+/** @param result what each call of a contract returns: a balance of tokens, a proposal's id or a vote's weight */
+function createClient(budget: string, result = Value.fromEther("100")) {
+  const sent: string[] = [];
+  let balance = Value.fromEther("10");
+  const unlimited: Account = {
+    address,
+    balance: async () => balance,
+    async send(purpose) {
+      sent.push(purpose);
+      balance -= gasCost;
+      return { logs: [] };
+    },
+  };
+  const account = withBudget(unlimited, Value.fromEther(budget));
+  const rpc = { call: async () => `0x${result.toString(16).padStart(64, "0")}` };
+  const writes = createGovernanceWrites({
+    jobContext: { account, rpc, market: { address, call: async () => ({ address }) } },
+    payments: { payOnce: (_names: unknown, pay: (account: Account) => unknown) => pay(account) },
+  } as unknown as Adapter);
+  const post = (what: string, body: Record<string, unknown>) =>
+    writes[`POST /api/tokenomics/${what}`]?.(body, "").then(
+      () => "sent",
+      (error) => error.code ?? error.message,
+    );
+  return { post, sent };
+}
+
+const ballot = { proposal_id: "1", vote: true };
+
+test("a staked token counts as one coin of the budget, and all gas counts", async () => {
+  const { post, sent } = createClient("11");
+  const stakes = [10, 0.6].map((amount) => post("stake", { amount }));
+  expect(await Promise.all(stakes)).toEqual(["sent", "budget.spent"]);
+  expect(await post("vote", ballot)).toBe("sent");
+  expect(await post("proposals", { title: "a" })).toBe("sent");
+  expect(await post("unstake", { amount: 1 })).toBe("budget.spent");
+  expect(sent).toEqual(["approve the tokens", "stake", "vote", "propose"]);
+});
+
+test("no transaction is sent without a budget, without the tokens, or for a vote without weight", async () => {
+  const [unfunded, poor] = [createClient("0"), createClient("500", 0n)];
+  expect(await unfunded.post("vote", ballot)).toBe("budget.spent");
+  expect(await poor.post("stake", { amount: 1 })).toBe("account.poor");
+  expect(await poor.post("vote", ballot)).toBe("vote.weightless");
+  expect([...unfunded.sent, ...poor.sent]).toEqual([]);
+});
+
+test.for([
+  ["stake", { amount: 0 }, "request.invalid"],
+  ["stake", { amount: -1 }, "request.invalid"],
+  ["stake", { amount: 1e-19 }, "request.invalid"],
+  ["stake", { amount: "all" }, "request.invalid"],
+  ["stake", { amount: 1e-7 }, "sent"],
+  ["stake", { amount: "1.5" }, "sent"],
+  ["stake", { amount: 1, address: "0x01" }, "address.foreign"],
+  ["proposals", { title: "two\nlines" }, "request.invalid"],
+  ["proposals", { title: "a", proposer: "anna" }, "address.foreign"],
+  ["vote", { ...ballot, vote: "yes" }, "request.invalid"],
+  ["vote", { ...ballot, voter: "anna" }, "address.foreign"],
+] as const)("%s with %j: %s", async ([what, body, outcome]) => {
+  expect(await createClient("5").post(what, body)).toBe(outcome);
+});
