@@ -50,7 +50,8 @@ const responseMsMax = 10_000;
 const unsentBytesMax = 1_048_576;
 
 export function createServer(settings: ServerOptions): Server {
-  const options: ServerContext = { ...settings, failover: createFailover(settings.members) };
+  const failover = createFailover(settings.members, { discovers: true });
+  const options: ServerContext = { ...settings, failover };
   const app = new Hono({ strict: false });
   app.use((context, next) => {
     const refusal = checkOrigin(options, (name) => context.req.header(name));
@@ -236,7 +237,9 @@ async function forward(
   const { status, ok } = response;
   const type = response.headers.get("content-type") ?? "application/octet-stream";
   if (!type.includes("json") || !isLegacyPath(req.path)) {
-    return new Response(response.body, { status, headers: { "content-type": type } });
+    // Otherwise nginx holds event streams back.
+    const responseHeaders = { "content-type": type, "x-accel-buffering": "no" };
+    return new Response(response.body, { status, headers: responseHeaders });
   }
   const responseBody: unknown = await response.json();
   const filteredBody =

@@ -1,5 +1,7 @@
 /** Translates each write of a VeriFrame or Fog Compute client into signed calls. The adapter signs nothing else. */
 import type { z } from "zod";
+import { describeError } from "../../lib/failure.ts";
+import { requireRightClock } from "../jobs/clockCheck.ts";
 import type { SigningJobsOptions } from "../jobs/open.ts";
 import type { JobContext } from "../jobs/post.ts";
 import type { Market } from "../worker/market.ts";
@@ -132,7 +134,7 @@ export function createPostHandler({
         ...input.required_capabilities,
         ...input.requirements,
       }),
-      deadline: input.deadline ?? Math.floor(Date.now() / 1_000) + defaultDeadlineSeconds,
+      deadline: input.deadline ?? (await chooseDeadline(market)),
       minReputation: input.min_reputation,
       tier: input.sla_tier,
       reviewSeconds,
@@ -145,6 +147,13 @@ export function createPostHandler({
       idempotencyKey: key ?? null,
     });
   });
+}
+
+async function chooseDeadline(market: Market): Promise<number> {
+  await requireRightClock(market).catch((error: unknown) =>
+    refuse(503, "clock.wrong", describeError(error)),
+  );
+  return Math.floor(Date.now() / 1_000) + defaultDeadlineSeconds;
 }
 
 const fetchJob = (market: Market, id: string): Promise<Job> =>

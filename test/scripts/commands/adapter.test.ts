@@ -15,14 +15,16 @@ const frontend = "http://localhost:3000";
 async function serve({ isFirstCutOff = false, members = null as readonly string[] | null } = {}) {
   const [written, forwarded]: [unknown[], unknown[]] = [[], []];
   const member = createHttpServer(({ url, headers }, response) => {
-    forwarded.push([url, headers.authorization]);
+    if (url !== "/members") forwarded.push([url, headers.authorization]);
     response.setHeader("content-type", "application/json").end('[{"image":"a"},{"image":"b"}]');
   });
   new WebSocketServer({ server: member }).on("connection", (client) => client.send('{"atMs":1}'));
   const cutOff = createHttpServer((_request, response) => response.writeHead(503).end());
   const keys: unknown[] = [];
   for (const server of [member, cutOff]) {
-    server.on("request", ({ headers }) => keys.push(headers["idempotency-key"]));
+    server.on("request", ({ method, headers }) => {
+      if (method === "POST") keys.push(headers["idempotency-key"]);
+    });
   }
   const shutdown = new AbortController();
   onTestFinished(() => shutdown.abort());
@@ -105,6 +107,9 @@ test("streams end when their member becomes unhealthy, and new ones go to anothe
   const events = fetch(`http://127.0.0.1:${port}/flags`).then((response) => response.text());
   await Promise.all([once(socket, "close"), expect(events).rejects.toThrow()]);
   expect(String((await once(open(), "message"))[0])).toBe('"healthy"');
+  const { headers, body } = await fetch(`http://127.0.0.1:${port}/flags`);
+  expect(headers.get("x-accel-buffering")).toBe("no");
+  await body?.cancel();
 });
 
 test("local programs and the allowed frontend can write, and large rewards stay exact", async () => {
