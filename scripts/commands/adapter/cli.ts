@@ -69,7 +69,7 @@ export function command(): Command {
     )
     .option(
       "--payments <dir>",
-      "where payments are recorded (default: the --key file's name with .payments)",
+      "where payments are recorded (default: <key>.payments, or under ~/.local/state if the key's folder is read-only)",
     )
     .option("--budget <coins>", "the maximum to spend on jobs, stakes and votes (default: 0)", wei)
     .option(

@@ -9,7 +9,7 @@ import { printLine } from "../../lib/terminal.ts";
 import { withBudget } from "../../operations/adapter/budget.ts";
 import { createFogExtension } from "../../operations/adapter/fog/extension.ts";
 import { createLeaseRenewer } from "../../operations/adapter/leases.ts";
-import { openPaymentRecords } from "../../operations/adapter/paymentRecords.ts";
+import { findDefaultFolder, openPaymentRecords } from "../../operations/adapter/paymentRecords.ts";
 import { createPayments } from "../../operations/adapter/payments.ts";
 import {
   createPosts,
@@ -47,7 +47,9 @@ export async function openAdapter(options: AdapterOptions, log: (sentence: strin
   const budgetedContext = { ...jobContext, account };
   const recordsFolder = `${market.chainId}-${market.contract}-${market.address}`.toLowerCase();
   const records = await openPaymentRecords(
-    join(options.payments ?? `${options.key}.payments`, recordsFolder),
+    options.payments === undefined
+      ? await findDefaultFolder(options.key, recordsFolder)
+      : join(options.payments, recordsFolder),
   );
   const payments = createPayments({ account, rpc, records, log });
   const posts = createPosts({ jobContext: budgetedContext, payments, records, log });

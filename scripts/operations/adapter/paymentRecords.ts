@@ -6,9 +6,11 @@
  * Several adapters may share the folder. A file is replaced only as a whole, and is never deleted.
  */
 import { randomBytes } from "node:crypto";
-import { mkdir, open, readdir, readFile, rename } from "node:fs/promises";
+import { access, constants, mkdir, open, readdir, readFile, rename } from "node:fs/promises";
+import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
+import { describeError } from "../../lib/failure.ts";
 import { readJson } from "../../lib/readJson.ts";
 
 const paymentRecord = z.object({
@@ -41,6 +43,28 @@ const paymentRecord = z.object({
 export type PaymentRecord = z.output<typeof paymentRecord>;
 export type PaymentRecords = Awaited<ReturnType<typeof openPaymentRecords>>;
 
+/**
+ * The records are beside the key. A key in a read-only folder, such as a container's secret, has them in the user's
+ * folder for state, and they stay there if its folder becomes writable.
+ *
+ * @param name identifies the chain, the cluster and the key
+ */
+export async function findDefaultFolder(keyFile: string, name: string): Promise<string> {
+  const { XDG_STATE_HOME: stateHome = join(homedir(), ".local", "state") } = process.env;
+  const besideKey = join(`${keyFile}.payments`, name);
+  const inStateHome = join(stateHome, "dstack-cluster", "payments", name);
+  if (await canAccess(besideKey)) return besideKey;
+  if (await canAccess(inStateHome)) return inStateHome;
+  return (await canAccess(dirname(keyFile), constants.W_OK)) ? besideKey : inStateHome;
+}
+
+function canAccess(path: string, mode?: number): Promise<boolean> {
+  return access(path, mode).then(
+    () => true,
+    () => false,
+  );
+}
+
 /** The folder is created with the first record. @throws Error if a record cannot be read */
 export async function openPaymentRecords(folder: string) {
   const records = new Map<string, PaymentRecord>();
@@ -63,7 +87,10 @@ export async function openPaymentRecords(folder: string) {
   async function save(record: PaymentRecord): Promise<void> {
     const name = `${record.hash}.json`;
     records.set(name, record);
-    await replaceFile(resolve(folder, name), `${JSON.stringify(record)}\n`);
+    await replaceFile(resolve(folder, name), `${JSON.stringify(record)}\n`).catch((cause) => {
+      const remedy = "expected a writable folder, which --payments can name";
+      throw new Error(`cannot write to ${folder} (${describeError(cause)}): ${remedy}`);
+    });
   }
 
   await refresh();
@@ -82,8 +109,8 @@ async function readRecord(file: string): Promise<PaymentRecord> {
   const parsed = readJson(await readFile(file, "utf8"), paymentRecord);
   if (parsed.ok) return parsed.value;
   throw new Error(
-    `${file}: expected a payment record of format 1 (${parsed.problem}). Use the release that wrote it, or delete ` +
-      "the file if its request will not be repeated",
+    `${file}: expected a payment record of format 1 (${parsed.problem}). If a later release wrote it, use that ` +
+      "release. If it is damaged, restore it, or delete it if its request will not be repeated",
   );
 }
 

@@ -5,7 +5,8 @@
  * When a name is repeated, the chain shows what became of the recorded transactions. A new one is sent only if each of
  * them has failed, or has a nonce that the new one would use up.
  *
- * Safety assumes: the records are kept, and the endpoint still has the transactions of unfinished requests.
+ * Safety assumes: the records are kept, the endpoint still has the transactions of unfinished requests, and a transaction
+ * that the endpoint has lost is not sent again after the account's nonce has gone back, as on a new development chain.
  */
 import { RefusedError } from "../../../node/client/errors.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";

@@ -1,11 +1,12 @@
 /** The routes that the adapter serves only for VeriFrame's worker and front end. */
 import type { Context, Hono } from "hono";
+import type { HistoryEntry } from "../../../../node/src/services/jobs/schema.ts";
 import type { Extension, Forward } from "../extension.ts";
 import { toLegacyResponse } from "../legacyResponses.ts";
 import type { Job } from "../posts.ts";
 import { type Adapter, createStatusHandler, type WriteHandler } from "../writes.ts";
 import { addFile } from "./ipfs.ts";
-import { createResponseConverter, toJobEvents, toJobStatistics } from "./responses.ts";
+import { createResponseConverter, type Totals, toJobEvents, toJobStatistics } from "./responses.ts";
 import { addSignInRoutes, findSignedInWorker } from "./signIn.ts";
 import { createClaims, findOrRegisterWorker } from "./worker.ts";
 
@@ -77,12 +78,13 @@ function addJobRoutes(adapter: Adapter, app: Hono, forward: Forward): void {
     const response = await forward(context, { path: `${jobs}/${id}/events` });
     if (!response.ok) return response;
     const skip = Number(context.req.query("skip") ?? 0);
-    return Response.json(toJobEvents(id, skip, (await response.json()) as never));
+    const history = (await response.json()) as readonly HistoryEntry[];
+    return Response.json(toJobEvents(id, skip, history));
   });
   app.get(`${jobs}/stats/overview`, async (context) => {
     const response = await forward(context);
     if (!response.ok) return response;
-    const totals = (await response.json()) as never;
+    const totals = (await response.json()) as Totals;
     return Response.json(await toJobStatistics(adapter.jobContext.market, totals));
   });
 }

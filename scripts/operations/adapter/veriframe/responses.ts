@@ -6,6 +6,7 @@ import type { Market } from "../../worker/market.ts";
 import { toIsoTime, toLegacyResponse, veriframeStatuses } from "../legacyResponses.ts";
 import type { Job, Posts } from "../posts.ts";
 
+export type Totals = z.output<typeof overview>;
 type Reader = Pick<Market, "call">;
 type Times = { readonly assigned_at: string | null; readonly completed_at: string | null };
 
@@ -104,7 +105,7 @@ export function toJobEvents(jobId: string, skip: number, history: readonly Histo
 const nativeCoin = `0x${"0".repeat(40)}`;
 const dayMs = 86_400_000;
 
-export async function toJobStatistics(market: Reader, totals: z.output<typeof overview>) {
+export async function toJobStatistics(market: Reader, totals: Totals) {
   const { jobs, byStatus, escrowed, paid, refunded } = totals;
   const counts: Record<string, number> = {};
   for (const [status, count] of Object.entries(byStatus)) {

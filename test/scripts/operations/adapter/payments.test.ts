@@ -1,11 +1,14 @@
 /** A request is paid at most once, on a real chain. Each `start` is a new run of the adapter with the same records. */
 import { randomBytes } from "node:crypto";
-import { readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { withBudget } from "../../../../scripts/operations/adapter/budget.ts";
-import { openPaymentRecords } from "../../../../scripts/operations/adapter/paymentRecords.ts";
+import {
+  findDefaultFolder,
+  openPaymentRecords,
+} from "../../../../scripts/operations/adapter/paymentRecords.ts";
 import { createPayments } from "../../../../scripts/operations/adapter/payments.ts";
 import { createRecordingAccount } from "../../../../scripts/operations/adapter/transactions.ts";
 import { type Account, createAccount } from "../../../../scripts/operations/jobs/account.ts";
@@ -176,7 +179,7 @@ test("stopping the adapter waits for a request that is already paid, and pays fo
   expect(await first).toBe("c1");
 });
 
-test("records of format 1 are read, and one of a later format stops the adapter", async () => {
+test("records of format 1 are read, and a damaged one or one of a later format stops the adapter", async () => {
   const folder = temporaryFolder();
   const file = join(folder, `0x${"ab".repeat(32)}.json`);
   const text = `{"format":1,"hash":"0x${"ab".repeat(32)}","nonce":3,"what":"job","names":["chain_job_id 77"],"post":{"fingerprint":"cd","chainJobId":77,"description":{"kind":"docker","deadline":1900000000}},"signedMs":1,"result":"c1","isAnswered":true}`;
@@ -184,7 +187,23 @@ test("records of format 1 are read, and one of a later format stops the adapter"
   // A kill can leave such a file.
   writeFileSync(join(folder, ".0123456789ab.partial"), '{"form');
   expect((await openPaymentRecords(folder)).list()).toEqual([JSON.parse(text)]);
-  writeFileSync(file, text.replace('"format":1', '"format":2'));
-  await expect(openPaymentRecords(folder)).rejects.toThrow("expected a payment record of format 1");
+  for (const unreadable of [text.replace('"format":1', '"format":2'), text.slice(0, 99), ""]) {
+    writeFileSync(file, unreadable);
+    const refusal = `${file}: expected a payment record of format 1`;
+    await expect(openPaymentRecords(folder)).rejects.toThrow(refusal);
+  }
   expect(readdirSync(folder)).toHaveLength(2);
+});
+
+test("records are beside the key if its folder is writable, and stay where they are", async () => {
+  const home = temporaryFolder();
+  vi.stubEnv("XDG_STATE_HOME", home);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  // A missing folder stands in for a read-only one, which root could write to.
+  const key = join(home, "secrets", "a.key");
+  const inStateHome = join(home, "dstack-cluster", "payments", "first");
+  expect(await findDefaultFolder(key, "first")).toBe(inStateHome);
+  for (const folder of [inStateHome, join(home, "secrets")]) mkdirSync(folder, { recursive: true });
+  expect(await findDefaultFolder(key, "first")).toBe(inStateHome);
+  expect(await findDefaultFolder(key, "second")).toBe(join(`${key}.payments`, "second"));
 });
