@@ -15,16 +15,22 @@ export function getAdapterClient(owner: "creator" | "worker" | "device") {
   return client;
 }
 
+export const keyFile = (owner: string): string => join(cluster.layout.dataDir, `${owner}.key`);
+
 export async function closeAdapters(): Promise<void> {
   await Promise.allSettled([...clients.values()].map(async (client) => (await client).close()));
 }
 
-async function openClient(owner: string) {
+/** The caller closes it. Another call with the same owner restarts the adapter. */
+export async function openClient(owner: string) {
   await expectEventually("/api/v1/events/summary/stats", {
     chainTime: { block: expect.any(Number) },
   });
-  const { dataDir } = cluster.layout;
-  const location = { dataDir, cluster: [getUrl(here)], key: join(dataDir, `${owner}.key`) };
+  const location = {
+    dataDir: cluster.layout.dataDir,
+    cluster: [getUrl(here)],
+    key: keyFile(owner),
+  };
   const options = { ...location, port: await freePort(), origin: [], image, budget: ether };
   const { url, address, close } = await openAdapter(options, () => undefined);
   async function ask(route: string, body?: object | string) {
@@ -38,7 +44,7 @@ async function openClient(owner: string) {
     expect(status, `${route}: ${JSON.stringify(answer)}`).toBe(200);
     return answer;
   }
-  return { address, close, ask, call };
+  return { url, address, close, ask, call };
 }
 
 export const unchangedWorker = once(async () => {

@@ -42,6 +42,7 @@ import {
   requireDatabase,
 } from "./scenarios.ts";
 import { getAdapterClient, renderedJob, unchangedWorker } from "./unchanged.ts";
+import { checkInterruptedPost, checkPages, checkPayment, checkPolls } from "./veriframePrograms.ts";
 
 const [workers, jobs, events] = ["/api/v1/workers", "/api/v1/jobs", "/api/v1/events"];
 
@@ -192,22 +193,32 @@ export const veriframe: readonly Row[] = [
       ]);
     },
   ),
-  row("V14", "a worker is shown the jobs that it can run", async () => {
-    const worker = await newWorker();
-    const fits = await newJob(worker);
-    const tooLarge = await newJob(worker, { requirements: { cpu: 64, memory_mb: 64 } });
-    expect(await pluck(`${jobs}/available?worker=${worker.address}`, "id")).toEqual([fits]);
-    expect(await read(`${jobs}/available?worker_address=${worker.address}&skip=1`)).toEqual([]);
-    expect(await pluck(`${jobs}/available`, "id")).toContain(tooLarge);
-  }),
-  row("V15", "a single job can be fetched, and all jobs are counted", async () => {
-    const { id } = await doneJob();
-    expect(await read(`${jobs}/${id}`)).toMatchObject({ id, status: "confirmed" });
-    expect(await pluck(`${jobs}/${id}/events?skip=1&limit=1`, "to")).toEqual(["assigned"]);
-    expect(await read(`${jobs}/stats/overview`)).toMatchObject({
-      jobs: (await read(jobs)).length,
-    });
-  }),
+  row(
+    "V14",
+    "a worker is shown the jobs that it can run",
+    async () => {
+      const worker = await newWorker();
+      const fits = await newJob(worker);
+      const tooLarge = await newJob(worker, { requirements: { cpu: 64, memory_mb: 64 } });
+      expect(await pluck(`${jobs}/available?worker=${worker.address}`, "id")).toEqual([fits]);
+      expect(await read(`${jobs}/available?worker_address=${worker.address}&skip=1`)).toEqual([]);
+      expect(await pluck(`${jobs}/available`, "id")).toContain(tooLarge);
+    },
+    late(checkPolls),
+  ),
+  row(
+    "V15",
+    "a single job can be fetched, and all jobs are counted",
+    async () => {
+      const { id } = await doneJob();
+      expect(await read(`${jobs}/${id}`)).toMatchObject({ id, status: "confirmed" });
+      expect(await pluck(`${jobs}/${id}/events?skip=1&limit=1`, "to")).toEqual(["assigned"]);
+      expect(await read(`${jobs}/stats/overview`)).toMatchObject({
+        jobs: (await read(jobs)).length,
+      });
+    },
+    late(checkPages),
+  ),
   row(
     "V16",
     "a job is created with VeriFrame's field names",
@@ -241,6 +252,7 @@ export const veriframe: readonly Row[] = [
         expect(answer).toMatchObject({ code });
       }
     }),
+    late(checkInterruptedPost),
   ),
   row(
     "V17",
@@ -359,6 +371,7 @@ export const veriframe: readonly Row[] = [
       const { id, offered } = await paidJob();
       expect(offered).toEqual(having({ id, status: "assigned" }));
     },
+    late(checkPayment),
     elsewhere("test/containers/work.test.ts", "a job reads its inputs, and writes its result"),
     elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),
   ),
