@@ -8,7 +8,7 @@ import { followBook } from "../../operations/deployments/book.ts";
 import { findHostNameWarnings } from "../../operations/deployments/composeNames.ts";
 import { formatDiff } from "../../operations/deployments/diff.ts";
 import { verifyDeployment } from "../../operations/deployments/evidence.ts";
-import { follow } from "../../operations/deployments/followLogs.ts";
+import { follow, formatLogs } from "../../operations/deployments/followLogs.ts";
 import { forward } from "../../operations/deployments/forward.ts";
 import {
   type Cluster,
@@ -177,7 +177,7 @@ async function showLogs(
     return { document: { name }, ongoingWork: Promise.race([following, stopRequested()]) };
   }
   const text = await cluster.text(`${path}/logs?${query}`);
-  return { document: { logs: text }, text: text.trimEnd() };
+  return { document: { logs: text }, text: formatLogs(text) };
 }
 
 /**
