@@ -39,14 +39,15 @@ function formatHealth({ spec, generation, replicas }: DeploymentView): string {
 export function formatDeployment(deployment: DeploymentView, names: NamesByWallet): string {
   const { name, spec, waiting, replicas } = deployment;
   const rows = replicas.map((replica) => {
-    const { id, restarts, urls, reason } = replica;
+    const { id, state, restarts, urls, reason } = replica;
     const urlList = urls.map(({ url }) => url).join(" ");
     return [
       id,
       memberName(replica, names),
       formatReplicaState(replica, spec),
       `${restarts}`,
-      reason ?? urlList,
+      // A healthy replica's reason is a warning, so its URLs are still of use.
+      state === "healthy" ? `${urlList} ${reason ?? ""}`.trim() : (reason ?? urlList),
     ];
   });
   const header = ["replica", "member", "state", "restarts", ""];
@@ -54,6 +55,10 @@ export function formatDeployment(deployment: DeploymentView, names: NamesByWalle
     name,
     `healthy: ${formatHealth(deployment)}`,
     `image: ${formatImage(deployment)}`,
+    ...(spec.project
+      ? [`Compose: the service ${spec.project.service} of ${spec.project.name}`]
+      : []),
+    ...(spec.hostNames ? [`host names in its project: ${spec.hostNames.join(", ")}`] : []),
     ...formatCommand(spec),
     ...(spec.front ?? []).map(
       ({ at, port }) => `front: port ${at} of every member forwards to port ${port}`,

@@ -24,6 +24,14 @@ test.each([
   expect(formatDeployment(view, names)).toContain(`healthy: ${expected}\n`);
 });
 
+test("a healthy replica's warning is shown beside its URLs", () => {
+  const replicas = [{ ...healthy, urls: [{ url: "http://a:80" }], reason: "/app is hidden" }];
+  const view = { name: "web", image: "web:3", waiting: null, replicas, spec: { command: [] } };
+  expect(formatDeployment(view as unknown as DeploymentView, names)).toContain(
+    "http://a:80 /app is hidden",
+  );
+});
+
 test("an exited replica shows its exit code, and whether it is done", () => {
   const spec = { replicas: 2, image: "web:3", command: [], policy: { restart: "never" } };
   const replicas = [done, { ...done, member: "0xb", exitCode: 3 }];
