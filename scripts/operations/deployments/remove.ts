@@ -65,15 +65,16 @@ export async function removeVolumes(
   }
 }
 
+async function fetchVolumes(cluster: Cluster, name: string) {
+  return (await fetchAllVolumes(cluster)).filter(({ deployment }) => deployment === name);
+}
+
 /** Members of version 0.1.0 have no such route, and no volumes. */
-async function fetchVolumes({ call }: Cluster, name: string) {
-  const allVolumes = await call("GET /api/v1/volumes", { consistency: "linearizable" }).catch(
-    (error) => {
-      if (isNotFound(error)) return [];
-      throw error;
-    },
-  );
-  return allVolumes.filter(({ deployment }) => deployment === name);
+export function fetchAllVolumes({ call }: Pick<Cluster, "call">) {
+  return call("GET /api/v1/volumes", { consistency: "linearizable" }).catch((error) => {
+    if (isNotFound(error)) return [];
+    throw error;
+  });
 }
 
 const isNotFound = (error: unknown) => error instanceof RefusedError && error.status === 404;

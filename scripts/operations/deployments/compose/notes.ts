@@ -1,0 +1,44 @@
+/** What `run` says about a Compose project before it starts anything: where the cluster differs from Compose. */
+import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
+import type { ComposeService } from "./project.ts";
+import type { SpecInput } from "./service.ts";
+
+/** @param services with the command line's options applied to their settings */
+export function formatNotes(services: readonly ComposeService[]): readonly string[] {
+  const namesByNote = new Map<string, Set<string>>();
+  for (const { name, settings, notes } of services) {
+    for (const note of [...listDifferences(settings), ...notes]) {
+      namesByNote.set(note, (namesByNote.get(note) ?? new Set<string>()).add(name));
+    }
+  }
+  const passedOver = [...new Set(services.flatMap((service) => service.passedOver))].sort();
+  return [
+    ...(passedOver.length > 0 ? [`Passed over: ${passedOver.join(", ")}.`] : []),
+    "Unlike under Compose, replicas have an init process, at most 512 processes, and no sudo, chroot or raw sockets.",
+    ...[...namesByNote].map(([note, names]) => `${[...names].join(", ")}: ${note}.`),
+  ];
+}
+
+function* listDifferences(settings: SpecInput) {
+  const { resources = {}, policy, health, volumes = [], files = [], env = {} } = settings;
+  const defaults = deploymentSpec.shape.resources.parse(undefined);
+  if (resources.memoryMb === undefined) {
+    yield `Memory is limited to ${defaults.memoryMb} MB. Set mem_limit for more`;
+  }
+  if (resources.cpu === undefined) yield `CPUs are limited to ${defaults.cpu}. Set cpus for more`;
+  if (policy?.restart === "never") {
+    yield "Not restarted after it exits, as under Compose. Set `restart: always` for a server";
+  }
+  if (health) {
+    const check = health.kind === "image" ? "its image's health check, if any" : "its health check";
+    yield `A replica is ${policy?.restart === "never" ? "stopped" : "restarted"} if it keeps failing ${check}`;
+  }
+  if (volumes.length > 0) yield "Volumes stay on one member. While it is down, the service waits";
+  if (files.some(({ kind }) => kind === "file")) {
+    yield "Mounted files are copied now, and anyone who may read the store can read them";
+  }
+  const sensitive = Object.keys(env).filter((name) => /(PASSWORD|SECRET|TOKEN|_KEY)$/i.test(name));
+  if (sensitive.length > 0) {
+    yield `Anyone who may read the store can read ${sensitive.join(", ")}. Use \`secrets\` or --secret`;
+  }
+}
