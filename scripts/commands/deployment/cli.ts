@@ -93,7 +93,7 @@ function addNamedCommand(deployment: Command, verb: string, description: string)
   return deployment
     .command(verb)
     .description(description)
-    .argument("<name>", "the deployment's name");
+    .argument("<name>", "the deployment's name, or PROJECT/SERVICE");
 }
 
 function addReadCommands(deployment: Command, onTask: OnTask): void {
@@ -216,13 +216,11 @@ export function parseImageOptions(args: readonly string[]): DeployImageOptions {
 }
 
 const composeNotes = `
-A Compose project: docker compose config --format json | dstack-cluster run --file -
-Each service becomes a deployment, and may have: image, command, entrypoint, environment, ports, named volumes,
-tmpfs, healthcheck, restart (default: always), stop_grace_period, depends_on (the order of this command), cap_add,
-cap_drop, network_mode: none, scale, cpus, mem_limit, deploy.replicas and deploy.resources.limits. Any other key is
-refused by name. Unlike under Compose, the root file system is read-only, and limits default to 0.5 CPUs and 256 MB.
-Services do not find each other by their Compose names. Services deleted from the file keep running until
-you remove them.`;
+A Compose file in YAML needs \`docker compose\` on this machine. Each service becomes the deployment PROJECT-SERVICE, and
+the services reach each other by their Compose names. Small read-only bind mounts, configs and secrets travel with them.
+Images with \`build\` have to be built first. Before anything starts, \`run\` lists the keys that it passes over and the
+defaults that differ from Compose's, or everything that it has to refuse. The output of \`docker compose config --format json\`
+is taken too, with other names and defaults. docs/compose-files.md has the details.`;
 
 /** Defines the command `run IMAGE`. */
 export function imageCommand(): Command {
@@ -238,6 +236,7 @@ export function imageCommand(): Command {
       ["run web:1 --secret API_KEY", "passes this shell's API_KEY as a secret"],
       ["run db:1 --volume data:/var/lib/db", "mounts a persistent volume"],
       ["run migrate:1 --restart never", "runs a task once, to completion"],
+      ["run --file compose.yaml", "runs each service of a Compose project"],
       ["run --file web.json", "reads the specification from a file"],
     ],
     exitMeanings: [

@@ -4,8 +4,13 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
+import {
+  applyRequests,
+  formatKeptSettings,
+  type Outcome,
+} from "../../operations/deployments/apply.ts";
 import { followBook } from "../../operations/deployments/book.ts";
-import { findHostNameWarnings } from "../../operations/deployments/composeNames.ts";
+import { findServiceName } from "../../operations/deployments/compose/holders.ts";
 import { formatDiff } from "../../operations/deployments/diff.ts";
 import { verifyDeployment } from "../../operations/deployments/evidence.ts";
 import { follow, formatLogs } from "../../operations/deployments/followLogs.ts";
@@ -15,8 +20,8 @@ import {
   type OpenClusterOptions,
   openCluster,
 } from "../../operations/deployments/open.ts";
+import { prepareRequests } from "../../operations/deployments/prepare.ts";
 import { removeDeployment, removeVolumes } from "../../operations/deployments/remove.ts";
-import { buildRequest, requireAccepted } from "../../operations/deployments/request.ts";
 import { rollBack } from "../../operations/deployments/rollBack.ts";
 import {
   formatDeployment,
@@ -49,7 +54,12 @@ import {
 } from "../../operations/verify/findTarget.ts";
 import { loadAttestationPolicy } from "../../operations/verify/verify.ts";
 import { getNamedMembers } from "../../target/options.ts";
-import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
+import {
+  type DeployImageOptions,
+  parseDeploymentOptions,
+  parseImageOptions,
+  type Task,
+} from "./cli.ts";
 
 type CommandOutput = Pick<Result, "document" | "text" | "ongoingWork"> & {
   readonly exitCode?: number;
@@ -63,60 +73,23 @@ export async function main(args: readonly string[]): Promise<Result> {
 /** Executes the command `run IMAGE`. */
 export async function deployImage(args: readonly string[]): Promise<Result> {
   const options = parseImageOptions(args);
-  const {
-    image,
-    timeout,
-    url,
-    cluster: urls,
-    token,
-    rpc,
-    contract,
-    dataDir,
-    compose,
-    ...specOptions
-  } = options;
-  const deployments = await parseDeploymentRequests(image, specOptions);
+  const deployments = await parseDeploymentRequests(options.image, options);
   const cluster = await openCluster(options);
-  return {
-    exitCode: exitCodes.success,
-    ...(await withPlainErrors(deploy(cluster, deployments, timeout))),
-  };
+  const outputs = await withPlainErrors(deploy(cluster, deployments, options));
+  const failure = outputs.find(({ exitCode }) => exitCode !== undefined);
+  const merged = mergeOutputs(deployments, outputs);
+  return { exitCode: exitCodes.success, ...merged, ...failure, text: merged.text ?? "" };
 }
 
-/** Validates all deployments before any is changed. */
-function buildRequests(cluster: Cluster, deployments: readonly DeploymentRequest[]) {
-  return Promise.all(
-    deployments.map(async (deployment) => ({
-      ...deployment,
-      ...(await buildRequest(cluster, deployment)),
-    })),
-  );
-}
-
-/** Applies the deployments one at a time, and stops at the first one that does not become healthy. */
 async function deploy(
   cluster: Cluster,
   deployments: readonly DeploymentRequest[],
-  timeout: number,
-) {
-  const outputs: CommandOutput[] = [];
-  const requests = await buildRequests(cluster, deployments);
-  if (requests.length > 1) await requireAccepted(cluster, requests);
-  for (const line of findHostNameWarnings(requests)) printError(line);
-  for (const { name, body, fullSpec, kept, changes, isCompleteSpec } of requests) {
-    if (changes !== null) printError(formatDiff(name, changes));
-    reportKeptSettings(name, kept);
-    if (isCompleteSpec && changes !== null) {
-      await cluster.call("PUT /api/v1/deployments/:name", { params: { name }, body: fullSpec });
-    } else await cluster.call("POST /deploy", { body: { ...body, name } });
-    const output = await waitForDeployment(cluster, name, timeout);
-    outputs.push(output);
-    if (output.exitCode === undefined) continue;
-    const skippedNames = deployments.slice(outputs.length).map((each) => each.name);
-    if (skippedNames.length > 0) printError(`Not updated: ${skippedNames.join(", ")}.`);
-    return { ...output, text: mergeOutputs(deployments, outputs).text ?? "" };
-  }
-  return mergeOutputs(deployments, outputs);
+  { timeout, adopt }: DeployImageOptions,
+): Promise<readonly CommandOutput[]> {
+  const requests = await prepareRequests(cluster, deployments, { adopt, log: printError });
+  const waitOptions = { timeoutMs: timeout * 1_000, log: printError };
+  const outcomes = await applyRequests(cluster, requests, waitOptions);
+  return Promise.all(outcomes.map((outcome) => formatOutcome(cluster, outcome)));
 }
 
 /** For a Compose project the JSON output is always a list, even if the project has only one service. */
@@ -125,7 +98,7 @@ function mergeOutputs(
   outputs: readonly CommandOutput[],
 ): CommandOutput {
   const [first] = outputs;
-  if (first !== undefined && deployments[0]?.isCompleteSpec !== true) return first;
+  if (first !== undefined && deployments[0]?.compose === undefined) return first;
   return {
     document: { deployments: outputs.map(({ document }) => document) },
     text: outputs.map(({ text }) => text).join("\n\n"),
@@ -133,17 +106,16 @@ function mergeOutputs(
 }
 
 async function dryRun(cluster: Cluster, task: Extract<Task, { kind: "plan" | "diff" }>) {
-  const requests = await buildRequests(
-    cluster,
-    await parseDeploymentRequests(task.image, task.specOptions),
-  );
+  const deployments = await parseDeploymentRequests(task.image, task.specOptions);
+  const { adopt } = task.specOptions;
+  const requests = await prepareRequests(cluster, deployments, { adopt, log: printError });
   const outputs: CommandOutput[] = [];
   for (const { name, fullSpec: body, kept, changes } of requests) {
     const text = formatDiff(name, changes);
     if (task.kind === "diff") outputs.push({ document: { name, changes }, text });
     else {
       printError(text);
-      reportKeptSettings(name, kept);
+      if (kept.length > 0) printError(formatKeptSettings(name, kept));
       const plan = await cluster.call("POST /api/v1/deployments/:name/plan", {
         params: { name },
         body,
@@ -188,10 +160,6 @@ async function requireDeployment({ call }: Cluster, name: string): Promise<void>
   await call("GET /api/v1/deployments/:name", { params: { name }, consistency: "local" });
 }
 
-function reportKeptSettings(name: string, kept: readonly string[]): void {
-  if (kept.length > 0) printError(`${name} already exists, and keeps its ${kept.join(", ")}.`);
-}
-
 /** Rethrows a refusal with only its human-readable detail. */
 function withPlainErrors<Value>(work: Promise<Value>): Promise<Value> {
   return work.catch((error: unknown) => {
@@ -200,9 +168,11 @@ function withPlainErrors<Value>(work: Promise<Value>): Promise<Value> {
   });
 }
 
-async function runTask(clusterOptions: OpenClusterOptions, task: Task): Promise<CommandOutput> {
-  if (task.kind === "book") return followBook(clusterOptions, task);
+async function runTask(clusterOptions: OpenClusterOptions, given: Task): Promise<CommandOutput> {
+  if (given.kind === "book") return followBook(clusterOptions, given);
   const cluster = await openCluster(clusterOptions);
+  const task =
+    "name" in given ? { ...given, name: await findServiceName(cluster, given.name) } : given;
   const { call } = cluster;
   switch (task.kind) {
     case "list": {
@@ -257,10 +227,16 @@ async function waitForDeployment(
   timeout: number,
 ): Promise<CommandOutput> {
   const waitOptions = { timeoutMs: timeout * 1_000, log: printError };
-  const { shown, problem } = await waitUntilHealthy(cluster, name, waitOptions);
+  return formatOutcome(cluster, await waitUntilHealthy(cluster, name, waitOptions));
+}
+
+async function formatOutcome(
+  cluster: Cluster,
+  { shown, problem }: Outcome,
+): Promise<CommandOutput> {
   const text = formatDeployment(shown, await cluster.names());
   if (problem === null) return { document: shown, text };
-  const error = `${name}: ${problem}\n${formatAdvice(shown)}`;
+  const error = `${shown.name}: ${problem}\n${formatAdvice(shown)}`;
   return {
     exitCode: exitCodes.failure,
     document: { error, deployment: shown },

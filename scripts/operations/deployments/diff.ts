@@ -1,6 +1,8 @@
 /** Compares a deployment's requested spec with its current one. */
+import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import type { FileEntry } from "../../../node/src/services/deployments/files.ts";
 import { type DeploymentSpec, groups } from "../../../node/src/services/deployments/spec.ts";
 
 /** `from` is absent if the field is added, and `to` is absent if it is removed. */
@@ -22,17 +24,29 @@ export function diffSpecs(before: DeploymentSpec, after: DeploymentSpec): readon
 }
 
 /** Flattens the spec into a map with dotted keys such as `resources.cpu`. */
-function flattenSpec(spec: DeploymentSpec): ReadonlyMap<string, unknown> {
+function flattenSpec({ files = [], ...rest }: DeploymentSpec): ReadonlyMap<string, unknown> {
   return new Map(
-    Object.entries(spec).flatMap(([field, value]): [string, unknown][] =>
-      nestedFields.includes(field)
-        ? Object.entries(value ?? {}).map(([inner, innerValue]) => [
-            `${field}.${inner}`,
-            innerValue,
-          ])
-        : [[field, value ?? undefined]],
+    [...Object.entries(rest), ...files.map(summarizeFile)].flatMap(
+      ([field, value]): [string, unknown][] =>
+        nestedFields.includes(field)
+          ? Object.entries(value ?? {}).map(([inner, innerValue]) => [
+              `${field}.${inner}`,
+              innerValue,
+            ])
+          : [[field, value ?? undefined]],
     ),
   );
+}
+
+/** A file's content is too long to print, so the start of a hash stands for it. */
+function summarizeFile(file: FileEntry): [string, string] {
+  const field = `files ${file.path}`;
+  if (file.kind === "folder") return [field, "folder"];
+  const content = file.kind === "secret" ? file.sealed : file.content;
+  return [
+    field,
+    `${file.executable ? "executable " : ""}${file.kind} ${hash("sha256", content).slice(0, 8)}`,
+  ];
 }
 
 /** @param changes null if no deployment has that name */

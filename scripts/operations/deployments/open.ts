@@ -1,11 +1,14 @@
 /** Opens the cluster that a command addresses. This is the local cluster unless the options name another. */
+import { readProblem } from "../../../node/client/problem.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
+import { describeError } from "../../lib/failure.ts";
 import { openClient, transferBytes } from "../../target/client.ts";
-import { createFailover } from "../../target/failover.ts";
+import { createFailover, MemberError } from "../../target/failover.ts";
 import { findContract, findMembers } from "../../target/find.ts";
 import { fetchDomain } from "../../target/identify.ts";
 import type { ClusterOptions } from "../../target/options.ts";
+import { defaultTransport } from "../../target/transport.ts";
 import { type SealingKey, verifyKeyAndSeal } from "../jobs/seal.ts";
 import { parseMemberNames } from "./memberName.ts";
 
@@ -33,6 +36,11 @@ export async function openCluster(options: OpenClusterOptions) {
     text,
     /** The members' names. If they cannot be fetched, members are shown by their wallets. */
     names: async () => parseMemberNames(await text("/members").catch(() => "")),
+    /** What the deployment's tag names now. Each member is asked once, until one can tell. */
+    lookUpImage: (name: string): Promise<{ image: string } | { problem: string }> =>
+      failover
+        .send((member, signal) => fetchImage(member, name, { signal, token }))
+        .catch((error: unknown) => ({ problem: describeError(error) })),
     /**
      * Encrypts the variables so that only members can decrypt them, and only for that owner.
      * @throws Error if no member has signed the encryption key
@@ -45,4 +53,24 @@ export async function openCluster(options: OpenClusterOptions) {
       return verifyKeyAndSeal(key, rpc, env, scope);
     },
   };
+}
+
+/** @throws MemberError, because another member may have an engine, or reach the registry */
+async function fetchImage(
+  member: string,
+  name: string,
+  { signal, token }: { readonly signal: AbortSignal; readonly token: string | undefined },
+): Promise<{ image: string }> {
+  try {
+    const url = `${member.replace(/\/$/, "")}/api/v1/deployments/${encodeURIComponent(name)}/image`;
+    const response = await defaultTransport.fetch(url, {
+      headers: token === undefined ? {} : { authorization: token },
+      signal: AbortSignal.any([signal, AbortSignal.timeout(callMsMax)]),
+    });
+    if (response.ok) return (await response.json()) as { image: string };
+    const { title, detail = title } = await readProblem(response);
+    throw new Error(detail);
+  } catch (cause) {
+    throw new MemberError(describeError(cause), { cause, isTemporary: false });
+  }
 }

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { RefusedError } from "../../../node/client/index.ts";
 import { parseInput } from "../../../node/src/framework/validation.ts";
+import type { FileEntry } from "../../../node/src/services/deployments/files.ts";
 import { loginOwner } from "../../../node/src/services/deployments/registry.ts";
 import {
   type DeploymentSpec,
@@ -12,27 +13,26 @@ import {
   storedSpec,
 } from "../../../node/src/services/deployments/spec.ts";
 import { UsageError } from "../../lib/command.ts";
-import type { SpecInput } from "./composeFile.ts";
-import { composeFields } from "./composeFile.ts";
-import { diffSpecs } from "./diff.ts";
+import { composeFields, type SpecInput } from "./compose/service.ts";
+import { type Difference, diffSpecs } from "./diff.ts";
 import type { Cluster } from "./open.ts";
 import type { DeploymentRequest } from "./specOptions.ts";
-import { fetchDeployment } from "./wait.ts";
+import { type DeploymentView, fetchDeployment } from "./wait.ts";
 
 /**
  * Returns the request with its secrets sealed.
  *
  * @throws UsageError that names each invalid field
  * @returns `body`: the given fields; `fullSpec`: the resulting spec; `kept`: fields that keep a value other than their
- * default; `changes`: null if the deployment is new
+ * default; `changes` and `current`: null if the deployment is new
  */
 export async function buildRequest(
-  cluster: Pick<Cluster, "call" | "seal">,
-  { name, settings, secrets, login, isCompleteSpec = false }: DeploymentRequest,
+  cluster: Pick<Cluster, "call" | "seal" | "lookUpImage">,
+  { name, settings, secrets, login, compose }: DeploymentRequest,
 ) {
-  const currentSpec = await fetchSpec(cluster, name);
-  const base =
-    currentSpec !== null && isCompleteSpec ? keepNonComposeFields(currentSpec) : currentSpec;
+  const current = await findDeployment(cluster, name);
+  const currentSpec = current?.spec ?? null;
+  const base = currentSpec !== null && compose ? keepNonComposeFields(currentSpec) : currentSpec;
   const fullSpec =
     base === null ? settings : { ...mergeFields(base, settings), image: settings.image };
   const parsed = parseInput(namedSpec, "deployment", { ...fullSpec, name });
@@ -42,14 +42,62 @@ export async function buildRequest(
   const sealedFields = {
     ...(hasSecrets && { sealedEnv: await cluster.seal(secrets, name) }),
     ...(login && { registryAuth: await cluster.seal(login, owner) }),
+    ...(compose &&
+      settings.files && {
+        files: await sealFiles(settings.files, currentSpec?.files ?? [], (path) =>
+          cluster.seal({ content: compose.service.secretFiles[path] ?? "" }, name),
+        ),
+      }),
   };
+  const tag = await checkTag(cluster, current, settings.image);
   return {
     body: { ...settings, ...sealedFields },
     fullSpec: { ...fullSpec, ...sealedFields },
     kept: base === null ? [] : listKeptFields(base, { ...settings, ...sealedFields }),
-    changes:
-      currentSpec && diffSpecs(currentSpec, deploymentSpec.parse({ ...fullSpec, ...sealedFields })),
+    changes: currentSpec && [
+      ...tag.changes,
+      ...diffSpecs(currentSpec, deploymentSpec.parse({ ...fullSpec, ...sealedFields })),
+    ],
+    hasTagMoved: tag.changes.length > 0,
+    warnings: tag.warnings,
+    current,
   };
+}
+
+export type BuiltRequest = DeploymentRequest & Awaited<ReturnType<typeof buildRequest>>;
+
+/** Members remember the image that a tag named when it was deployed. This checks whether it still names that image. */
+async function checkTag(
+  { lookUpImage }: Pick<Cluster, "lookUpImage">,
+  current: DeploymentView | null,
+  tag: string,
+): Promise<{ readonly changes: readonly Difference[]; readonly warnings: readonly string[] }> {
+  const isRemembered = current?.spec.image === tag && current.image && current.image !== tag;
+  if (!isRemembered) return { changes: [], warnings: [] };
+  const { name, image: from } = current;
+  const found = await lookUpImage(name);
+  if ("problem" in found) {
+    const warning = `${tag} could not be looked up again, so ${name} keeps ${from}: ${found.problem}`;
+    return { changes: [], warnings: [warning] };
+  }
+  const changes = found.image === from ? [] : [{ field: "resolvedImage", from, to: found.image }];
+  return { changes, warnings: [] };
+}
+
+/** A secret that has not changed keeps its ciphertext, so that its replicas keep running. */
+function sealFiles(
+  files: readonly FileEntry[],
+  currentFiles: readonly FileEntry[],
+  seal: (path: string) => Promise<string>,
+): Promise<FileEntry[]> {
+  return Promise.all(
+    files.map(async (file) => {
+      if (file.kind !== "secret") return file;
+      const before = currentFiles.find(({ path }) => path === file.path);
+      const isSame = before?.kind === "secret" && before.fingerprint === file.fingerprint;
+      return { ...file, sealed: isSame ? before.sealed : await seal(file.path) };
+    }),
+  );
 }
 
 /**
@@ -78,9 +126,9 @@ function keepNonComposeFields(currentSpec: DeploymentSpec): DeploymentSpec {
   return storedSpec.parse({ ...Object.fromEntries(kept), image: currentSpec.image, policy });
 }
 
-async function fetchSpec(cluster: Pick<Cluster, "call">, name: string) {
+async function findDeployment(cluster: Pick<Cluster, "call">, name: string) {
   try {
-    return (await fetchDeployment(cluster, name)).spec;
+    return await fetchDeployment(cluster, name);
   } catch (error) {
     if (error instanceof RefusedError && error.status === 404) return null;
     throw error;

@@ -1,17 +1,15 @@
 /** Builds the requested deployment from the command line, a file, or both. */
 
-import { buffer } from "node:stream/consumers";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { z } from "zod";
 import { deriveDeploymentName } from "../../../node/src/services/deployments/views.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
-import { decodeText, TextError } from "../../../node/src/textFile.ts";
 import { cores, variable, wholeNumber } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
-import { readArgumentFile } from "../../lib/givenFile.ts";
-import { readJson } from "../../lib/readJson.ts";
 import { shellWords } from "../../lib/shellWord.ts";
-import { parseComposeProject, type SpecInput } from "./composeFile.ts";
+import { findBuiltImage } from "./compose/builtImages.ts";
+import { type ComposeService, readComposeProject } from "./compose/project.ts";
+import type { SpecInput } from "./compose/service.ts";
+import { readSpecFile, type SpecFile } from "./specFile.ts";
 
 export type DeploymentRequest = {
   readonly name: string;
@@ -20,16 +18,20 @@ export type DeploymentRequest = {
   readonly secrets: Env;
   /** The login for the image's registry. */
   readonly login?: Login | undefined;
-  /** True if the settings come from a Compose file. Settings that the file omits are then reset instead of kept. */
-  readonly isCompleteSpec?: boolean;
-  /** The other services of its Compose file. */
-  readonly neighbours?: readonly string[];
+  /** Set if the settings come from a Compose file. Settings that the file omits are then reset instead of kept. */
+  readonly compose?: ComposeOrigin;
+};
+type ComposeOrigin = Pick<SpecFile, "isJson" | "warnings"> & {
+  readonly service: ComposeService;
+  /** All services of the file, also those that --name leaves out. */
+  readonly serviceNames: readonly string[];
 };
 type Login = { readonly username: string; readonly password: string };
 
 export type SpecOptions = {
   readonly file?: string;
   readonly name?: string;
+  readonly adopt?: boolean;
   readonly replicas?: number;
   readonly port?: readonly Port[];
   readonly front?: readonly Front[];
@@ -60,15 +62,23 @@ const restartPolicies = ["always", "on-failure", "never"];
 export function addSpecOptions(command: Command): Command {
   const collect = (text: string, before: readonly string[] = []) => [...before, text];
   return command
-    .argument("[image]", "name@sha256:…; a tag is resolved once; sha256:… is one that members have")
+    .argument(
+      "[image]",
+      "name@sha256:…; a tag is looked up each time; sha256:… is one that members have",
+    )
     .option(
       "--file <file>",
-      "JSON: the settings, or a Compose project; - for the standard input. Other options take precedence",
+      "a Compose file, or the settings as JSON; - for the standard input. Other options take precedence",
     )
     .option(
       "--name <name>",
       "the deployment's name (default: derived from its image); picks one service of a Compose project",
     )
+    .option(
+      "--adopt",
+      "a Compose service updates the deployment of its name that has no project, with its volumes and secrets",
+    )
+    .option("--no-adopt", "a Compose service runs beside such a deployment")
     .option("--replicas <count>", "number of replicas", (text) => wholeNumber(text, 0, 100))
     .option("--port <port>", "such as 8000, or 8080:8000 for 8080 at each member; repeatable", port)
     .option(
@@ -144,26 +154,29 @@ export async function parseDeploymentRequests(
   options: SpecOptions,
 ): Promise<readonly DeploymentRequest[]> {
   const { file, name } = options;
-  const content = file === undefined ? {} : await readSpecFile(file);
+  if (file === undefined) return [withOptions({}, image, options)];
+  const { content, isJson, composePath, warnings } = await readSpecFile(file);
   if (!("services" in content)) return [withOptions(content, image, options)];
-  const allServices = parseComposeProject(content);
-  const chosenServices = allServices.filter((service) => service.name === (name ?? service.name));
+  const { names, services } = await readComposeProject(content, {
+    only: name,
+    path: composePath,
+    isJson,
+    findBuiltImage: image === undefined ? findBuiltImage : async () => ({ image }),
+  });
   // An image, a secret, a registry login or a front port is meant for one service, not for all of them.
   const needsSingleService =
     (image ?? options.secret ?? options.registryAuth ?? options.front) !== undefined;
-  if (chosenServices.length === 0 || (needsSingleService && chosenServices.length > 1)) {
-    const names = allServices.map((service) => service.name).join(", ");
-    throw new UsageError(`expected --name with one of the file's services: ${names}`);
+  if (needsSingleService && services.length > 1) {
+    throw new UsageError(`expected --name with one of the file's services: ${names.join(", ")}`);
   }
-  return chosenServices.map((service) => ({
-    ...withOptions(service, image, options),
-    isCompleteSpec: true,
-    neighbours: allServices.flatMap((other) => (other === service ? [] : other.name)),
+  return services.map((service) => ({
+    ...withOptions({ ...service.settings, name: service.name }, image, options),
+    compose: { service, serviceNames: names, isJson, warnings },
   }));
 }
 
 function withOptions(
-  before: z.output<typeof anySpec>,
+  before: SpecFile["content"],
   image: string | undefined,
   options: SpecOptions,
 ): DeploymentRequest {
@@ -199,33 +212,6 @@ const withoutUndefined = (fields: object): object =>
 function mergeGroup(name: string, before: object = {}, changes: object = {}): object {
   const merged = { ...before, ...changes };
   return Object.keys(merged).length === 0 ? {} : { [name]: merged };
-}
-
-const groupSchema = z.looseObject({}).optional();
-const anySpec = z.looseObject({
-  name: z.string().optional(),
-  image: z.string().optional(),
-  resources: groupSchema,
-  policy: groupSchema,
-});
-
-async function readSpecFile(file: string): Promise<z.output<typeof anySpec>> {
-  const text = file === "-" ? await readStandardInput() : readArgumentFile(file, "--file");
-  const parsed = readJson(text, anySpec);
-  if (parsed.ok) return parsed.value;
-  const advice = /^services:/m.test(text)
-    ? "; for a Compose file: docker compose config --format json | dstack-cluster run --file -"
-    : "";
-  throw new UsageError(`--file ${file}: ${parsed.problem}${advice}`);
-}
-
-async function readStandardInput(): Promise<string> {
-  if (process.stdin.isTTY) throw new UsageError("--file -: expected JSON through a pipe");
-  try {
-    return decodeText(await buffer(process.stdin));
-  } catch (error) {
-    throw error instanceof TextError ? new UsageError(`--file -: ${error.message}`) : error;
-  }
 }
 
 function volume(text: string, before: readonly Volume[] = []): readonly Volume[] {

@@ -2,6 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { elapsed } from "../../lib/elapsed.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
+import type { Condition } from "./compose/schema.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
 
@@ -22,11 +23,18 @@ const resolvingMsMax = 15_000;
 /** The reason that the cluster reports if no member was started with a container engine. Waiting does not help then. */
 const noEngineReason = "no member can: it has no container engine (DOCKER_SOCKET)";
 
+export type WaitOptions = {
+  readonly timeoutMs: number;
+  readonly log: (line: string) => void;
+  /** Waits for what a Compose service's `depends_on` asks for instead. */
+  readonly condition?: Condition;
+};
+
 /** @returns `shown`: the deployment's final state; `problem`: why it does not run as requested, or null if it does */
 export async function waitUntilHealthy(
   cluster: Pick<Cluster, "call" | "names">,
   name: string,
-  { timeoutMs, log }: { readonly timeoutMs: number; readonly log: (line: string) => void },
+  { timeoutMs, log, condition }: WaitOptions,
 ): Promise<{ readonly shown: DeploymentView; readonly problem: string | null }> {
   const startMs = performance.now();
   const names = await cluster.names();
@@ -42,14 +50,18 @@ export async function waitUntilHealthy(
     lastReason = findReason(shown, names) ?? lastReason;
     const nowMs = performance.now();
     healthySinceMs = isRolledOut(shown) ? (healthySinceMs ?? nowMs) : null;
-    const isSteady = shown.spec.health !== null || nowMs - (healthySinceMs ?? nowMs) >= steadyMs;
-    if (healthySinceMs !== null && isSteady) return { shown, problem: null };
+    const isSteady = hasHealthCheck(shown) || nowMs - (healthySinceMs ?? nowMs) >= steadyMs;
+    if (condition !== undefined) {
+      const result = checkCondition(shown, condition);
+      if (result !== null) return { shown, ...result };
+    } else if (healthySinceMs !== null && isSteady) return { shown, problem: null };
     const waitedMs = nowMs - startMs;
     const failure = findFailure(shown, waitedMs, names);
     if (failure !== null) return { shown, problem: failure };
     if (waitedMs > timeoutMs) {
       const explanation = lastReason ?? lines.at(-1) ?? "nothing is known of its replicas";
-      return { shown, problem: `it is not healthy after ${timeoutMs / 1_000} s: ${explanation}` };
+      const goal = condition === "service_completed_successfully" ? "done" : "healthy";
+      return { shown, problem: `it is not ${goal} after ${timeoutMs / 1_000} s: ${explanation}` };
     }
     await pause(pollIntervalMs);
   }
@@ -78,6 +90,41 @@ export async function waitUntilGone(
     }
     await pause(pollIntervalMs);
   }
+}
+
+function hasHealthCheck({ spec, replicas, generation }: DeploymentView): boolean {
+  if (spec.health?.kind !== "image") return spec.health !== null;
+  return replicas.some((replica) => replica.generation === generation && replica.hasImageCheck);
+}
+
+/** @returns null while it is open whether the condition will hold */
+function checkCondition(shown: DeploymentView, condition: Condition) {
+  const { spec, replicas, generation } = shown;
+  const current = replicas.filter((replica) => replica.wanted && replica.generation === generation);
+  const holdsForAll = (holds: (replica: Replica) => boolean) =>
+    current.length === spec.replicas && current.every(holds) ? { problem: null } : null;
+  if (condition === "service_started") {
+    // A replica is `starting` before its container exists, and until its first check.
+    return holdsForAll(
+      (replica) =>
+        isHealthy(replica, spec) ||
+        (replica.reason !== null && ["starting", "unhealthy"].includes(replica.state)),
+    );
+  }
+  if (condition === "service_completed_successfully") {
+    return holdsForAll((replica) => isDone(replica, spec));
+  }
+  if (current.some((replica) => isDone(replica, spec))) {
+    return { problem: "it has ended, but another service waits for it with service_healthy" };
+  }
+  if (current.some(({ state }) => state === "healthy") && !hasHealthCheck(shown)) {
+    return {
+      problem:
+        "another service waits for it with service_healthy, but neither the file nor its image has a " +
+        "health check. Add a `healthcheck`, or use service_started",
+    };
+  }
+  return holdsForAll(({ state }) => state === "healthy");
 }
 
 function isRolledOut({ spec, replicas, generation }: DeploymentView): boolean {

@@ -10,8 +10,14 @@ import {
 
 import { parseDeploymentRequests } from "../../../../scripts/operations/deployments/specOptions.ts";
 
-/** @param spec the spec of the deployment with that name; null if there is none */
-function clusterWith(spec: object | null) {
+/**
+ * @param spec the spec of the deployment with that name; null if there is none
+ * @param lookup what the members find when they look its tag up again
+ */
+function clusterWith(
+  spec: object | null,
+  lookup: Awaited<ReturnType<Cluster["lookUpImage"]>> = { image: "web@sha256:old" },
+) {
   const problem = {
     status: 404,
     code: "deployment.unknown",
@@ -19,10 +25,14 @@ function clusterWith(spec: object | null) {
     outcome: "definite",
   } as const;
   const call = async () => {
-    if (spec !== null) return { spec };
+    if (spec !== null) return { name: "web", spec, image: "web@sha256:old" };
     throw new RefusedError(problem, { outcome: "definite", idempotencyKey: null });
   };
-  return { call: call as unknown as Cluster["call"], seal: async () => "sealed" };
+  return {
+    call: call as unknown as Cluster["call"],
+    seal: async () => "sealed",
+    lookUpImage: async () => lookup,
+  };
 }
 
 const request = { name: "web", settings: { image: "web:2", resources: { cpu: 1 } }, secrets: {} };
@@ -77,4 +87,26 @@ test("a Compose service that the members would refuse is reported before any ser
   await expect(requireAccepted(clusterWith(null), requests)).rejects.toThrow(
     "nothing was changed, because of web: ",
   );
+});
+
+test("a tag is looked up again, and counts as a change only if it has moved", async () => {
+  const before = deploymentSpec.parse(request.settings);
+  expect(await buildRequest(clusterWith(before), request)).toMatchObject({
+    changes: [],
+    hasTagMoved: false,
+  });
+  expect(
+    await buildRequest(clusterWith(before, { image: "web@sha256:new" }), request),
+  ).toMatchObject({
+    changes: [{ field: "resolvedImage", from: "web@sha256:old", to: "web@sha256:new" }],
+    hasTagMoved: true,
+  });
+});
+
+test("a tag that cannot be looked up keeps its image, with a warning", async () => {
+  const cluster = clusterWith(deploymentSpec.parse(request.settings), { problem: "no registry" });
+  expect(await buildRequest(cluster, request)).toMatchObject({
+    hasTagMoved: false,
+    warnings: ["web:2 could not be looked up again, so web keeps web@sha256:old: no registry"],
+  });
 });

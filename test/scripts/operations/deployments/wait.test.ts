@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { Condition } from "../../../../scripts/operations/deployments/compose/schema.ts";
 import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
 import {
   type DeploymentView,
@@ -119,3 +120,27 @@ test.each([
     expect(advice.includes("rollback")).toBe(formerImage !== null);
   },
 );
+
+const running = { ...replica, state: "healthy", exitCode: null };
+const checking = { ...running, state: "starting", reason: "not healthy yet" };
+const done = { ...running, state: "exited", exitCode: 0 };
+
+test.each<[Condition, readonly object[], string | null]>([
+  ["service_started", [{ ...running, state: "pulling" }, checking], null],
+  ["service_healthy", [checking, { ...running, hasImageCheck: true }], null],
+  ["service_healthy", [{ ...running, hasImageCheck: false }], "nor its image has a health check"],
+  ["service_healthy", [checking, done], "it has ended"],
+  ["service_completed_successfully", [running, done], null],
+  ["service_completed_successfully", [running, { ...done, exitCode: 1 }], "exited"],
+])("the wait for %s ends with the last of the states %j", async (condition, states, reason) => {
+  const task = { replicas: 1, health: { kind: "image" }, policy: { restart: "never" } };
+  const views = states.map((state) => ({ ...shop, spec: task, replicas: [state] }));
+  const call = (async () => views.shift()) as unknown as Cluster["call"];
+  const options = { timeoutMs: 60_000, log: () => undefined, condition };
+  const { problem } = await waitUntilHealthy(
+    { call, names: async () => new Map() },
+    "shop",
+    options,
+  );
+  expect([views, problem]).toEqual([[], reason && expect.stringContaining(reason)]);
+});

@@ -1,0 +1,158 @@
+import { renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { RefusedError } from "../../../../node/client/index.ts";
+import {
+  capabilities,
+  type DeploymentSpec,
+  deploymentSpec,
+} from "../../../../node/src/services/deployments/spec.ts";
+import { formatDiff } from "../../../../scripts/operations/deployments/diff.ts";
+import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
+import { prepareRequests } from "../../../../scripts/operations/deployments/prepare.ts";
+import type { BuiltRequest } from "../../../../scripts/operations/deployments/request.ts";
+import { parseDeploymentRequests } from "../../../../scripts/operations/deployments/specOptions.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+function refuse(status: 404 | 409, code: "deployment.unknown" | "members.behind"): never {
+  const problem = { status, code, title: code, outcome: "definite" } as const;
+  throw new RefusedError(problem, { outcome: "definite", idempotencyKey: null });
+}
+
+let sealCount = 0;
+
+/** Prepares a project in JSON for members that have these deployments. @returns the first request, and the notes */
+async function prepare(project: object, specs: Record<string, DeploymentSpec>, isBehind = false) {
+  const file = join(temporaryFolder(), "project.json");
+  writeFileSync(file, JSON.stringify(project));
+  const views = Object.entries(specs).map(([name, spec]) => ({ name, spec, image: null }));
+  async function call(route: string, input: { params: { name: string }; body: object }) {
+    if (route === "GET /api/v1/deployments") return views;
+    if (route === "GET /api/v1/volumes") return [];
+    if (route.endsWith("/plan"))
+      return isBehind && "project" in input.body ? refuse(409, "members.behind") : {};
+    return (
+      views.find(({ name }) => name === input.params.name) ?? refuse(404, "deployment.unknown")
+    );
+  }
+  const cluster = {
+    call: call as unknown as Cluster["call"],
+    seal: async () => `${++sealCount}`.padStart(4, "0"),
+    lookUpImage: async () => ({ problem: "not asked" }),
+  };
+  const notes: string[] = [];
+  const deployments = await parseDeploymentRequests(undefined, { file });
+  const [request] = await prepareRequests(cluster, deployments, {
+    log: (line) => notes.push(line),
+  });
+  return { ...(request as BuiltRequest), notes: notes.join("\n") };
+}
+
+test("settings that a Compose file omits are dropped, unless Compose cannot express them, and the diff shows this", async () => {
+  const spec = deploymentSpec.parse({
+    image: "web:1",
+    entrypoint: ["old"],
+    env: { A: "1", B: "2" },
+    egress: true,
+    spread: "require",
+    policy: { atMostOnce: true, stopGraceMs: 1_000 },
+  });
+  const web = {
+    image: "web:2",
+    environment: { A: "1" },
+    cap_drop: ["ALL"],
+    read_only: true,
+  };
+  const { name, changes, kept } = await prepare({ services: { web } }, { web: spec });
+  expect(formatDiff(name, changes).split("\n")).toEqual([
+    "web changes:",
+    '- image: "web:1"',
+    '+ image: "web:2"',
+    '- entrypoint: ["old"]',
+    '- env.B: "2"',
+    "- policy.stopGraceMs: 1000",
+  ]);
+  expect(kept).toEqual(["spread", "policy.atMostOnce"]);
+});
+
+test("JSON that version 0.2.0 ran updates the same deployment, and keeps its volumes, secrets and restarts", async () => {
+  const volumes = [{ name: "data", path: "/data" }];
+  const spec = deploymentSpec.parse({
+    image: "db:1",
+    egress: true,
+    capabilities,
+    volumes,
+    sealedEnv: "aa",
+  });
+  const db = {
+    image: "db:1",
+    volumes: [{ type: "volume", source: "data", target: "/data", volume: {} }],
+  };
+  const project = { name: "shop", services: { db }, volumes: { data: { name: "shop_data" } } };
+  const { name, changes, notes } = await prepare(project, { db: spec });
+  expect([name, changes?.map(({ field }) => field)]).toEqual(["db", ["project", "writableRoot"]]);
+  expect(notes).toMatch(
+    /db: In JSON, `restart` is `always`.*db: In JSON, an image's own health check/s,
+  );
+});
+
+test.each([
+  ["service_healthy", { health: { kind: "image" }, policy: { restart: "always" } }],
+  ["service_completed_successfully", { health: null, policy: { restart: "never" } }],
+])("a service in JSON gets the default of Compose that %s needs", async (condition, settings) => {
+  const services = {
+    db: { image: "db:1" },
+    web: { image: "web:1", depends_on: { db: { condition } } },
+  };
+  expect((await prepare({ name: "shop", services }, {})).fullSpec).toMatchObject(settings);
+});
+
+test("a second project's service gets neither the name nor the secrets of the first one's", async () => {
+  const project = { name: "shop", service: "db" };
+  const db = deploymentSpec.parse({ image: "db:1", project, sealedEnv: "aa" });
+  const blog = await prepare({ name: "blog", services: { db: { image: "db:1" } } }, { db });
+  expect([blog.name, blog.fullSpec.sealedEnv, blog.changes]).toEqual(["blog-db", undefined, null]);
+  expect(blog.notes).toContain("db belongs to the service db of shop, so this one is blog-db.");
+});
+
+test("a secret is sealed again only after its file has changed", async () => {
+  const file = join(temporaryFolder(), "password");
+  writeFileSync(file, "one");
+  const services = { db: { image: "db:1", secrets: [{ source: "password" }] } };
+  const project = { name: "shop", services, secrets: { password: { file } } };
+  const db = deploymentSpec.parse((await prepare(project, {})).fullSpec);
+  expect((await prepare(project, { db })).changes).toEqual([]);
+  writeFileSync(`${file}.new`, "two");
+  renameSync(`${file}.new`, file);
+  expect((await prepare(project, { db })).changes).toMatchObject([
+    { field: "files /run/secrets/password" },
+  ]);
+});
+
+test("a service that has left the file is named", async () => {
+  const old = deploymentSpec.parse({ image: "old:1", project: { name: "shop", service: "old" } });
+  const project = { name: "shop", services: { web: { image: "web:1" } } };
+  expect((await prepare(project, { "shop-old": old })).notes).toContain(
+    "`deployment remove shop-old`",
+  );
+});
+
+test("while members of an earlier release remain, JSON is sent without the fields that they cannot read", async () => {
+  const project = { name: "shop", services: { api: { image: "api:1" }, web: { image: "web:1" } } };
+  const { fullSpec, notes } = await prepare(project, {}, true);
+  const released = [
+    "image",
+    "command",
+    "env",
+    "ports",
+    "egress",
+    "resources",
+    "writable",
+    "capabilities",
+    "health",
+    "policy",
+  ];
+  expect(Object.keys(fullSpec).sort()).toEqual(released.sort());
+  expect(fullSpec.health).toBeNull();
+  expect(notes).toContain("Some members run an earlier release");
+});
