@@ -1,0 +1,21 @@
+# A proxy with mounted settings, an app and a cache. No service has `restart`.
+services:
+  proxy:
+    build: { context: ../images, target: proxy }
+    cpus: 0.25
+    ports: ["80"]
+    volumes:
+      - ./proxy:/etc/proxy:ro
+    depends_on: [app]
+  app:
+    build: { context: ../images, target: app }
+    cpus: 0.25
+    expose: ["8000"]
+    environment:
+      - STORE=http://shop_cache:5000
+    depends_on: [cache]
+  cache:
+    build: { context: ../images, target: store }
+    cpus: 0.25
+    container_name: shop_cache
+    labels: { tier: cache }
