@@ -31,7 +31,8 @@ start; the gas of the last job may exceed it. \`job settle\` refunds a job that 
 
 Each payment is recorded in --payments before it is sent. A post that repeats a chain_job_id or Idempotency-Key is not
 paid again, even after a kill: it gets the same job, or 409 with the job's id if the adapter has returned that job since
-its start. A post with neither counts as a new job. The next start finishes a post that was paid but interrupted.
+its start. A post with neither is a new job, unless an equal one was paid but got no response. The next start finishes
+a post that was paid but interrupted.
 
 A worker is online while it polls for available jobs, after signing in or with its ?worker_address. The adapter renews
 its claims until their deadlines, even if the client has exited, and settles its earnings. A worker's own quality_score
