@@ -12,7 +12,12 @@
  *
  * Each Compose project has one more network, and only there do containers reach each other. It is internal, and the
  * machine has no address on it, so no packet leaves it.
+ *
+ * An engine resolves a container's `hostname` for all containers on its networks, and prefers networks that are not
+ * internal. On a shared network, `hostname: db` would so hide the `db` of every project behind an unreachable address.
+ * Replicas with a `hostname` therefore share these networks only with replicas of the same `hostname`.
  */
+import { hash } from "node:crypto";
 import type { Template } from "../spec.ts";
 import { type Engine, EngineError } from "./engine.ts";
 
@@ -21,7 +26,7 @@ export type Networks = {
    * @returns the network's name, once the network exists
    * @throws EngineError if the network would not isolate workloads
    */
-  ensureNetwork(template: Pick<Template, "egress" | "uses">): Promise<string>;
+  ensureNetwork(template: Pick<Template, "egress" | "uses" | "hostname">): Promise<string>;
   /** Like `ensureNetwork`, for the network of a Compose project. */
   ensureProjectNetwork(project: string): Promise<string>;
   /**
@@ -67,7 +72,7 @@ export function createNetworks(engine: Engine, nodeId: string, label: string): N
   }
 
   return {
-    ensureNetwork({ egress, uses = [] }) {
+    ensureNetwork({ egress, uses = [], hostname }) {
       const isolatedKind = uses.length > 0 ? "linked" : "closed";
       const kind = egress ? "open" : isolatedKind;
       const Options = {
@@ -77,7 +82,9 @@ export function createNetworks(engine: Engine, nodeId: string, label: string): N
       };
       // An engine may enable IPv6 by default, and would give IPv6 packets the machine's real address.
       const ipv6Options = kind === "linked" && { EnableIPv6: false };
-      const settings = { Name: `dstack-cluster-${nodeId}-${kind}`, Options, ...ipv6Options };
+      const suffix = hostname === undefined ? "" : `-${hash("sha256", hostname).slice(0, 16)}`;
+      const Name = `dstack-cluster-${nodeId}-${kind}${suffix}`;
+      const settings = { Name, Options, ...ipv6Options };
       return enqueue(() => createIfMissing(engine, label, settings));
     },
     ensureProjectNetwork(project) {
