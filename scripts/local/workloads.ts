@@ -7,8 +7,10 @@ import {
   listContainers,
   removeContainer,
 } from "../../node/src/services/deployments/member/containers.ts";
+import { removeFiles } from "../../node/src/services/deployments/member/fileMounts.ts";
 import { findWorkloadHost } from "../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { removeGuards } from "../../node/src/services/deployments/member/guard.ts";
+import { socketFolderName } from "../../node/src/services/deployments/member/replica.ts";
 import { listRelays } from "../../node/src/services/deployments/project/relayContainers.ts";
 import { describeError } from "../lib/failure.ts";
 import { nodeName, nodeUrl } from "../target/addresses.ts";
@@ -16,8 +18,8 @@ import type { Layout } from "../target/layout.ts";
 import { readRecord } from "../target/record.ts";
 
 /**
- * Removes the containers of this cluster's nodes. The nodes must be stopped first, or they would restart the
- * containers.
+ * Removes the containers of this cluster's nodes, with their networks and files. The nodes must be stopped first, or
+ * they would restart the containers.
  *
  * @param onlyNumber the number of a single node; by default all nodes
  * @returns the replicas that ran in the containers, as `NAME/ID`
@@ -45,6 +47,11 @@ export async function removeWorkloads(
     const ids = [...[...containers.values()].map(({ id }) => id), ...relays.map(([, id]) => id)];
     // No grace period is needed, because the containers write only to memory.
     await Promise.all(ids.map((id) => removeContainer(workloadHost, id, 0)));
+    // The node may have stopped between removing a network's last container and removing the network.
+    await workloadHost.networks.removeUnused();
+    // These include secrets in clear. The node writes them again when it restarts the replica.
+    for (const replicaKey of containers.keys())
+      await removeFiles(join(folder, socketFolderName(replicaKey)));
     return [...containers.keys()];
   });
   try {

@@ -42,7 +42,7 @@ export type SupervisorDependencies = {
   /** The headers that authenticate the engine at a registry. */
   readonly loadRegistryAuth: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
   readonly openSecret: OpenSecret;
-  readonly relays: Pick<Relays, "waitUntilReady">;
+  readonly relays: Pick<Relays, "waitUntilReady" | "release">;
   readonly guard: Pick<GuardClient, "waitUntilSafeToStart">;
   readonly boot: Pick<Boot, "mayStart">;
   /** Returns the replica's current row. */
@@ -156,6 +156,9 @@ export function superviseReplica(
     context.setState("stopping", { reason: stopReason });
     if (hasClients && !isUrgent) await pause(drainMs);
     await removeReplica(context, socket, () => (isUrgent ? 0 : stopGraceSeconds(replica)));
+    // Without its deployment, it is not known whether the replica had a project.
+    if (deployment === null || findNetworkProject(deployment.spec) !== null)
+      await context.relays.release(context.workloadHost, replicaKey);
     isRemoved = true;
   }
 

@@ -38,6 +38,11 @@ export type Relays = {
    * @throws Error if a relay cannot be started
    */
   waitUntilReady(host: WorkloadHost, project: string): Promise<void>;
+  /**
+   * Removes the relays that only this replica needed. Call it after its container is removed, and before reporting
+   * that, so that a node that is stopped after its last replica leaves nothing on the engine.
+   */
+  release(host: WorkloadHost, replicaKey: string): Promise<void>;
 };
 
 type Relay = {
@@ -55,6 +60,7 @@ const pollIntervalMs = 100;
 
 export function createRelays(context: MemberContext): Relays {
   const relays = new Map<string, Relay>();
+  const removedKeys = new Set<string>();
   const runCleanup = oneAtATime(context, "removing unused relays failed", checkIntervalMs);
   /** An earlier process may have left relays. */
   let mayHaveUnused = true;
@@ -62,7 +68,10 @@ export function createRelays(context: MemberContext): Relays {
   let cleanup: Promise<unknown> = Promise.resolve();
 
   function refresh(host: WorkloadHost): void {
-    const services = context.read((tables) => listProjectServices(tables, context.member));
+    const services = context.read((tables) => {
+      for (const key of removedKeys) if (!tables.replicas.has(key)) removedKeys.delete(key);
+      return listProjectServices(tables, context.member, removedKeys);
+    });
     const wanted = new Map(services.map((service) => [toRelayId(service), service]));
     for (const [id, relay] of relays) {
       if (wanted.has(id)) continue;
@@ -83,6 +92,17 @@ export function createRelays(context: MemberContext): Relays {
       await removeRelay(host, container);
       await rm(join(context.folder, id), { recursive: true, force: true });
     }
+    // An earlier process may have ended between removing a network's last container and removing the network.
+    await host.networks.removeUnused();
+  }
+
+  function startCleanup(host: WorkloadHost): Promise<void> {
+    mayHaveUnused = false;
+    const removal = cleanup.then(() => removeUnused(host));
+    cleanup = removal.catch(() => {
+      mayHaveUnused = true;
+    });
+    return removal;
   }
 
   context.signal.addEventListener("abort", () => {
@@ -92,15 +112,13 @@ export function createRelays(context: MemberContext): Relays {
     update(host) {
       refresh(host);
       for (const relay of relays.values()) relay.syncInBackground();
-      if (!mayHaveUnused) return;
-      runCleanup(async () => {
-        mayHaveUnused = false;
-        const removal = cleanup.then(() => removeUnused(host));
-        cleanup = removal.catch(() => {
-          mayHaveUnused = true;
-        });
-        await removal;
-      });
+      if (mayHaveUnused) runCleanup(() => startCleanup(host));
+    },
+    async release(host, replicaKey) {
+      removedKeys.add(replicaKey);
+      refresh(host);
+      // If this fails, `update` tries again.
+      await (mayHaveUnused ? startCleanup(host).catch(() => undefined) : cleanup);
     },
     async waitUntilReady(host, project) {
       refresh(host);

@@ -36,13 +36,20 @@ export function findNetworkProject({
   return hostNames === undefined ? null : (project?.name ?? null);
 }
 
-/** Lists the services of every project that has a replica at this member. */
-export function listProjectServices(tables: Tables, member: string): readonly ProjectService[] {
+/**
+ * Lists the services of every project that has a replica at this member.
+ * @param removedKeys replicas whose containers this member has removed, although the cluster still lists them
+ */
+export function listProjectServices(
+  tables: Tables,
+  member: string,
+  removedKeys: ReadonlySet<string>,
+): readonly ProjectService[] {
   const findProject = (replica: Replica) =>
     findNetworkProject(findReplicaVersion(tables, replica)?.spec ?? {});
   const projects = new Set(
-    [...tables.replicas.entries()].flatMap(([, replica]) =>
-      replica.member === member ? (findProject(replica) ?? []) : [],
+    [...tables.replicas.entries()].flatMap(([key, replica]) =>
+      replica.member === member && !removedKeys.has(key) ? (findProject(replica) ?? []) : [],
     ),
   );
   if (projects.size === 0) return [];
