@@ -338,6 +338,13 @@ describe("reputation", () => {
 });
 
 describe("deployments", () => {
+  test("a deployment with a secret file is named after a restore under another contract", async () => {
+    const { cluster, call } = createFleet();
+    const files = [{ kind: "secret", path: "/run/secrets/password", sealed: "abcd" }];
+    await call("POST /deploy", { name: "web", image, files });
+    expect(cluster.restore({ onto: "newContract" }).join()).toMatch(/secret files .*: web\./);
+  });
+
   test.each(allClusters)("replicas start on the new members at once: %s", async (onto) => {
     const { cluster, call, say, become, replicas } = createFleet();
     await say();

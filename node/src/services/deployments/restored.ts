@@ -14,6 +14,7 @@ import {
 import { source } from "./onOrder.ts";
 import { scheduleReconcile } from "./placement.ts";
 import { isDone } from "./rollout.ts";
+import { hasSealedValues } from "./spec.ts";
 import { type deploymentTables, findReplicaVersion, recordEvent } from "./tables.ts";
 
 type Context = RestoredContext<typeof deploymentTables>;
@@ -38,8 +39,7 @@ export function adaptDeployments(context: Context, reconcileTimer: Timer<null>):
   const [[name, deployment] = []] = context.deployments.entries("", progress.name);
   const isComplete = forgetMachines(context, name === undefined ? "" : `${name}/`, progress);
   if (name !== undefined && deployment !== undefined && isComplete) {
-    const { sealedEnv, registryAuth } = deployment.spec;
-    if (!context.origin.isSameContract && (sealedEnv !== null || registryAuth !== null))
+    if (!context.origin.isSameContract && hasSealedValues(deployment.spec))
       progress.sealed = addName(progress.sealed, name);
     recordEvent(context, name, { text: "the cluster was restored from a backup" });
     progress.name = name;
@@ -98,7 +98,7 @@ function describeLosses({ unique, sealed, volumes }: Progress): string[] {
     unique.count > 0 &&
       `These deployments must run at most once, and start here now: ${formatNames(unique)}. If the old cluster still runs them, remove them there.`,
     sealed.count > 0 &&
-      `The secret variables or registry logins of these deployments were sealed for the old cluster, and cannot be opened here: ${formatNames(sealed)}. Deploy them again with \`dstack-cluster run\` and their secrets.`,
+      `The secret variables, secret files or registry logins of these deployments were sealed for the old cluster, and cannot be opened here: ${formatNames(sealed)}. Deploy them again with \`dstack-cluster run\` and their secrets.`,
   ];
   return notes.filter((note) => note !== false);
 }

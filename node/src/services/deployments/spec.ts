@@ -290,8 +290,10 @@ function checkCombinations(spec: DeploymentSpec, { addIssue }: z.RefinementCtx):
   }
   for (const problem of findVolumeProblems(spec)) refuse("volumes", problem);
   const { files = [] } = spec;
-  for (const problem of findFileProblems(files, [...writable, ...executable, ...volumePaths]))
-    refuse("files", problem);
+  const writablePaths = [...writable, ...executable, ...volumePaths].map((path) =>
+    posix.resolve("/", path),
+  );
+  for (const problem of findFileProblems(files, writablePaths)) refuse("files", problem);
   if (spec.hostNames !== undefined && spec.project === undefined)
     refuse("hostNames", "expected `project` too: only the services of a project see these names");
   const published = ports.flatMap((portEntry) => portEntry.published ?? []);
@@ -350,6 +352,11 @@ export function mergeFields(
 ): Partial<SpecInput> {
   const merged = groups.map((group) => [group, { ...existing?.[group], ...input[group] }]);
   return { ...existing, ...input, ...Object.fromEntries(merged) };
+}
+
+/** Whether the spec holds anything that is sealed to the cluster's key. */
+export function hasSealedValues({ sealedEnv, registryAuth, files = [] }: DeploymentSpec): boolean {
+  return sealedEnv !== null || registryAuth !== null || files.some(({ kind }) => kind === "secret");
 }
 
 /** Whether two templates are equal, and so produce the same containers. */
