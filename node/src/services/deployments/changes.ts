@@ -272,18 +272,19 @@ export function removeVolume(
 
 /**
  * Merges the fields that the client sent, without schema defaults, over the existing deployment's spec. Nothing is kept
- * from the deployment of another project's service.
+ * from the deployment of another project's service. A request without `project` changes the existing deployment within
+ * its project, unless it asks to replace it.
  */
 export function mergeSpec(
   context: Pick<DeploymentCall, "deployments" | "volumes" | "sent" | "refuse">,
   name: string,
-  project: DeploymentSpec["project"],
+  { project, replaces }: Pick<DeploymentSpec, "project"> & { readonly replaces: boolean },
 ) {
   const { name: _name, ...fields } = fromSnakeCase(deploymentSpec, context.sent.body) as {
     readonly name?: string;
   };
   const isOtherOwner =
-    project !== undefined && findOwnerConflict(context, name, { project }) !== null;
+    (project !== undefined || replaces) && findOwnerConflict(context, name, { project }) !== null;
   const existing = isOtherOwner ? undefined : context.deployments.get(name)?.spec;
   return parseSpec(mergeFields(existing, fields), context.refuse);
 }
