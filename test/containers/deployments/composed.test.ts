@@ -30,6 +30,7 @@ let project: Project;
 /** On the engine's bridge, which only this machine and its containers reach. */
 let front: { readonly host: string; readonly at: number };
 const [web, single, caller] = [unique("web"), unique("single"), unique("caller")];
+const shop = unique("shop");
 
 beforeAll(async () => {
   const format = "{{(index .IPAM.Config 0).Gateway}}";
@@ -74,6 +75,27 @@ test("the load balancer of a containerized node reaches all replicas, for client
     .toBe(0);
 });
 
+test("containerized nodes mount a deployment's files, and connect a project's services by name", async () => {
+  const toService = (service: string) => ({
+    image: server.image,
+    name: `${shop}-${service}`,
+    project: { name: shop, service },
+    hostNames: [service],
+    resources: server.resources,
+  });
+  const files = [{ kind: "file", path: "/srv/server.js", content: program }];
+  await deploy({ ...toService("api"), command: ["node", "/srv/server.js"], files });
+  const script = `exec 3<>/dev/tcp/api/8000 && printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3 && grep ${shop}-api <&3`;
+  await deploy({
+    ...toService("client"),
+    command: ["bash", "-c", `until (${script}); do sleep 0.2; done`],
+    policy: { restart: "never" },
+  });
+  await expect
+    .poll(async () => (await fetchDeployment(`${shop}-client`)).replicas[0]?.exitCode, patience)
+    .toBe(0);
+});
+
 test("the guard process stops an at-most-once replica that has lost its node, and then exits", async () => {
   const policy = { atMostOnce: true, stopAfterDisconnectMs: 5_000 };
   const status = await fetch(`${project.urls[0]}/status`);
@@ -95,11 +117,14 @@ test("the guard process stops an at-most-once replica that has lost its node, an
 });
 
 test("removed deployments leave no containers", async () => {
-  for (const name of [web, single, caller]) {
+  for (const name of [web, single, caller, `${shop}-api`, `${shop}-client`]) {
     const remove = async () => (await fetch(getDeploymentUrl(name), { method: "DELETE" })).status;
     await expect.poll(remove, patience).toBe(404);
     await expect.poll(() => listContainers(name), patience).toEqual([]);
   }
+  const filter = ["--quiet", "--filter", `name=${shop}`];
+  await expect.poll(() => docker(["ps", "--all", ...filter]), patience).toBe("");
+  await expect.poll(() => docker(["network", "ls", ...filter]), patience).toBe("");
 });
 
 /** The URL at a node that is never killed. */

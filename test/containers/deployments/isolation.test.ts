@@ -141,6 +141,49 @@ test("a replica's network reaches no other workload, and none of its member's po
   for (const name of others) await members.ask("DELETE", `/api/v1/deployments/${name}`);
 });
 
+test("a project's names lead to its own services, and to no other project or member", async () => {
+  const [shop, blog] = [unique("shop"), unique("blog")];
+  const { member } = (await members.ask<{ member: string }[]>("GET", "/api/v1/machines"))[0] ?? {};
+  // On one member and with `egress`, all of them could share a network.
+  const toService = (name: string, service: string) => ({
+    project: { name, service },
+    hostNames: [service],
+    constraints: { members: [member] },
+    egress: true,
+    resources: { cpu: 0.2, memoryMb },
+  });
+  const servers = [
+    { name: `${shop}-db`, ...toService(shop, "db"), env: { VERSION: shop } },
+    { name: `${blog}-db`, ...toService(blog, "db"), hostname: "db" },
+  ];
+  for (const server of servers) await members.ask("POST", "/deploy", { image, ...server });
+  for (const { name } of servers) await members.untilHealthy(name, 1);
+
+  const filter = `name=${blog}-db`;
+  const ofBlog = (await docker(["ps", "--quiet", "--filter", filter])).trim().split("\n");
+  const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}";
+  const addresses = (await docker(["inspect", "--format", format, ...ofBlog])).trim().split(/\s+/);
+  // The relay's address, and the replica's two.
+  expect(addresses).toHaveLength(3);
+  const targets = [
+    ...addresses.map((address) => `${address}:8000`),
+    ...members.cluster.nodes.map(({ url }) => `db:${new URL(url).port}`),
+  ];
+  const connect = "my $peer = IO::Socket::INET->new(PeerAddr => shift, Timeout => 1) or exit 1";
+  const get = `perl -MIO::Socket::INET -e '${connect}; print $peer "GET /\\n\\n"; print <$peer>'`;
+  // The member may not have seen the port yet.
+  const own = `until ${get} db:8000 | grep -q ${shop}; do sleep 0.2; done`;
+  const others = Object.fromEntries(targets.map((target) => [target, `${get} ${target}`]));
+  const web = toService(shop, "web");
+  // The machine has no route into a project's network. With `egress`, packets to these addresses would leave it.
+  const results = await Promise.all([
+    listSuccessfulAttempts({ own, ...others }, { ...web, egress: false }),
+    listSuccessfulAttempts({ own }, web),
+  ]);
+  expect(results).toEqual([["won: own"], ["won: own"]]);
+  for (const { name } of servers) await members.ask("DELETE", `/api/v1/deployments/${name}`);
+});
+
 const memberRequestCommand = (path: string) =>
   `perl -MIO::Socket::UNIX -e '$| = 1; my $door = IO::Socket::UNIX->new(Peer => "${socketDir}/member.sock") or die; print $door "GET ${path} HTTP/1.1\\r\\n\\r\\n"; print <$door>'`;
 

@@ -196,3 +196,21 @@ test.each([
   expect(deploy(settings)).toMatchObject({ status: 409, members: ["first"] });
   expect(deploy({}).status).toBe(200);
 });
+
+test.each([
+  { project: { name: "shop", service: "web" } },
+  { files: [{ kind: "folder", path: "/app" }] },
+  { health: { kind: "image" } },
+  { volumes: [{ name: "data", path: "/data", readOnly: true }] },
+  { user: "node" },
+  { writableRoot: true },
+])("a deployment with %j is refused while a member runs 0.2.0", (settings) => {
+  const leader = createLeader(
+    services.find(({ name }) => name === "deployments") ?? expect.unreachable(),
+  );
+  const deploy = () => leader.call("POST /deploy", { image: "nginx", ...settings });
+  leader.setOthers({ older: readEarlierFormats("0.2.0") });
+  expect(deploy()).toMatchObject({ status: 409, code: "members.behind", members: ["older"] });
+  leader.setOthers({});
+  expect(deploy().status).toBe(200);
+});

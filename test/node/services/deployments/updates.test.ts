@@ -135,3 +135,33 @@ test.each([
   await fleet.miss(fleet.replicas()[0]?.member ?? "", 60_000);
   expect(listStates(fleet.replicas())).toEqual(expected);
 });
+
+test("a tag is resolved again only with ?resolve, and the old replica runs until then", async () => {
+  const fleet = createFleet();
+  await fleet.say();
+  const show = async () => (await fleet.call("GET /api/v1/deployments/:name")).body;
+  const deploy = (query: object | null) =>
+    fleet.cluster.call("POST /deploy", {
+      body: { name: "web", image: "web:latest" },
+      query,
+      caller: "ann",
+    });
+  const resolveTo = (resolved: string, generation: number) =>
+    fleet.say({ images: { web: { generation, image: resolved, reason: null } } });
+  deploy(null);
+  const { generation } = await show();
+  await resolveTo(image, generation);
+  await fleet.become("healthy");
+  deploy({ resolve: "false" });
+  expect(await show()).toMatchObject({ image, generation });
+
+  deploy({ resolve: "true" });
+  // A late report about the first lookup.
+  await resolveTo(image, generation);
+  const unresolved = await show();
+  expect(unresolved).toMatchObject({ image: null, replicas: [{ generation, state: "healthy" }] });
+  const newer = `web@sha256:${"2".repeat(64)}`;
+  await resolveTo(newer, unresolved.generation);
+  expect(await show()).toMatchObject({ image: newer, formerImage: image });
+  expect(fleet.replicas().map((each) => each.generation)).toContain(unresolved.generation);
+});

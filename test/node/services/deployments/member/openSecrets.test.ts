@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { decryptEnv } from "../../../../../node/src/services/deployments/member/openSecrets.ts";
+import {
+  decryptEnv,
+  decryptFile,
+} from "../../../../../node/src/services/deployments/member/openSecrets.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 import type { Deployment } from "../../../../../node/src/services/deployments/tables.ts";
 import { type Env, sealEnv, serveEnvKey } from "../../../../../node/src/services/sealedEnv.ts";
@@ -12,12 +15,16 @@ const at = {
   sign: () => "",
 };
 
-async function sealAndDecrypt(env: Env): Promise<Env> {
+async function sealForWeb(env: Env): Promise<string> {
   const { publicKey } = (await (await serveEnvKey(at, "deployments")).json()) as {
     publicKey: string;
   };
   const owner = { ...chain, service: "deployments", owner: "web" } as const;
-  const sealedEnv = await sealEnv(env, publicKey, owner);
+  return sealEnv(env, publicKey, owner);
+}
+
+async function sealAndDecrypt(env: Env): Promise<Env> {
+  const sealedEnv = await sealForWeb(env);
   const spec = deploymentSpec.parse({ image: "web:1", env: { A: "1", B: "2" }, sealedEnv });
   return decryptEnv(at, { name: "web", spec } as Deployment);
 }
@@ -34,3 +41,14 @@ test.each<Env>([{ A: "sec\0ret" }, { "": "secret" }, { "A=B": "secret" }, { "A\0
     expect(refusal).not.toMatch(/sec|ret/);
   },
 );
+
+test("a secret file opens only for the deployment for which it was sealed", async () => {
+  const sealed = await sealForWeb({ content: btoa("hunter2") });
+  const file = { kind: "secret", path: "/run/secrets/password", sealed } as const;
+  expect(String(await decryptFile(at, { name: "web" }, file))).toBe("hunter2");
+  await expect(decryptFile(at, { name: "other" }, file)).rejects.toEqual(
+    new Error(
+      "/run/secrets/password: expected `content` that was sealed to this cluster's key, for other",
+    ),
+  );
+});
