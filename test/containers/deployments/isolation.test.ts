@@ -143,12 +143,12 @@ test("a replica's network reaches no other workload, and none of its member's po
 
 test("a project's names lead to its own services, and to no other project or member", async () => {
   const [shop, blog] = [unique("shop"), unique("blog")];
-  const { member } = (await members.ask<{ member: string }[]>("GET", "/api/v1/machines"))[0] ?? {};
+  const { node } = await members.ask<{ node: { wallet: string } }>("GET", "/status");
   // On one member and with `egress`, all of them could share a network.
   const toService = (name: string, service: string) => ({
     project: { name, service },
     hostNames: [service],
-    constraints: { members: [member] },
+    constraints: { members: [node.wallet] },
     egress: true,
     resources: { cpu: 0.2, memoryMb },
   });
