@@ -4,6 +4,7 @@ import type { z } from "zod";
 import {
   capabilities,
   type deploymentSpec,
+  projectSchema,
 } from "../../../../node/src/services/deployments/spec.ts";
 import { readMounts } from "./mounts.ts";
 import { readNetwork } from "./network.ts";
@@ -56,7 +57,7 @@ export function readService(file: ComposeFile, name: string, service: Service, f
   );
   const settings: Omit<SpecInput, "image"> = {
     ...(file.name !== undefined && {
-      project: { name: shortenProjectName(file.name), service: name },
+      project: { name: toProjectName(file.name), service: name },
     }),
     ...(replicas !== undefined && { replicas }),
     ...readCommand(service, findings),
@@ -90,9 +91,10 @@ export function readService(file: ComposeFile, name: string, service: Service, f
   return { settings, secretFiles };
 }
 
-/** Compose names a project after its folder, so the name can be longer than the 63 characters that members take. */
-function shortenProjectName(name: string): string {
-  return name.length <= 63 ? name : `${name.slice(0, 54)}-${hash("sha256", name).slice(0, 8)}`;
+/** Version 0.2.0 took any name. One that members would refuse, such as a very long one, is made to fit. */
+function toProjectName(name: string): string {
+  if (projectSchema.shape.name.safeParse(name).success) return name;
+  return `${name.replace(/\W/g, "_").slice(0, 54)}_${hash("sha256", name).slice(0, 8)}`;
 }
 
 /** Some keys are taken only with the value that holds for every replica anyway. */

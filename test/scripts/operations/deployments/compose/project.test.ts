@@ -236,11 +236,10 @@ test("a built image is looked for under the name that Compose gives it", async (
   expect(settings.image).toBe("built/shop-web");
 });
 
-test("a project's name is shortened if members would refuse it, and stays distinct", async () => {
-  const services = await Promise.all(
-    ["a", "b"].map((end) => readWeb({}, { name: "x".repeat(63) + end })),
-  );
-  expect(new Set(services.map(({ settings }) => settings.project?.name)).size).toBe(2);
+test("project names that members would refuse are made to fit, and stay distinct", async () => {
+  const names = ["x".repeat(64), "x".repeat(65), "my shop", "my/shop", ""];
+  const services = await Promise.all(names.map((name) => readWeb({}, { name })));
+  expect(new Set(services.map(({ settings }) => settings.project?.name)).size).toBe(names.length);
 });
 
 test("with --name, the problems of other services do not matter", async () => {
