@@ -50,7 +50,9 @@ async function act(what: string, body: object): Promise<void> {
 /** A figure is null while a busy member is slow to report it, so this polls as the page does. */
 async function expectPage({ route, reads }: (typeof pages)[keyof typeof pages]): Promise<void> {
   const client = await getAdapterClient("creator");
-  await soon(async () => (await client.ask(underPrefix(route))).answer).toMatchObject(reads);
+  // The panel's server would cache a response with status 200, and the page would never change.
+  await soon(() => client.ask(underPrefix(route))).toMatchObject({ status: 203, answer: reads });
+  expect(await client.ask(route)).toMatchObject({ status: 200 });
 }
 
 const staked = once(async () => {

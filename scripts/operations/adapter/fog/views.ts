@@ -13,6 +13,16 @@ export type Views = Readonly<Record<string, View>>;
 
 const prefix = "/fog";
 
+/**
+ * The control panel polls these through its Next.js server, which caches the first response with status 200 for ever,
+ * whatever its headers say. So under `/fog` they have status 203, which stands for a response that a proxy has changed.
+ */
+const polledRoutes = [
+  "GET /api/dashboard/stats",
+  "GET /api/betanet/status",
+  "GET /api/benchmarks/data",
+];
+
 /** Call this before the routes' own handlers are added. */
 export function addViews(app: Hono, views: Views): void {
   const prefixed = new WeakSet<Request>();
@@ -31,9 +41,10 @@ export function addViews(app: Hono, views: Views): void {
       if (!context.res.ok) return;
       const ours: unknown = await context.res.json();
       const theirs = await view(ours as never, context);
-      context.res = Response.json(
-        prefixed.has(context.req.raw) ? addBeside(theirs, ours) : addBeside(ours, theirs),
-      );
+      const status = polledRoutes.includes(route) ? 203 : 200;
+      context.res = prefixed.has(context.req.raw)
+        ? Response.json(addBeside(theirs, ours), { status })
+        : Response.json(addBeside(ours, theirs));
     });
   }
 }
