@@ -4,7 +4,16 @@ import * as AbiFunction from "ox/AbiFunction";
 import { expect, onTestFinished } from "vitest";
 import { openAdapter } from "../../../scripts/commands/adapter/main.ts";
 import { freePort } from "../../support/processes.ts";
-import { cluster, expectEventually, getUrl, having, here, type Json, read } from "./fixture.ts";
+import {
+  chain,
+  cluster,
+  expectEventually,
+  getUrl,
+  having,
+  here,
+  type Json,
+  read,
+} from "./fixture.ts";
 import { ether, passSeconds, transact } from "./scenarios.ts";
 
 const transfer = AbiFunction.from("function transfer(address to, uint256 value)");
@@ -56,7 +65,8 @@ export async function governThroughAdapter(): Promise<void> {
   const voter = await openVoter(2_000n * ether);
   expect(await voter.post("stake", stake, "s")).toMatchObject({ code: "stake.exists" });
   expect(await voter.post("proposals", proposal, "p")).toMatchObject({ code: "proposal.exists" });
-  await passSeconds(2);
+  // The vote begins while the chain is idle, so no block has that time yet.
+  await chain().call("evm_increaseTime", [2]);
   const ballot = { proposal_id: proposalId, voter: address, vote: false };
   expect(await voter.post("vote", ballot)).toMatchObject({ success: true, vote: "against" });
   expect(await voter.post("vote", ballot)).toMatchObject(refused);

@@ -15,6 +15,7 @@ import { RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { proposerSuffix } from "../../../../node/src/services/governance/proposals.ts";
 import { uint256 } from "../../../../node/src/services/governance/toSign.ts";
 import { describeTransactionError } from "../../deploy/refusal.ts";
+import { mine } from "../../governance/act.ts";
 import { type Address, readView } from "../../governance/readView.ts";
 import { sides } from "../../governance/tasks.ts";
 import type { Account } from "../../jobs/account.ts";
@@ -172,18 +173,19 @@ async function vote(adapter: Adapter, account: Account, input: z.output<typeof v
 }
 
 /**
- * Runs the transaction in the next block without sending it. The latest block of a development chain may be older than
- * the start of a vote.
+ * Runs the transaction without sending it.
  *
  * @returns the function's encoded result
  */
 async function simulate(
-  { jobContext: { rpc, market } }: Adapter,
+  { options, jobContext: { rpc, market } }: Adapter,
   purpose: string,
   { to, data }: ChargedTransaction,
 ): Promise<string> {
+  // The latest block of an idle local chain may be older than the start of the vote.
+  if (options.rpc === undefined) await mine(rpc);
   try {
-    return String(await rpc.call("eth_call", [{ from: market.address, to, data }, "pending"]));
+    return String(await rpc.call("eth_call", [{ from: market.address, to, data }, "latest"]));
   } catch (error) {
     if (!(error instanceof RpcRefusal) || error.revertData === null) throw error;
     return refuse(

@@ -24,6 +24,7 @@ function createClient(budget: string, result = Value.fromEther("100")) {
   const account = withBudget(unlimited, Value.fromEther(budget));
   const rpc = { call: async () => `0x${result.toString(16).padStart(64, "0")}` };
   const writes = createGovernanceWrites({
+    options: {},
     jobContext: { account, rpc, market: { address, call: async () => ({ address }) } },
     payments: { payOnce: (_names: unknown, pay: (account: Account) => unknown) => pay(account) },
   } as unknown as Adapter);
