@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { shellWords } from "../../../scripts/lib/shellWord.ts";
 import { program } from "../../support/commandLine.ts";
 import { docker } from "../project.ts";
@@ -29,15 +29,6 @@ afterAll(async () => {
   const withVolumes = await members.ask<{ deployment: string }[]>("GET", "/api/v1/volumes");
   await Promise.all(
     withVolumes.map(({ deployment }) => cli(["deployment", "remove", deployment, "--volumes"])),
-  );
-  for (const { name } of await members.ask<DeploymentView[]>("GET", "/api/v1/deployments")) {
-    await members.ask("DELETE", `/api/v1/deployments/${name}`);
-  }
-  // Members remove a project's relays and network only after its last replica.
-  const filters = Object.values(names).map((name) => `--filter=name=${name}`);
-  await vi.waitUntil(
-    async () => (await docker(["network", "ls", "--quiet", ...filters])) === "",
-    patience,
   );
   await members.remove();
   if (builtImages.length > 0) await docker(["image", "rm", ...builtImages]);
