@@ -14,7 +14,7 @@ import { startProcesses } from "../../../scripts/lab/processes/start.ts";
 import { createLayout } from "../../../scripts/target/layout.ts";
 import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";
-import { engineSocket, listContainers, unique } from "./members.ts";
+import { engineSocket, listContainers, tagLocally, unique } from "./members.ts";
 
 type Replica = { readonly id: string; readonly state: string };
 type Deployment = { readonly replicas: readonly Replica[] };
@@ -73,7 +73,7 @@ test("an at-most-once deployment starts one replica", async () => {
   const { port } = counter.address() as AddressInfo;
   const writer = {
     name,
-    image: "node:24-bookworm-slim",
+    image: await tagLocally("node:24-bookworm-slim"),
     command: ["node", "--eval", program],
     env: { COUNTER: `http://${host}:${port}/` },
     egress: true,

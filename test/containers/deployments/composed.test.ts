@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker, openProject, type Project } from "../project.ts";
-import { listContainers, unique } from "./members.ts";
+import { listContainers, tagLocally, unique } from "./members.ts";
 
 type Deployment = {
   /** URLs of the healthy replicas. */
@@ -19,7 +19,7 @@ const program = `
     http.get(member, (said) => said.pipe(response)).on("error", () => response.destroy());
   }).listen(8000);`;
 const server = {
-  image: "node:24-bookworm-slim",
+  image: await tagLocally("node:24-bookworm-slim"),
   command: ["node", "--eval", program],
   ports: [{ port: 8_000 }],
   resources: { cpu: 0.1 },

@@ -11,6 +11,7 @@ import {
   buildImage,
   listContainers,
   type Members,
+  noRegistry,
   openMembers,
   patience,
   unique,
@@ -104,10 +105,11 @@ test("the Deployments view shows members by the same names as the other views", 
 
 test("replacing a deployment's image needs confirmation, and keeps its other settings", async () => {
   const name = unique("site");
-  await Promise.all([1, 2].map((version) => docker(["tag", image, `${name}:${version}`])));
+  const tag = (version: number | string) => `${noRegistry}/${name}:${version}`;
+  await Promise.all([1, 2].map((version) => docker(["tag", image, tag(version)])));
   const form = page.getByRole("form", { name: "Deploy" });
   const deployVersion = async (version: number) => {
-    await form.getByLabel("Image").fill(`${name}:${version}`);
+    await form.getByLabel("Image").fill(tag(version));
     await form.getByRole("button", { name: "Deploy" }).click();
   };
   const fetchImage = async () => (await members.show(name)).spec.image;
@@ -118,14 +120,14 @@ test("replacing a deployment's image needs confirmation, and keeps its other set
 
   await deployVersion(2);
   await dialog.getByRole("button", { name: "Cancel" }).click();
-  expect(await fetchImage()).toBe(`${name}:1`);
+  expect(await fetchImage()).toBe(tag(1));
   await form.getByRole("button", { name: "Deploy" }).click();
   await dialog.getByRole("button", { name: "Replace" }).click();
   await dialog.waitFor({ state: "hidden" });
-  await expect.poll(fetchImage, patience).toBe(`${name}:2`);
+  await expect.poll(fetchImage, patience).toBe(tag(2));
   await members.untilHealthy(name, 2);
 
-  await section(name).getByRole("textbox", { name: "Image" }).fill(`${name}:none`);
+  await section(name).getByRole("textbox", { name: "Image" }).fill(tag("none"));
   await section(name).getByRole("button", { name: "Replace" }).click();
   const stuck =
     "Replicas of the newest generation: 0 of 2. Replicas of the previous generation: 2.";
@@ -137,7 +139,7 @@ test("replacing a deployment's image needs confirmation, and keeps its other set
   await back.getByText(`The deployment returns to ${image}`).waitFor();
   await back.getByRole("button", { name: "Roll back" }).click();
   await back.waitFor({ state: "hidden" });
-  await expect.poll(fetchImage, patience).toBe(`${name}:2`);
+  await expect.poll(fetchImage, patience).toBe(tag(2));
   expect((await members.show(name)).image).toBe(image);
   await section(name).getByText(stuck).waitFor({ state: "detached" });
   await members.ask("DELETE", `/api/v1/deployments/${name}`);

@@ -12,11 +12,12 @@ import {
   type Members,
   openMembers,
   patience,
+  tagLocally,
   unique,
 } from "./members.ts";
 
 const name = unique("sleeper");
-const spec = { image: "debian:bookworm-slim", command: ["sleep", "600"] };
+const spec = { image: await tagLocally("debian:bookworm-slim"), command: ["sleep", "600"] };
 let folder: string;
 let members: Members;
 /** node1 reaches the engine through this proxy. node2 connects directly, and node3 has no engine. */

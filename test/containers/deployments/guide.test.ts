@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { reserveLocation, startArgs } from "../../scripts/commands/start/command.ts";
+import { tagLocally } from "./members.ts";
 
 test("the guide's steps produce three responding replicas, and evidence of them", async () => {
   const guide = readFileSync("docs/deployments.md", "utf8");
@@ -19,7 +20,8 @@ test("the guide's steps produce three responding replicas, and evidence of them"
     start.replace("npm start", `npx dstack-cluster start --detach ${startArgs(place).join(" ")}`),
   );
   const [deploy = "", evidence = ""] = rest;
-  const urls = (await run(deploy)).match(/http:\S+/g) ?? [];
+  const image = await tagLocally("node:24-slim");
+  const urls = (await run(deploy.replace("node:24-slim", image))).match(/http:\S+/g) ?? [];
   expect(urls).toHaveLength(3);
   for (const url of urls) expect(await (await fetch(url)).text()).toBe("hello");
   expect(await run(evidence)).toContain("hello matches its specification");

@@ -109,6 +109,16 @@ export async function buildImage(dockerfile: string): Promise<string> {
   return id;
 }
 
+/** Nothing listens here. Members look a tag up in its registry first, and tests must not ask a public one. */
+export const noRegistry = "127.0.0.1:1";
+
+/** @returns another tag of a base image, which members find only on this machine */
+export async function tagLocally(image: string): Promise<string> {
+  const tag = `${noRegistry}/${image}`;
+  await docker(["tag", await buildImage(`FROM ${image}`), tag]);
+  return tag;
+}
+
 const server = String.raw`use strict; use IO::Socket::INET;
 my $door = IO::Socket::INET->new(LocalPort => 8000, Listen => 64, ReuseAddr => 1) or die $!;
 $SIG{TERM} = sub { exit 0 };
