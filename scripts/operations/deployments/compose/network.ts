@@ -1,4 +1,5 @@
 /** Turns a service's `ports`, `networks` and names into a deployment's settings. */
+import { listNetworks, readHostNames } from "./hostNames.ts";
 import { needsPrivileges } from "./otherKeys.ts";
 import type { ComposeFile, Findings, Service } from "./schema.ts";
 
@@ -26,30 +27,13 @@ export function readNetwork(file: ComposeFile, name: string, service: Service, f
   return {
     ports: readPorts(service, findings),
     egress: mode !== "none" && networks.some((each) => file.networks?.[each]?.internal !== true),
-    ...(hasHostNames && { hostNames: listHostNames(file, name, service) }),
+    ...(hasHostNames && { hostNames: readHostNames(file, name, findings) }),
     ...(hasHostNames && expose.length > 0 && { expose: expose.map(Number) }),
   };
 }
 
-function listNetworks({ networks = {} }: Service): readonly string[] {
-  const names = Object.keys(networks);
-  return names.length === 0 ? ["default"] : names;
-}
-
-/** Every name under which Docker would let the other services reach this one. */
-function listHostNames(file: ComposeFile, name: string, service: Service): string[] {
-  const links = Object.values(file.services ?? {}).flatMap((other) => other.links ?? []);
-  const names = [
-    name,
-    service.container_name,
-    service.hostname,
-    ...Object.values(service.networks ?? {}).flatMap((network) => network?.aliases ?? []),
-    ...links.flatMap((link) => (link.startsWith(`${name}:`) ? link.slice(name.length + 1) : [])),
-  ];
-  return [...new Set(names.filter((each) => each !== undefined))];
-}
-
 function readPorts({ ports = [] }: Service, findings: Findings) {
+  const seen = new Set<number>();
   return ports.flatMap(({ target = 0, published = "0", protocol = "tcp", host_ip: address }) => {
     const refuse = (reason: string) => {
       findings.refuse("ports", reason);
@@ -70,6 +54,8 @@ function readPorts({ ports = [] }: Service, findings: Findings) {
           "Remove the address, or the port: the project's services reach each other without it",
       );
     }
+    if (seen.has(target)) return refuse(`${target} is published twice. Keep one of the two`);
+    seen.add(target);
     return { port: target, published: Number(published) || null };
   });
 }

@@ -155,7 +155,7 @@ test("a service has every name that Docker would give it, and internal networks 
   const networks = { back: { internal: true }, front: {} };
   const services = await readServices({ name: "shop", services: { db, web }, networks });
   expect(services.map(({ settings }) => [settings.hostNames, settings.egress])).toEqual([
-    [["db", "shop_db", "primary", "sql", "store"], false],
+    [["db", "shop_db", "sql", "store", "primary"], false],
     [["web"], true],
   ]);
   expect(formatNotes(services).join("\n")).toContain(
@@ -197,6 +197,19 @@ test.each([
   [{ ports: [{ target: 80, published: "80-90" }] }, "expected one port instead of 80-90"],
   [{ networks: { back: { ipv4_address: "10.0.0.2" } } }, "networks.ipv4_address: a replica has no"],
   [{ platform: "wasi/wasm" }, "only Linux images"],
+  [
+    {
+      ports: [
+        { target: 80, published: "80" },
+        { target: 80, published: "8080" },
+      ],
+    },
+    "80 is published twice",
+  ],
+  [
+    { volumes: ["/a", "/b"].map((target) => ({ type: "volume", source: "data", target })) },
+    "data is mounted twice",
+  ],
   [{ enviroment: { A: "1" } }, "web.enviroment: members cannot apply it"],
   [{ depends_on: { web: {} } }, "web depend on each other"],
   [{ depends_on: { db: { condition: "service_healthy" } } }, "db has its health check turned off"],
