@@ -56,7 +56,7 @@ export function readLocalFiles(
     }
     const content = readFileSync(localPath);
     const { isExecutable = (stats.mode & 0o100n) !== 0n } = options;
-    const isSecret = options.isSecret === true || looksSecret(localPath, content);
+    const isSecret = options.isSecret === true || looksSecret([source, localPath, path], content);
     files.push(
       isSecret
         ? toSecret(path, content, `${stats.dev} ${stats.ino} ${stats.ctimeNs}`, isExecutable)
@@ -75,9 +75,13 @@ function requireFileInside(link: string, root: string): void {
   throw new Error(`${link} is a link, but not to a file in ${root}. Replace it with a copy`);
 }
 
-/** Under Compose a mounted file stays on this machine, so people mount keys without calling them secrets. */
-function looksSecret(path: string, content: Buffer): boolean {
-  return /^\.env(\.|$)/.test(basename(path)) || content.includes("PRIVATE KEY-----");
+/**
+ * Under Compose a mounted file stays on this machine, so people mount keys without calling them secrets.
+ * @param paths the file's paths on this machine and in the container
+ */
+export function looksSecret(paths: readonly string[], content: Buffer): boolean {
+  const isEnvFile = paths.some((path) => /\.env(\.|$)/.test(basename(path)));
+  return isEnvFile || content.includes("PRIVATE KEY-----");
 }
 
 export function toFile(path: string, content: Buffer, isExecutable: boolean): TravellingFile {

@@ -3,7 +3,13 @@ import { hash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { isAbsolute, posix } from "node:path";
 import { describeError } from "../../../lib/failure.ts";
-import { readLocalFiles, type TravellingFile, toFile, toSecret } from "./localFiles.ts";
+import {
+  looksSecret,
+  readLocalFiles,
+  type TravellingFile,
+  toFile,
+  toSecret,
+} from "./localFiles.ts";
 import { needsPrivileges } from "./otherKeys.ts";
 import type { ComposeFile, Findings, Service } from "./schema.ts";
 
@@ -122,7 +128,8 @@ function readReferences(
         );
       }
       const bytes = Buffer.from(text);
-      if (!isSecret) return [toFile(path, bytes, isExecutable === true)];
+      if (!(isSecret || looksSecret([path], bytes)))
+        return [toFile(path, bytes, isExecutable === true)];
       // Nothing shows whether a variable has changed since the last `run`.
       return [toSecret(path, bytes, randomUUID(), isExecutable === true)];
     }),
@@ -155,6 +162,10 @@ function toVolume(file: ComposeFile, serviceName: string, mount: Mount, findings
       `${source} is shared with ${otherUsers.join(", ")}, which may run on another member. ` +
         "Give each service its own volume, and pass the data over the network",
     );
+  }
+  const ownMounts = file.services?.[serviceName]?.volumes?.filter((each) => each.source === source);
+  if (ownMounts !== undefined && ownMounts.length > 1) {
+    findings.refuse("volumes", `${source} is mounted twice. Use one volume for each path`);
   }
   if (driver !== "local") {
     findings.refuse("volumes", `${source} has the driver ${driver}, which members lack. Remove it`);

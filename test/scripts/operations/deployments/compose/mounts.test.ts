@@ -105,3 +105,26 @@ test("a mount that cannot travel is refused with its cause", async () => {
     await expect(readWeb({ volumes: [mount] })).rejects.toThrow(reason);
   }
 });
+
+test.each([
+  ["prod.env", "/srv/settings"],
+  ["production", "/srv/.env"],
+  [".env", "/srv/settings"],
+])(
+  "a file of variables is sealed, whichever of its names says so: %s at %s",
+  async (name, path) => {
+    const folder = createFolder({ "prod.env": "A=hunter2", production: "A=hunter2" });
+    symlinkSync("production", join(folder, ".env"));
+    const { settings } = await readWeb({ volumes: [bind(join(folder, name), path)] });
+    expect(settings.files).toMatchObject([{ kind: "secret", path }]);
+    expect(JSON.stringify(settings)).not.toContain("hunter2");
+  },
+);
+
+test("a config that is written into the Compose file is sealed if it is a file of variables", async () => {
+  const { settings } = await readWeb(
+    { configs: [{ source: "variables", target: "/srv/.env" }] },
+    { configs: { variables: { content: "A=hunter2" } } },
+  );
+  expect(settings.files).toMatchObject([{ kind: "secret", path: "/srv/.env" }]);
+});
