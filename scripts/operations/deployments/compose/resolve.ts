@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { UsageError } from "../../../lib/command.ts";
+import { addVariableSources } from "./variableSources.ts";
 
 const outputBytesMax = 64 * 2 ** 20;
 
@@ -11,10 +12,25 @@ const outputBytesMax = 64 * 2 ** 20;
  * @throws UsageError if Compose is not installed, or refuses the file
  */
 export function resolveComposeFile(path: string, text: string) {
+  if (path === "-") return runCompose([path], text);
+  const { json, warnings } = runCompose([path], "");
+  // `docker compose up` would merge this file in, but not when it is given --file.
+  const override = path.replace(/(?<=(^|[/\\])(docker-)?compose)\.(?=ya?ml$)/, ".override.");
+  if (override !== path && existsSync(override)) {
+    warnings.push(
+      `${override} is not read. For both files, pipe \`docker compose config\` to --file -`,
+    );
+  }
+  return { json: addVariableSources(json, (file) => runCompose([path, "-"], file).json), warnings };
+}
+
+/** @param input the content of the file `-` */
+function runCompose(paths: readonly [string, ...string[]], input: string) {
+  const [path] = paths;
   const { error, status, stdout, stderr } = spawnSync(
     "docker",
-    ["compose", "--file", path, "config", "--format", "json"],
-    { ...(path === "-" && { input: text }), encoding: "utf8", maxBuffer: outputBytesMax },
+    ["compose", ...paths.flatMap((each) => ["--file", each]), "config", "--format", "json"],
+    { input, encoding: "utf8", maxBuffer: outputBytesMax },
   );
   if (status === null || /not a docker command|unknown (flag|command)/.test(stderr)) {
     throw new UsageError(
@@ -27,13 +43,6 @@ export function resolveComposeFile(path: string, text: string) {
   if (status !== 0)
     throw new UsageError(`--file ${path}: Compose refuses it: ${messages.join("\n")}`);
   const warnings = [...new Set(messages)].map((message) => `Compose: ${message}`);
-  // `docker compose up` would merge this file in, but not when it is given --file.
-  const override = path.replace(/(?<=(^|[/\\])(docker-)?compose)\.(?=ya?ml$)/, ".override.");
-  if (override !== path && existsSync(override)) {
-    warnings.push(
-      `${override} is not read. For both files, pipe \`docker compose config\` to --file -`,
-    );
-  }
   return { json: stdout, warnings };
 }
 
