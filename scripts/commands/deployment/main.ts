@@ -160,11 +160,13 @@ async function requireDeployment({ call }: Cluster, name: string): Promise<void>
   await call("GET /api/v1/deployments/:name", { params: { name }, consistency: "local" });
 }
 
-/** Rethrows a refusal with only its human-readable detail. */
+/** Rethrows a refusal with only its human-readable detail, and with a command in place of a route. */
 function withPlainErrors<Value>(work: Promise<Value>): Promise<Value> {
   return work.catch((error: unknown) => {
     if (!(error instanceof RefusedError)) throw error;
-    throw new Error(error.problem.detail ?? error.message, { cause: error });
+    const detail = error.problem.detail ?? error.message;
+    const message = detail.replace("GET /api/v1/deployments lists", "`deployment list` lists");
+    throw new Error(message, { cause: error });
   });
 }
 

@@ -54,7 +54,10 @@ export function chooseName(service: string, settings: SpecInput, options: Naming
   if (prefersServiceName && isUsable) return { name: service };
   const other = findHolder(fullName);
   if (other !== undefined) {
-    const advice = "Remove it with its volumes, or set COMPOSE_PROJECT_NAME";
+    const advice =
+      other.project?.name === project.name
+        ? `Rename the service ${service}`
+        : "Remove it with its volumes, or set COMPOSE_PROJECT_NAME";
     return { problem: `${fullName} belongs to ${describe(other)}. ${advice}` };
   }
   if (!prefersServiceName || namesake === undefined) return { name: fullName };

@@ -58,7 +58,10 @@ export async function readComposeProject(content: unknown, options: ProjectOptio
   const problems = otherKeys.flatMap(({ service, key, refusal: reason }) =>
     service === null && reason !== null ? `${key}: ${reason}` : [],
   );
-  if (names.length === 0) problems.push("services: expected at least one");
+  if (names.length === 0)
+    problems.push(
+      "services: expected at least one. For services with `profiles`, set COMPOSE_PROFILES",
+    );
   const services: ComposeService[] = [];
   const unbuilt: [string, Service][] = [];
   for (const [name, service] of sortByDependencies(file, problems)) {
