@@ -42,11 +42,15 @@ export async function applyRequests(
     const isInTurn = previous?.changes?.length || previous?.compose?.isJson;
     const waits = [
       ...listDependencies(request, requests),
-      ...(isInTurn ? [{ name: previous.name, condition: undefined }] : []),
+      ...(isInTurn ? [{ name: previous.name, condition: undefined, isRequired: true }] : []),
     ];
-    for (const { name, condition } of waits) {
+    for (const { name, condition, isRequired } of waits) {
       const outcome = await waitFor(name, condition);
       if (outcome.problem === null) continue;
+      if (!isRequired) {
+        options.log(`${request.name} starts without ${name}, which is not required.`);
+        continue;
+      }
       const skippedNames = requests.slice(index).map((skipped) => skipped.name);
       options.log(`Not updated: ${skippedNames.join(", ")}.`);
       return [outcome];
@@ -58,9 +62,9 @@ export async function applyRequests(
 
 /** With --name, the other services are not among the requests, and are not waited for. */
 function listDependencies({ compose }: BuiltRequest, requests: readonly BuiltRequest[]) {
-  return (compose?.service.dependencies ?? []).flatMap(({ name: service, condition }) => {
+  return (compose?.service.dependencies ?? []).flatMap(({ name: service, ...rest }) => {
     const request = requests.find((other) => other.compose?.service.name === service);
-    return request === undefined ? [] : { name: request.name, condition };
+    return request === undefined ? [] : { name: request.name, ...rest };
   });
 }
 

@@ -81,13 +81,32 @@ function nameServices(
       problems.push(choice.problem);
       continue;
     }
-    named.push({ ...deployment, name: choice.name });
+    named.push(keepReachable({ ...deployment, name: choice.name }, existing));
     if (choice.note !== undefined) notes.push(choice.note);
     // Two services, such as my_db and my-db, can lead to one name.
     holders.push({ name: choice.name, project: settings.project ?? null, spec: null, volumes: [] });
   }
   if (problems.length === 0) return { named, notes };
   throw new UsageError(["nothing was changed, because of these names:", ...problems].join("\n  "));
+}
+
+/** A file's only service needs no host names, unless services that have left the file still call it. */
+function keepReachable(
+  deployment: DeploymentRequest,
+  holders: readonly Holder[],
+): DeploymentRequest {
+  const { name, settings, compose } = deployment;
+  const { hostNames, expose } = holders.find((holder) => holder.name === name)?.spec ?? {};
+  const hasCallers = holders.some(
+    (other) =>
+      other.name !== name &&
+      other.spec?.hostNames &&
+      other.project?.name === settings.project?.name,
+  );
+  // Without `egress`, the file may have asked for no network at all.
+  const isAlone = compose?.serviceNames.length === 1 && settings.egress === true;
+  if (!(isAlone && hasCallers && hostNames)) return deployment;
+  return { ...deployment, settings: { ...settings, hostNames, ...(expose && { expose }) } };
 }
 
 function findOrphans([first]: readonly DeploymentRequest[], holders: readonly Holder[]) {

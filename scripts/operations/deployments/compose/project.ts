@@ -18,13 +18,20 @@ import {
 } from "./schema.ts";
 import { readService, type SpecInput } from "./service.ts";
 
+type Dependency = {
+  readonly name: string;
+  readonly condition: Condition;
+  /** If it is not, the service starts even if the condition fails. */
+  readonly isRequired: boolean;
+};
+
 export type ComposeService = {
   /** Its name in the file. */
   readonly name: string;
   readonly settings: SpecInput;
   /** The contents of its secret files in Base64, by path. They are not sealed yet. */
   readonly secretFiles: Readonly<Record<string, string>>;
-  readonly dependencies: readonly { readonly name: string; readonly condition: Condition }[];
+  readonly dependencies: readonly Dependency[];
   readonly notes: readonly string[];
   readonly passedOver: readonly string[];
 };
@@ -125,20 +132,25 @@ function readOneService(input: ServiceInFile, problems: string[]): ComposeServic
 }
 
 function readDependencies(file: ComposeFile, { depends_on = {} }: Service, findings: Findings) {
-  return Object.entries(depends_on).flatMap(([name, { condition = "service_started" }]) => {
-    const other = file.services?.[name];
-    // Compose leaves out an optional service whose profile is not enabled.
-    if (other === undefined) return [];
-    const { disable, test = [] } = other.healthcheck ?? {};
-    if (condition === "service_healthy" && (disable === true || test[0] === "NONE")) {
-      findings.refuse("depends_on", `${name} has its health check turned off. Use service_started`);
-    }
-    const isRestarted = ["always", "unless-stopped"].includes(other.restart ?? "no");
-    if (condition === "service_completed_successfully" && isRestarted) {
-      findings.refuse("depends_on", `${name} never completes. Remove its \`restart\``);
-    }
-    return { name, condition };
-  });
+  return Object.entries(depends_on).flatMap(
+    ([name, { condition = "service_started", required = true }]) => {
+      const other = file.services?.[name];
+      // Compose leaves out an optional service whose profile is not enabled.
+      if (other === undefined) return [];
+      const { disable, test = [] } = other.healthcheck ?? {};
+      if (condition === "service_healthy" && (disable === true || test[0] === "NONE")) {
+        findings.refuse(
+          "depends_on",
+          `${name} has its health check turned off. Use service_started`,
+        );
+      }
+      const isRestarted = ["always", "unless-stopped"].includes(other.restart ?? "no");
+      if (condition === "service_completed_successfully" && isRestarted) {
+        findings.refuse("depends_on", `${name} never completes. Remove its \`restart\``);
+      }
+      return { name, condition, isRequired: required };
+    },
+  );
 }
 
 /** @param problems receives the services that depend on each other */

@@ -3,8 +3,16 @@ import { applyRequests } from "../../../../scripts/operations/deployments/apply.
 import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
 import type { BuiltRequest } from "../../../../scripts/operations/deployments/request.ts";
 
-/** Applies two services without `depends_on`, the first of which fails. @returns the names that the members were sent */
-async function listSent(isJson: boolean, changes: BuiltRequest["changes"]) {
+/**
+ * Applies two services, the first of which fails.
+ * @param dependencies those of the second
+ * @returns the names that the members were sent
+ */
+async function listSent(
+  isJson: boolean,
+  changes: BuiltRequest["changes"],
+  dependencies: readonly object[] = [],
+) {
   const sent: string[] = [];
   const failed = {
     id: "1",
@@ -25,7 +33,7 @@ async function listSent(isJson: boolean, changes: BuiltRequest["changes"]) {
     changes,
     kept: [],
     current: null,
-    compose: { isJson, service: { name, dependencies: [] } },
+    compose: { isJson, service: { name, dependencies: name === "web" ? dependencies : [] } },
   }));
   const cluster = {
     call: call as unknown as Cluster["call"],
@@ -44,4 +52,10 @@ test("new services of a Compose file start without waiting for each other", asyn
 test("an update, and any project in JSON, stops at the first service that fails", async () => {
   expect(await listSent(false, [{ field: "image", to: "db:2" }])).toEqual(["db"]);
   expect(await listSent(true, null)).toEqual(["db"]);
+});
+
+test("a service starts although its dependency has failed only if that is not required", async () => {
+  const db = { name: "db", condition: "service_completed_successfully" };
+  expect(await listSent(false, null, [{ ...db, isRequired: true }])).toEqual(["db"]);
+  expect(await listSent(false, null, [{ ...db, isRequired: false }])).toEqual(["db", "web"]);
 });

@@ -156,3 +156,16 @@ test("while members of an earlier release remain, JSON is sent without the field
   expect(fullSpec.health).toBeNull();
   expect(notes).toContain("Some members run an earlier release");
 });
+
+test("the last service of a file keeps its name while a service that has left the file still runs", async () => {
+  const running = (service: string) =>
+    deploymentSpec.parse({
+      image: "a:1",
+      project: { name: "shop", service },
+      hostNames: [service],
+    });
+  const project = { name: "shop", services: { db: { image: "a:1" } } };
+  const withCaller = await prepare(project, { db: running("db"), web: running("web") });
+  expect(withCaller.fullSpec.hostNames).toEqual(["db"]);
+  expect((await prepare(project, { db: running("db") })).fullSpec.hostNames).toBeUndefined();
+});
