@@ -31,6 +31,10 @@ export async function openCluster(options: OpenClusterOptions) {
     return Buffer.from(bytes).toString("utf8");
   }
 
+  async function fetchSealingKey(): Promise<SealingKey> {
+    return JSON.parse(await text("/api/v1/deployments/env-key")) as SealingKey;
+  }
+
   return {
     call,
     text,
@@ -49,8 +53,12 @@ export async function openCluster(options: OpenClusterOptions) {
       const { contract, rpc } = await findContract(options, callMsMax);
       const domain = await fetchDomain(members, contract);
       const scope = { ...domain, service: "deployments", owner } as const;
-      const key = JSON.parse(await text("/api/v1/deployments/env-key")) as SealingKey;
-      return verifyKeyAndSeal(key, rpc, env, scope);
+      return verifyKeyAndSeal(await fetchSealingKey(), rpc, env, scope);
+    },
+    /** Differs whenever what was sealed for one cluster may not open in the other, as after a restore. */
+    async fetchSealingId(): Promise<string> {
+      const { chainId, contract } = await fetchDomain(members, options.contract ?? null);
+      return `${chainId} ${contract} ${(await fetchSealingKey()).publicKey}`;
     },
   };
 }

@@ -1,4 +1,5 @@
 /** The spec that a command line requests. If the deployment exists, it keeps the fields that are not given. */
+import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { RefusedError } from "../../../node/client/index.ts";
 import { parseInput } from "../../../node/src/framework/validation.ts";
@@ -27,7 +28,7 @@ import { type DeploymentView, fetchDeployment } from "./wait.ts";
  * default; `changes` and `current`: null if the deployment is new
  */
 export async function buildRequest(
-  cluster: Pick<Cluster, "call" | "seal" | "lookUpImage">,
+  cluster: Pick<Cluster, "call" | "seal" | "fetchSealingId" | "lookUpImage">,
   { name, settings, secrets, login, compose }: DeploymentRequest,
 ) {
   const current = await findDeployment(cluster, name);
@@ -44,7 +45,7 @@ export async function buildRequest(
     ...(login && { registryAuth: await cluster.seal(login, owner) }),
     ...(compose &&
       settings.files && {
-        files: await sealFiles(settings.files, currentSpec?.files ?? [], (path) =>
+        files: await sealFiles(cluster, settings.files, currentSpec?.files ?? [], (path) =>
           cluster.seal({ content: compose.service.secretFiles[path] ?? "" }, name),
         ),
       }),
@@ -84,18 +85,21 @@ async function checkTag(
   return { changes, warnings: [] };
 }
 
-/** A secret that has not changed keeps its ciphertext, so that its replicas keep running. */
-function sealFiles(
+/** A secret keeps its ciphertext while neither it nor the cluster's key changes, so that its replicas keep running. */
+async function sealFiles(
+  { fetchSealingId }: Pick<Cluster, "fetchSealingId">,
   files: readonly FileEntry[],
   currentFiles: readonly FileEntry[],
   seal: (path: string) => Promise<string>,
 ): Promise<FileEntry[]> {
+  const sealingId = files.some(({ kind }) => kind === "secret") ? await fetchSealingId() : "";
   return Promise.all(
     files.map(async (file) => {
       if (file.kind !== "secret") return file;
       const before = currentFiles.find(({ path }) => path === file.path);
-      const isSame = before?.kind === "secret" && before.fingerprint === file.fingerprint;
-      return { ...file, sealed: isSame ? before.sealed : await seal(file.path) };
+      const fingerprint = hash("sha256", `${sealingId} ${file.fingerprint}`).slice(0, 32);
+      const isSame = before?.kind === "secret" && before.fingerprint === fingerprint;
+      return { ...file, fingerprint, sealed: isSame ? before.sealed : await seal(file.path) };
     }),
   );
 }

@@ -20,6 +20,7 @@ function refuse(status: 404 | 409, code: "deployment.unknown" | "members.behind"
 }
 
 let sealCount = 0;
+let sealingId = "first key";
 
 /** Prepares a project in JSON for members that have these deployments. @returns the first request, and the notes */
 async function prepare(project: object, specs: Record<string, DeploymentSpec>, isBehind = false) {
@@ -38,6 +39,7 @@ async function prepare(project: object, specs: Record<string, DeploymentSpec>, i
   const cluster = {
     call: call as unknown as Cluster["call"],
     seal: async () => `${++sealCount}`.padStart(4, "0"),
+    fetchSealingId: async () => sealingId,
     lookUpImage: async () => ({ problem: "not asked" }),
   };
   const notes: string[] = [];
@@ -113,6 +115,20 @@ test("a second project's service gets neither the name nor the secrets of the fi
   const blog = await prepare({ name: "blog", services: { db: { image: "db:1" } } }, { db });
   expect([blog.name, blog.fullSpec.sealedEnv, blog.changes]).toEqual(["blog-db", undefined, null]);
   expect(blog.notes).toContain("db belongs to the service db of shop, so this one is blog-db.");
+});
+
+test("a secret is sealed again for a cluster that was restored under another key", async () => {
+  const file = join(temporaryFolder(), "password");
+  writeFileSync(file, "one");
+  const services = { db: { image: "db:1", secrets: [{ source: "password" }] } };
+  const project = { name: "shop", services, secrets: { password: { file } } };
+  const db = deploymentSpec.parse((await prepare(project, {})).fullSpec);
+  sealingId = "second key";
+  const { changes, fullSpec } = await prepare(project, { db });
+  expect(changes).toHaveLength(1);
+  const [before, after] = [db, fullSpec].map(({ files }) => files?.[0]);
+  expect(after).toHaveProperty("sealed");
+  expect(after).not.toMatchObject({ sealed: before?.kind === "secret" && before.sealed });
 });
 
 test("a secret is sealed again only after its file has changed", async () => {
