@@ -208,7 +208,7 @@ function addPostCommand(job: Command, onTask: (task: Task) => void): void {
           request,
           every,
           times,
-          timeZone: timeZone ?? localTimeZone(),
+          timeZone: timeZone ?? findLocalTimeZone(job),
         });
       }
     });
@@ -227,7 +227,7 @@ function addScheduleCommands(job: Command, onTask: (task: Task) => void): void {
     .addOption(timeZoneOption())
     .action(
       (name: string, options: AsOptions<JobSpec> & Pick<Series, "every"> & Partial<Series>) => {
-        const { every, timeZone = localTimeZone(), ...work } = options;
+        const { every, timeZone = findLocalTimeZone(job), ...work } = options;
         onTask({ kind: "schedule", name, every, timeZone, work: toJobSpec(job, work) });
       },
     );
@@ -340,7 +340,15 @@ function timeZoneOption(): Option {
   });
 }
 
-const localTimeZone = (): string => new Intl.DateTimeFormat().resolvedOptions().timeZone ?? "UTC";
+/** The zone has no name if `TZ` is empty or unknown, which means UTC, or if it is a rule such as JST-9. */
+function findLocalTimeZone(job: Command): string {
+  const name: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+  if (name !== undefined && findTimeZoneProblem(name) === null) return name;
+  if (new Date().getTimezoneOffset() === 0) return "UTC";
+  return job.error(
+    "error: this machine's time zone has no name: expected --time-zone, such as Europe/Berlin",
+  );
+}
 
 /**
  * As in ISO 8601, a time without a zone is local. `Date.parse` alone would read a date without a time as UTC, and the

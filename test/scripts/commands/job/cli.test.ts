@@ -29,6 +29,17 @@ test.each(["NOT_SET_ANYWHERE", "=value", ""])(
   },
 );
 
+test("a schedule is in this machine's zone, which is UTC if TZ is empty, and must have a name", () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  function scheduleIn(zone: string) {
+    vi.stubEnv("TZ", zone);
+    return parseJobOptions(["schedule", "s1", "--module", "a.wasm", "--every", "night"]).task;
+  }
+  expect(scheduleIn("Asia/Tokyo")).toMatchObject({ timeZone: "Asia/Tokyo" });
+  expect(scheduleIn("")).toMatchObject({ timeZone: "UTC" });
+  expect(() => scheduleIn("JST-9")).toThrow("expected --time-zone");
+});
+
 test("recurring paid jobs need a count, and must end while the members still store their files", () => {
   expect(() => post("--every", "night")).toThrow("--every and --times together");
   expect(() => post("--every", "often", "--times", "2")).toThrow('such as "every night"');
