@@ -27,12 +27,14 @@ its status. Unsupported fields are returned under "ignored". Reads are forwarded
 field names.
 
 A job with a reward is funded on the chain. Rewards and their gas count against --budget, which resets at each
-start; the gas of the last job may exceed it. \`job settle\` refunds a job that was cancelled or has expired.
+start; the gas of the last request may exceed it. \`job settle\` refunds a job that was cancelled or has expired.
 
 Each payment is recorded in --payments before it is sent. A post that repeats a chain_job_id or Idempotency-Key is not
 paid again, even after a kill: it gets the same job, or 409 with the job's id if the adapter has returned that job since
 its start. A post with neither is a new job, unless an equal one was paid but got no response. The next start finishes
-a post that was paid but interrupted.
+a post that was paid but interrupted. A post without a reward pays nothing, and is always a new job.
+
+If two adapters use one key at the same moment, one may respond with 503. It has paid nothing, so repeat the request.
 
 A worker is online while it polls for available jobs, after signing in or with its ?worker_address. The adapter renews
 its claims until their deadlines, even if the client has exited, and settles its earnings. A worker's own quality_score

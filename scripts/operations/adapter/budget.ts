@@ -11,7 +11,10 @@ export type ChargedTransaction = OutgoingTransaction & {
   readonly cost?: {
     /** The tokens that it moves, in their smallest unit. The token has no price, so one token counts as one coin. */
     readonly tokens: bigint;
-    /** An approval needs room for its tokens in the budget, but only the transaction that moves them uses it up. */
+    /**
+     * An approval needs room for its tokens in the budget, but only the transaction that moves them uses it up. That
+     * transaction is not refused for the gas of its approval, which would then have been paid for nothing.
+     */
     readonly isApproval?: boolean;
   };
 };
@@ -26,6 +29,7 @@ export type ChargedTransaction = OutgoingTransaction & {
  */
 export function withBudget(account: Account, budget: bigint, stopSignal?: AbortSignal): Account {
   let remaining = budget;
+  let lastApprovalGas = 0n;
   let queue: Promise<unknown> = Promise.resolve();
 
   async function send(purpose: string, outgoing: ChargedTransaction): Promise<MinedTransaction> {
@@ -34,8 +38,10 @@ export function withBudget(account: Account, budget: bigint, stopSignal?: AbortS
     const needed = value + (cost?.tokens ?? 0n);
     const charged = cost?.isApproval === true ? value : needed;
     const rest = "the rest of the adapter's --budget";
-    requireWithin(needed, remaining > 0n ? remaining : 0n, "budget.spent", rest);
-    if (remaining <= 0n) {
+    const movesTokens = charged > value;
+    const available = movesTokens ? remaining + lastApprovalGas : remaining;
+    requireWithin(needed, available > 0n ? available : 0n, "budget.spent", rest);
+    if (available <= 0n) {
       const detail = `cannot ${purpose}: nothing is left for gas. Start the adapter with a larger --budget`;
       refuse(402, "budget.spent", detail);
     }
@@ -60,6 +66,7 @@ export function withBudget(account: Account, budget: bigint, stopSignal?: AbortS
     } finally {
       const gasCost = balanceBefore - value - (await account.balance().catch(() => balanceBefore));
       if (gasCost > 0n) remaining -= gasCost;
+      if (cost?.isApproval === true) lastApprovalGas = gasCost > 0n ? gasCost : 0n;
     }
   }
 

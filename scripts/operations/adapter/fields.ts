@@ -38,9 +38,13 @@ export function parseFields<Schema extends z.ZodType>(
 
 const text = z.string().optional();
 const amount = z.number().positive().optional();
+const expectedWei = "expected a whole number of wei, written in digits without an exponent";
 /** In wei. Numbers that are too large for JavaScript arrive here as strings of digits. */
 const reward = z
-  .union([z.int().min(0), z.string().regex(/^\d{1,77}$/)], "expected a whole number of wei")
+  .union(
+    [z.int(expectedWei).min(0, expectedWei), z.string().regex(/^\d{1,77}$/, expectedWei)],
+    expectedWei,
+  )
   .transform(BigInt)
   .optional();
 /** Python writes times in UTC without a zone. */

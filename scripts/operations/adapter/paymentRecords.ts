@@ -69,12 +69,15 @@ function canAccess(path: string, mode?: number): Promise<boolean> {
 export async function openPaymentRecords(folder: string) {
   const records = new Map<string, PaymentRecord>();
 
-  /** Reads the records that other adapters have added. @returns all records, newest first */
+  /** The hashes of the records that were there at the start, or that this adapter has written. */
+  const ownHashes = new Set<string>();
+
+  /** Reads the records that other adapters have added or finished. @returns all records, newest first */
   async function refresh(): Promise<readonly PaymentRecord[]> {
     for (const name of await listFiles(folder)) {
-      if (!name.endsWith(".json") || records.has(name)) continue;
+      if (!name.endsWith(".json") || toStage(records.get(name)) === stages.finished) continue;
       const record = await readRecord(join(folder, name));
-      if (!records.has(name)) records.set(name, record);
+      if (toStage(record) > toStage(records.get(name))) records.set(name, record);
     }
     return list();
   }
@@ -87,14 +90,29 @@ export async function openPaymentRecords(folder: string) {
   async function save(record: PaymentRecord): Promise<void> {
     const name = `${record.hash}.json`;
     records.set(name, record);
+    ownHashes.add(record.hash);
     await replaceFile(resolve(folder, name), `${JSON.stringify(record)}\n`).catch((cause) => {
       const remedy = "expected a writable folder, which --payments can name";
       throw new Error(`cannot write to ${folder} (${describeError(cause)}): ${remedy}`);
     });
   }
 
-  await refresh();
-  return { refresh, list, save };
+  for (const { hash } of await refresh()) ownHashes.add(hash);
+  return {
+    refresh,
+    list,
+    save,
+    /** Whether another adapter has added the record since this one started. */
+    isForeign: ({ hash }: PaymentRecord): boolean => !ownHashes.has(hash),
+  };
+}
+
+const stages = { missing: 0, signed: 1, unanswered: 2, finished: 3 };
+
+function toStage(record: PaymentRecord | undefined): number {
+  if (record === undefined) return stages.missing;
+  if (record.result === null) return stages.signed;
+  return record.post === null || record.isAnswered ? stages.finished : stages.unanswered;
 }
 
 async function listFiles(folder: string): Promise<readonly string[]> {

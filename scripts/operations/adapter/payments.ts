@@ -5,9 +5,13 @@
  * When a name is repeated, the chain shows what became of the recorded transactions. A new one is sent only if each of
  * them has failed, or has a nonce that the new one would use up.
  *
+ * Each transaction's data ends in random bytes, which contracts ignore. Without them, two adapters with one key could
+ * sign the same transaction for two requests, and each would take its receipt for its own.
+ *
  * Safety assumes: the records are kept, the endpoint still has the transactions of unfinished requests, and a transaction
  * that the endpoint has lost is not sent again after the account's nonce has gone back, as on a new development chain.
  */
+import { randomBytes } from "node:crypto";
 import { RefusedError } from "../../../node/client/errors.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -29,7 +33,7 @@ type PaymentContext = {
 };
 
 export type Payment<Paid extends Result> = Pick<PaymentRecord, "what" | "names" | "post"> & {
-  /** Must send at most one transaction through this account. */
+  /** Must send at most one transaction through this account, which must call a contract. */
   pay(account: Account): Promise<Paid>;
   /** Whether a record is of an earlier attempt at this payment, although it has none of its names. */
   isEarlierAttempt?(record: PaymentRecord): boolean;
@@ -107,7 +111,9 @@ async function payUnlessPaid<Paid extends Result>(
   if (earlier.paid === null) return await payAndRecord(context, payment, earlier);
   const { record, receipt } = earlier.paid;
   if (payment.repeat === undefined) {
-    const reason = `it is the ${what} ${record.result ?? `of the transaction ${record.hash}`}`;
+    // A stake has no id of its own. Its result is the account's address.
+    const hasId = record.result !== null && record.result !== context.account.address;
+    const reason = `it is the ${what} ${hasId ? record.result : `of the transaction ${record.hash}`}`;
     refuseRepeat(what, findSharedName(names, record), reason);
   }
   const result = await payment.repeat(record, receipt);
@@ -182,12 +188,14 @@ async function payAndRecord<Paid extends Result>(
   const send: Account["send"] = (purpose, outgoing) => {
     const recorded: RecordedTransaction = {
       ...outgoing,
+      data: `${outgoing.data}${randomBytes(16).toString("hex")}`,
       beforeSend: (signed) => record(signed).catch(refuseUnsent),
     };
     return account.send(purpose, recorded);
   };
   const result = await payment.pay({ ...account, send }).catch((error: unknown) => {
     if (sent === null) refuseUnsent(error);
+    if (error instanceof RefusedError && error.code === "funding.unsent") throw error;
     // Log the error too, because the client may have disconnected.
     log(`a post may have been paid: ${describeError(error)}`);
     throw error;

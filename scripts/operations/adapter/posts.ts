@@ -94,7 +94,7 @@ async function postUnfunded(context: PostContext, post: Post): Promise<Job> {
 /**
  * A repeat gets the same job, unless the adapter has returned that job since its start. Then it gets 409 with the job's
  * id, as in earlier releases. A post without names looks the same as a second, equal job. So it counts as a repeat only
- * of an attempt that has ended without a response.
+ * of an attempt that has ended without a response, and never of one that another adapter has begun since this one started.
  */
 async function postOnce(context: PostContext, run: Run, post: Post) {
   const { jobContext, payments, records, log } = context;
@@ -110,8 +110,12 @@ async function postOnce(context: PostContext, run: Run, post: Post) {
         const funded = { body: post.description, reward: post.reward, files: new Map() };
         return postFunded({ ...jobContext, account }, funded, log);
       },
-      isEarlierAttempt: ({ names, isAnswered, post: earlier }) =>
-        mayResume && names.length === 0 && !isAnswered && earlier?.fingerprint === fingerprint,
+      isEarlierAttempt: (record) =>
+        mayResume &&
+        record.names.length === 0 &&
+        !record.isAnswered &&
+        record.post?.fingerprint === fingerprint &&
+        !records.isForeign(record),
       hasResult: async (record) => (await findJob(context, record)) !== null,
       async repeat(record, receipt) {
         const id = receipt === null ? `${record.result}` : readJobId(receipt);

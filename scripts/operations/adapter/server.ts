@@ -71,7 +71,9 @@ export function createServer(settings: ServerOptions): Server {
     const [method = "", path = ""] = route.split(" ");
     app.on(method, path, async ({ req }) => {
       const input = { ...req.query(), ...parseBody(await readBody(req.raw, bodyBytesMax)) };
-      const [key, authorization] = [req.header("idempotency-key"), req.header("authorization")];
+      // An empty header is not a key.
+      const key = req.header("idempotency-key") || undefined;
+      const authorization = req.header("authorization");
       const result = await write(input, req.param("id") ?? "", key, authorization);
       return Response.json(await convertResponse(options, req.path, result));
     });
@@ -196,7 +198,7 @@ async function forward(
     ...(token !== undefined && { authorization: token }),
     // A member that fails to respond may have executed the write. The next member must not execute it again.
     ...(req.method === "POST" && {
-      "idempotency-key": req.header("idempotency-key") ?? randomUUID(),
+      "idempotency-key": req.header("idempotency-key") || randomUUID(),
     }),
   };
   const init =

@@ -1,7 +1,7 @@
 /** Lets the adapter record a transaction before it is sent, and find out later what became of it. */
 import * as Hash from "ox/Hash";
 import type { Hex } from "ox/Hex";
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions, waitForReceipt } from "../../lib/viem.ts";
 import {
   type Account,
@@ -9,6 +9,7 @@ import {
   type MinedTransaction,
   type OutgoingTransaction,
 } from "../jobs/account.ts";
+import { refuse } from "./fields.ts";
 
 export type SignedTransaction = { readonly hash: string; readonly nonce: number };
 
@@ -19,15 +20,18 @@ export type RecordedTransaction = OutgoingTransaction & {
 
 /** An account whose `send` accepts a `RecordedTransaction`. */
 export function createRecordingAccount(privateKey: string, rpc: Endpoint): Account {
+  const account = createAccount(privateKey, rpc);
   return {
-    ...createAccount(privateKey, rpc),
+    ...account,
     async send(purpose, outgoing: RecordedTransaction) {
       let recording: Promise<void> | undefined;
+      let signed: SignedTransaction | undefined;
       const call: Endpoint["call"] = async (method, params, takeItem) => {
         if (method === "eth_sendRawTransaction") {
           const raw = params[0] as Hex;
           const { nonce = 0 } = (await import("viem")).parseTransaction(raw);
-          recording = outgoing.beforeSend?.({ hash: Hash.keccak256(raw), nonce });
+          signed = { hash: Hash.keccak256(raw), nonce };
+          recording = outgoing.beforeSend?.(signed);
         }
         // After a failure, this also ends the account's search for a transaction that was never sent.
         await recording;
@@ -37,10 +41,31 @@ export function createRecordingAccount(privateKey: string, rpc: Endpoint): Accou
         return await createAccount(privateKey, { ...rpc, call }).send(purpose, outgoing);
       } catch (error) {
         await recording;
+        if (signed !== undefined && (await hasLostNonce(rpc, account.address, signed, error)))
+          refuseSharedKey(purpose);
         throw error;
       }
     },
   };
+}
+
+export function refuseSharedKey(purpose: string): never {
+  const reason = "another program used the adapter's key at the same time; repeat the request";
+  return refuse(503, "funding.unsent", `nothing was paid: cannot ${purpose}: ${reason}`);
+}
+
+/** Whether the endpoint has refused a transaction because another one has its nonce. */
+async function hasLostNonce(
+  rpc: Endpoint,
+  address: string,
+  signed: SignedTransaction,
+  error: unknown,
+): Promise<boolean> {
+  if (!(error instanceof RpcRefusal)) return false;
+  if (!/nonce too low|replacement transaction underpriced/i.test(error.message)) return false;
+  // A transaction that is sent twice is refused in the same words.
+  const outcome = await findOutcome(rpc, address, signed).catch(() => null);
+  return outcome?.kind === "failed" || outcome?.kind === "unknown";
 }
 
 export type Outcome =

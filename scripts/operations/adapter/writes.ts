@@ -1,5 +1,6 @@
 /** Translates each write of a VeriFrame or Fog Compute client into signed calls. The adapter signs nothing else. */
 import type { z } from "zod";
+import { cid } from "../../../node/src/services/jobs/schema.ts";
 import { describeError } from "../../lib/failure.ts";
 import { requireRightClock } from "../jobs/clockCheck.ts";
 import type { SigningJobsOptions } from "../jobs/open.ts";
@@ -126,7 +127,7 @@ export function createPostHandler({
     }
     const description = {
       ...(module === undefined ? { kind: "docker", image } : { kind: "wasm", module }),
-      inputs: joinCid(input.asset_cid, input.asset_cid_part1, input.asset_cid_part2),
+      inputs: readAsset(input),
       requirements: toCapabilities({
         cpu: input.cpu_required,
         memory_mb: input.memory_required,
@@ -147,6 +148,14 @@ export function createPostHandler({
       idempotencyKey: key ?? null,
     });
   });
+}
+
+/** The cluster would refuse an invalid CID too, but under a field name that the client does not know. */
+function readAsset(input: z.output<typeof fields.job>): readonly string[] {
+  const cids = joinCid(input.asset_cid, input.asset_cid_part1, input.asset_cid_part2);
+  if (cids.every((text) => cid.safeParse(text).success)) return cids;
+  const name = input.asset_cid === undefined ? "asset_cid_part1 and asset_cid_part2" : "asset_cid";
+  return refuse(400, "request.invalid", `${name}: expected a CID, as returned by an upload`);
 }
 
 async function chooseDeadline(market: Market): Promise<number> {

@@ -8,11 +8,16 @@ import { refuse } from "../../../scripts/operations/adapter/fields.ts";
 import { createLeaseRenewer } from "../../../scripts/operations/adapter/leases.ts";
 import { reportHalfPostedJobs } from "../../../scripts/operations/adapter/posts.ts";
 import { createServer } from "../../../scripts/operations/adapter/server.ts";
+import type { WriteHandler } from "../../../scripts/operations/adapter/writes.ts";
 import { listenLocally } from "../../support/servers.ts";
 
 const frontend = "http://localhost:3000";
 
-async function serve({ isFirstCutOff = false, members = null as readonly string[] | null } = {}) {
+async function serve({
+  extraWrites = {},
+  isFirstCutOff = false,
+  members = null as readonly string[] | null,
+} = {}) {
   const [written, forwarded]: [unknown[], unknown[]] = [[], []];
   const member = createHttpServer(({ url, headers }, response) => {
     if (url !== "/members") forwarded.push([url, headers.authorization]);
@@ -39,7 +44,10 @@ async function serve({ isFirstCutOff = false, members = null as readonly string[
     origin: [frontend],
     address: "0xab",
     image: "a",
-    writes: { "POST /api/v1/jobs": async (input) => ({ count: written.push(input) }) },
+    writes: {
+      ...extraWrites,
+      "POST /api/v1/jobs": async (input) => ({ count: written.push(input) }),
+    },
     onPoll: async () => void written.push("poll"),
     stopSignal: shutdown.signal,
   });
@@ -84,6 +92,14 @@ test("a write keeps its idempotency key on failover, and the next write gets a n
   // The member that failed is not asked first again.
   expect(keys).toEqual([first, first, second, "own"]);
   expect(first).not.toBe(second);
+});
+
+test("an empty Idempotency-Key counts as none", async () => {
+  const keys: unknown[] = [];
+  const write: WriteHandler = async (_input, _id, key) => ({ count: keys.push(key) });
+  const { ask: sendRequest } = await serve({ extraWrites: { "POST /stake": write } });
+  for (const key of ["", "a"]) await sendRequest("POST /stake", { "idempotency-key": key });
+  expect(keys).toEqual([undefined, "a"]);
 });
 
 test("a WebSocket goes to the next member if one refuses it", async () => {

@@ -21,10 +21,12 @@ import { sides } from "../../governance/tasks.ts";
 import type { Account } from "../../jobs/account.ts";
 import type { ChargedTransaction } from "../budget.ts";
 import { refuse } from "../fields.ts";
+import { refuseSharedKey } from "../transactions.ts";
 import { type Adapter, defineWrite, requireOwnAddress, type WriteHandler } from "../writes.ts";
 import { toWholeUnits } from "./tokenViews.ts";
 
 const functions = {
+  allowance: AbiFunction.fromAbi(clusterTokenAbi, "allowance"),
   approve: AbiFunction.fromAbi(clusterTokenAbi, "approve"),
   balanceOf: AbiFunction.fromAbi(clusterTokenAbi, "balanceOf"),
   stake: AbiFunction.fromAbi(clusterStakingAbi, "stake"),
@@ -118,7 +120,12 @@ async function stake(adapter: Adapter, account: Account, amount: bigint) {
     data: AbiFunction.encodeData(functions.stake, [amount]),
     cost: { tokens: amount },
   };
-  await account.send("stake", transaction);
+  await account.send("stake", transaction).catch(async (error: unknown) => {
+    if (!(error instanceof RefusedError) || error.code !== "funding.refused") throw error;
+    const allowance = await readView(rpc, token, functions.allowance, account.address, staking);
+    if (allowance < amount) refuseSharedKey("stake");
+    throw error;
+  });
   return { ...(await describeStake(adapter, staking)), stakedAmount: toWholeUnits(amount) };
 }
 

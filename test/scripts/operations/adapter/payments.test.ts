@@ -29,6 +29,8 @@ async function setUp() {
   const chain = createRpcEndpoint(anvil.url, 0, 30_000);
   const owner = createAccount(key, chain);
   await anvil.rpc("anvil_setBalance", [owner.address, "0xde0b6b3a7640000"]);
+  // A contract that accepts every call.
+  await anvil.rpc("anvil_setCode", [payee, "0x00"]);
   const transfer = (account: Account) => account.send("pay", { to: payee, data: "0x", value: 1n });
 
   async function start({
@@ -140,6 +142,56 @@ test("two adapters with the same records do not both pay", async () => {
   });
   expect(result).toBe("job.exists: a is not paid again: another adapter is posting it");
   expect(await countPayments()).toBe(1);
+});
+
+test.for(["mined", "pending"])(
+  "a request does not take an equal transaction of another adapter for its own, if that is %s",
+  async (state) => {
+    const { start, countPayments, chain } = await setUp();
+    await anvil.rpc("evm_setAutomine", [state === "mined"]);
+    onTestFinished(async () => void (await anvil.rpc("evm_setAutomine", [true])));
+    const [signed, sent] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    // Both adapters sign with the same nonce, and then the first one sends first.
+    const first = await start({
+      call: (method, params) =>
+        method === "eth_sendRawTransaction"
+          ? chain.call(method, params).finally(sent.resolve)
+          : chain.call(method, params),
+    });
+    const second = await start({
+      async call(method, params) {
+        if (method === "eth_sendRawTransaction") {
+          signed.resolve();
+          await sent.promise;
+        }
+        return await chain.call(method, params);
+      },
+    });
+    const losing = second.post("b");
+    await signed.promise;
+    const winning = first.post("a");
+    expect(await losing).toMatch(/^funding.unsent: nothing was paid: .*repeat the request$/);
+    await anvil.rpc("evm_mine");
+    await anvil.rpc("evm_setAutomine", [true]);
+    expect([await winning, await countPayments(), second.logged]).toEqual(["c1", 1, []]);
+    const { post } = await start();
+    expect(await post("a")).toMatch(/^job.exists/);
+    expect([await post("b"), await countPayments()]).toEqual(["c1", 2]);
+  },
+);
+
+test("a request that a killed adapter never sent is not taken as paid by an equal later one", async () => {
+  const { start, postAndDie, countPayments } = await setUp();
+  await postAndDie("a", "before");
+  const { post } = await start();
+  expect([await post("b"), await post("a"), await countPayments()]).toEqual(["c1", "c1", 2]);
+});
+
+test("a repeated stake is named by its transaction, not by the adapter's address", async () => {
+  const { start, transfer, owner } = await setUp();
+  const { post } = await start();
+  await post("a", (account) => transfer(account).then(() => ({ id: owner.address })));
+  expect(await post("a")).toMatch(/of the transaction 0x[0-9a-f]{64}$/);
 });
 
 test("nothing is paid if the record cannot be written, or if the chain cannot say what was paid", async () => {

@@ -48,6 +48,14 @@ test("a staked token counts as one coin of the budget, and all gas counts", asyn
   expect(sent).toEqual(["approve the tokens", "stake", "vote", "propose"]);
 });
 
+test("a stake of the whole budget is not refused for the gas of its approval", async () => {
+  const { post, sent } = createClient("10");
+  expect(await post("stake", { amount: 10.1 })).toBe("budget.spent");
+  expect(await post("stake", { amount: 10 })).toBe("sent");
+  expect(await post("stake", { amount: 0.1 })).toBe("budget.spent");
+  expect(sent).toEqual(["approve the tokens", "stake"]);
+});
+
 test("no transaction is sent without a budget, without the tokens, or for a vote without weight", async () => {
   const [unfunded, poor] = [createClient("0"), createClient("500", 0n)];
   expect(await unfunded.post("vote", ballot)).toBe("budget.spent");
