@@ -74,7 +74,11 @@ export function command(): Command {
       "--payments <dir>",
       "where payments are recorded (default: <key>.payments, or under ~/.local/state if the key's folder is read-only)",
     )
-    .option("--budget <coins>", "the maximum to spend on jobs, stakes and votes (default: 0)", wei)
+    .option(
+      "--budget <coins>",
+      "the maximum to spend on jobs, stakes and votes (default: 0)",
+      parseBudget,
+    )
     .option(
       "--image <name@sha256:…>",
       "the image that jobs run; a worker sees only jobs with this image",
@@ -90,6 +94,10 @@ export function command(): Command {
         .argParser(collectOrigins)
         .default([], "none"),
     );
+}
+
+function parseBudget(text: string): bigint {
+  return /^0+(\.0+)?$/.test(text) ? 0n : wei(text);
 }
 
 function parseImage(text: string): string {

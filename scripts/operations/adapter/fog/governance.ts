@@ -2,6 +2,7 @@
  * Stakes, proposes and votes for Fog Compute's clients. The adapter builds each transaction itself, and takes only the
  * contracts' addresses from the members.
  */
+import * as AbiError from "ox/AbiError";
 import * as AbiFunction from "ox/AbiFunction";
 import * as Value from "ox/Value";
 import { z } from "zod";
@@ -34,6 +35,11 @@ const functions = {
   stakeOf: AbiFunction.fromAbi(clusterStakingAbi, "stakeOf"),
   propose: AbiFunction.fromAbi(clusterGovernorAbi, "propose"),
   castVote: AbiFunction.fromAbi(clusterGovernorAbi, "castVote"),
+};
+
+const errors = {
+  state: AbiError.fromAbi(clusterGovernorAbi, "GovernorUnexpectedProposalState"),
+  votes: AbiError.fromAbi(clusterGovernorAbi, "GovernorInsufficientProposerVotes"),
 };
 
 const expectedTokens = "expected a positive number of tokens, with at most 18 decimals";
@@ -195,12 +201,23 @@ async function simulate(
     return String(await rpc.call("eth_call", [{ from: market.address, to, data }, "latest"]));
   } catch (error) {
     if (!(error instanceof RpcRefusal) || error.revertData === null) throw error;
-    return refuse(
-      409,
-      "governance.refused",
-      `cannot ${purpose}: ${describeTransactionError(error)}`,
-    );
+    const reason =
+      describeRefusedProposal(error.revertData as `0x${string}`) ?? describeTransactionError(error);
+    return refuse(409, "governance.refused", `cannot ${purpose}: ${reason}`);
   }
+}
+
+/** @returns null if the call has reverted for another reason */
+function describeRefusedProposal(data: `0x${string}`): string | null {
+  if (data.startsWith(AbiError.getSelector(errors.votes))) {
+    const [proposer, votes, threshold] = AbiError.decode(errors.votes, data);
+    const [staked, needed] = [votes, threshold].map((units) => Value.formatEther(units));
+    return `expected the votes of ${needed} staked tokens, but ${proposer} has ${staked}; a new stake counts from the next second`;
+  }
+  if (!data.startsWith(AbiError.getSelector(errors.state))) return null;
+  const [id, , expectedStates] = AbiError.decode(errors.state, data);
+  if (BigInt(expectedStates) !== 0n) return null;
+  return `the proposal ${id} has the same title and description; change one of them`;
 }
 
 async function findContract({ jobContext: { market } }: Adapter, name: string): Promise<Address> {

@@ -1,11 +1,15 @@
+import * as AbiError from "ox/AbiError";
 import * as Value from "ox/Value";
 import { expect, test } from "vitest";
+import { clusterGovernorAbi } from "../../../../../node/src/chain/abi/governance.abi.ts";
+import { RpcRefusal } from "../../../../../node/src/chain/endpoints/rpc.ts";
+import { command } from "../../../../../scripts/commands/adapter/cli.ts";
 import { withBudget } from "../../../../../scripts/operations/adapter/budget.ts";
 import { createGovernanceWrites } from "../../../../../scripts/operations/adapter/fog/governance.ts";
 import type { Adapter } from "../../../../../scripts/operations/adapter/writes.ts";
 import type { Account } from "../../../../../scripts/operations/jobs/account.ts";
 
-const address = `0x${"ab".repeat(20)}`;
+const address = `0x${"ab".repeat(20)}` as const;
 const gasCost = Value.fromEther("0.25");
 
 /** @param result what each call of a contract returns: a balance of tokens, a proposal's id or a vote's weight */
@@ -33,7 +37,7 @@ function createClient(budget: string, result = Value.fromEther("100")) {
       () => "sent",
       (error) => error.code ?? error.message,
     );
-  return { post, sent };
+  return { post, sent, rpc, writes };
 }
 
 const ballot = { proposal_id: "1", vote: true };
@@ -54,6 +58,27 @@ test("a stake of the whole budget is not refused for the gas of its approval", a
   expect(await post("stake", { amount: 10 })).toBe("sent");
   expect(await post("stake", { amount: 0.1 })).toBe("budget.spent");
   expect(sent).toEqual(["approve the tokens", "stake"]);
+});
+
+test("--budget accepts its default, 0", () => {
+  expect(command().parse(["--budget", "0"], { from: "user" }).opts()).toMatchObject({ budget: 0n });
+});
+
+const stateError = AbiError.fromAbi(clusterGovernorAbi, "GovernorUnexpectedProposalState");
+const votesError = AbiError.fromAbi(clusterGovernorAbi, "GovernorInsufficientProposerVotes");
+
+test.for([
+  ["proposal 7 has the same title", AbiError.encode(stateError, [7n, 0, `0x${"00".repeat(32)}`])],
+  [
+    "the votes of 1000 staked tokens",
+    AbiError.encode(votesError, [address, 0n, Value.fromEther("1000")]),
+  ],
+] as const)("a refused proposal is explained: %s", async ([message, revertData]) => {
+  const { rpc, writes } = createClient("5");
+  const refusal = new RpcRefusal(3, "execution reverted", revertData);
+  rpc.call = async (method?: string) => (method === "eth_call" ? Promise.reject(refusal) : "0x");
+  const response = writes["POST /api/tokenomics/proposals"]?.({ title: "a" }, "");
+  await expect(response).rejects.toThrow(message);
 });
 
 test("no transaction is sent without a budget, without the tokens, or for a vote without weight", async () => {
