@@ -30,7 +30,7 @@ let project: Project;
 /** On the engine's bridge, which only this machine and its containers reach. */
 let front: { readonly host: string; readonly at: number };
 const [web, single, caller] = [unique("web"), unique("single"), unique("caller")];
-const shop = unique("shop");
+const [shop, fixed] = [unique("shop"), unique("fixed")];
 
 beforeAll(async () => {
   const format = "{{(index .IPAM.Config 0).Gateway}}";
@@ -96,6 +96,21 @@ test("containerized nodes mount a deployment's files, and connect a project's se
     .toBe(0);
 });
 
+test("a replica with a published port is updated, although the nodes share one engine", async () => {
+  const published = front.at + 1;
+  const readReplica = async () => {
+    const response = await fetch(`http://127.0.0.1:${published}`).catch(() => null);
+    return response?.json().catch(() => null);
+  };
+  await deploy({ ...server, name: fixed, ports: [{ port: 8_000, published }] });
+  await expect.poll(async () => (await fetchDeployment(fixed)).urls.length, patience).toBe(1);
+  const [old] = (await fetchDeployment(fixed)).replicas;
+  await deploy({ name: fixed, image: server.image, env: { VERSION: "2" } });
+  await expect
+    .poll(readReplica, patience)
+    .toMatchObject({ replica: expect.not.stringMatching(`^${old?.id}$`) });
+});
+
 test("the guard process stops an at-most-once replica that has lost its node, and then exits", async () => {
   const policy = { atMostOnce: true, stopAfterDisconnectMs: 5_000 };
   const status = await fetch(`${project.urls[0]}/status`);
@@ -117,7 +132,7 @@ test("the guard process stops an at-most-once replica that has lost its node, an
 });
 
 test("removed deployments leave no containers", async () => {
-  for (const name of [web, single, caller, `${shop}-api`, `${shop}-client`]) {
+  for (const name of [web, single, caller, fixed, `${shop}-api`, `${shop}-client`]) {
     const remove = async () => (await fetch(getDeploymentUrl(name), { method: "DELETE" })).status;
     await expect.poll(remove, patience).toBe(404);
     await expect.poll(() => listContainers(name), patience).toEqual([]);

@@ -59,7 +59,17 @@ test("three projects are built as `run` advises, stay apart, and survive a kille
   await expect.poll(() => request("blog", "app", "GET", "/"), patience).toBe("post\n");
 
   await members.cluster.restart(position);
-  const [blog, queue] = await Promise.all([run("blog"), run("queue")]);
+  const { generation } = await members.show(`${names.shop}-proxy`);
+  const [blog, queue, update] = await Promise.all([
+    run("blog"),
+    run("queue"),
+    run("shop", { VERSION: "2" }),
+  ]);
+  expect(update.code, update.output).toBe(0);
+  expect((await members.untilHealthy(`${names.shop}-proxy`, 1)).generation).toBeGreaterThan(
+    generation,
+  );
+  await expect.poll(() => request("shop", "proxy", "GET", "/"), patience).toMatch(/^shop\n/);
   expect(blog.output.match(/has these settings already/g)).toHaveLength(2);
   expect(queue.output).toContain(`${names.queue}-migrate is done`);
   await expect.poll(() => request("queue", "worker", "GET", "/"), patience).toBe("migrated\n");
@@ -119,9 +129,16 @@ async function cli(args: readonly string[], { input = "", env = {} } = {}) {
   return { code, output: `${stderr}${stdout}` };
 }
 
-function run(project: Project) {
+function run(project: Project, variables: object = {}) {
   const file = join(import.meta.dirname, "projects", project, "compose.yaml");
-  return cli(["run", "--file", file], { env: { COMPOSE_PROJECT_NAME: names[project] } });
+  const env = {
+    COMPOSE_PROJECT_NAME: names[project],
+    PROXY_PORT: String(members.frontPort + 1),
+    APP_PORT: String(members.frontPort + 2),
+    CACHE_PORT: String(members.frontPort + 3),
+    ...variables,
+  };
+  return cli(["run", "--file", file], { env });
 }
 
 /** Runs the first of the two commands that `run` asks for. */
@@ -149,7 +166,11 @@ async function request(project: Project, service: string, method: string, path: 
 
 const killed = new Set<string>();
 
-/** Ends a node and its replicas, as if its machine had failed. @returns its position */
+/**
+ * Ends a node and its replicas, as if its machine had failed. Shop's replica is left running, as after `fault kill`, so
+ * that it holds the port that its replacement needs.
+ * @returns the node's position
+ */
 async function killMemberWithoutVolumes(): Promise<number> {
   const volumes = await members.ask<{ member: string }[]>("GET", "/api/v1/volumes");
   const deployments = await members.ask<DeploymentView[]>("GET", "/api/v1/deployments");
@@ -160,6 +181,7 @@ async function killMemberWithoutVolumes(): Promise<number> {
   for (const { deployment, id, member } of replicas) {
     if (member !== victim?.member) continue;
     killed.add(`${deployment}/${id}`);
+    if (deployment.startsWith(names.shop)) continue;
     const filter = `label=dstack-cluster.replica=${deployment}/${id}`;
     const container = (await docker(["ps", "--quiet", "--filter", filter])).trim();
     if (container !== "") await docker(["kill", container]);

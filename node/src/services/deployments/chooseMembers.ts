@@ -14,6 +14,7 @@ import {
   type Replica,
   type Volume,
 } from "./tables.ts";
+import { isThisMachine } from "./urls.ts";
 import { findHomes, hasVolumes } from "./volumes.ts";
 
 export type PlacementContext = WithStrategies & {
@@ -159,10 +160,13 @@ function placeAmong(
   const skipsSearch = strategy === undefined || defaultPlan.assignments.length === 0;
   const chosenPlan = skipsSearch ? defaultPlan : plan(hosts, jobs, { strategy, evaluationsMax });
   const { assignments, waiting } = chosenPlan;
+  const hasPorts = listPublishedPorts(spec).length > 0;
+  const conflicts = (one: string, other: string) =>
+    hasPorts ? sharePorts(context, one, other) : isOnePerMember(spec) && one === other;
   const starts = assignments
-    .filter(({ worker }, index, all) => {
-      return !isOnePerMember(spec) || all.findIndex((each) => each.worker === worker) === index;
-    })
+    .filter(({ worker }, index) =>
+      assignments.slice(0, index).every((earlier) => !conflicts(earlier.worker, worker)),
+    )
     .map((each) => ({ member: each.worker, placement: explainAssignment(chosenPlan, each) }));
   if (starts.length === count) return { starts, waiting: null, capacityQuestions: [] };
   const [unplaced] = waiting;
@@ -268,16 +272,29 @@ function findCandidateHosts(
   const ports = listPublishedPorts(spec);
   const hasRoom = ({ address, replicas }: Worker): boolean => {
     const usedPorts = assigned.flatMap(({ member, published }) =>
-      member === address ? published : [],
+      published.length > 0 && sharePorts(context, member, address) ? published : [],
     );
     if (ports.some((port) => usedPorts.includes(port))) return false;
     return !isOnePerMember(spec) || replicas?.includes(`${name}/${generation}`) !== true;
   };
   const free = workers.filter(hasRoom);
   if (free.length > 0) return free;
-  return ports.length === 0
-    ? onePerMemberReason
-    : `port ${ports.join(", ")} is taken at each member that could`;
+  if (ports.length === 0) return onePerMemberReason;
+  const isShared = workers.some(({ address }) =>
+    candidateMembers.some((other) => other !== address && sharePorts(context, other, address)),
+  );
+  const note = isShared ? ", because the members share one machine" : "";
+  return `port ${ports.join(", ")} is taken at each member that could${note}`;
+}
+
+/**
+ * Whether two members publish their replicas' ports on the same machine. Members whose clients reach them at different
+ * loopback URLs do, as in a local cluster. Members with the same loopback URL cannot be on one machine.
+ */
+function sharePorts({ members }: PlacementContext, one: string, other: string): boolean {
+  if (one === other) return true;
+  const [first, second] = [one, other].map((member) => members.get(member)?.endpoint ?? null);
+  return first !== second && isThisMachine(first ?? null) && isThisMachine(second ?? null);
 }
 
 /** @param free the free capacity; by default, it is computed from the assigned replicas */

@@ -53,7 +53,8 @@ const operator = service("operator", { strategies }).command(
   (c) => c.strategies.set(c.body),
 );
 
-export function createFleet(definition = deployments) {
+/** @param getEndpoint returns the URL of the member at an index; by default, members report none */
+export function createFleet(definition = deployments, getEndpoint?: (index: number) => string) {
   const cluster = inMemory([definition, chain, operator]);
   const { members } = cluster.cluster;
   const beats = new Map<string, string>();
@@ -66,7 +67,8 @@ export function createFleet(definition = deployments) {
     for (const member of by) {
       const beat = `b/${beats.size}/${Math.random()}`;
       beats.set(member, beat);
-      const payload = { ...emptyHeartbeat, capacity: room, beat, ...overrides };
+      const endpoint = getEndpoint?.(members.indexOf(member));
+      const payload = { ...emptyHeartbeat, capacity: room, beat, endpoint, ...overrides };
       cluster.report({ report: "sign", schema: heartbeat }, payload, [member]);
     }
     await cluster.advance(0);

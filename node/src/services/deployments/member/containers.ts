@@ -52,7 +52,11 @@ export type Container = {
 type Binding = { readonly HostIp: string; readonly HostPort: string };
 
 /** Label with the replica's key: `NAME/ID`. */
-const replicaKeyLabel = "dstack-cluster.replica";
+export const replicaKeyLabel = "dstack-cluster.replica";
+/** Label with the member that created the container, from `formatOwner`. */
+export const ownerLabel = "dstack-cluster.member";
+/** Local clusters on one engine may have the same wallets, so a member is identified by its URL too. */
+export const formatOwner = (wallet: string, endpoint: string): string => `${wallet} ${endpoint}`;
 /**
  * Label on containers that must stop when their member is disconnected: how long they may keep running, in
  * milliseconds.
@@ -198,6 +202,8 @@ const readInode = async (path: string) => String((await stat(path)).ino);
 export type CreateContainerOptions = {
   /** The replica's key: `NAME/ID`. */
   readonly replicaKey: string;
+  /** This member's wallet. */
+  readonly member: string;
   readonly stopAfterDisconnectMs: number | null;
   readonly template: Template;
   readonly image: string;
@@ -234,6 +240,7 @@ export async function createContainer(
       ...emptyComposeLabels,
       [labelName]: nodeId,
       [replicaKeyLabel]: replicaKey,
+      [ownerLabel]: formatOwner(options.member, workloadHost.endpoint),
       [templateLabel]: templateHash(template),
       [folderLabel]: await readInode(folder),
       ...(stopAfterDisconnectMs === null

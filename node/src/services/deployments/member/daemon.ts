@@ -32,6 +32,7 @@ import { createLastHeard } from "./lastHeard.ts";
 import { oneAtATime } from "./oneAtATime.ts";
 import { buildRegistryAuth, decryptEnv, decryptFile } from "./openSecrets.ts";
 import { pendingReports, pendingWithoutEngine } from "./pendingReports.ts";
+import { isGivenUp } from "./portHolders.ts";
 import {
   type ReplicaSupervisor,
   type SupervisorDependencies,
@@ -154,6 +155,7 @@ function connectSupervisors(
     addresses: context.addresses,
     folder: context.folder,
     readReplica: (replicaKey: string) => context.read(({ replicas }) => replicas.get(replicaKey)),
+    isGivenUp: (holder) => context.read((tables) => isGivenUp(tables, holder)),
     readVolumes: ({ deployment, volumes = [] }: Replica) =>
       context.read((tables) =>
         volumes.flatMap((id) => tables.volumes.get(`${deployment}/${id}`) ?? []),

@@ -26,6 +26,7 @@ import { EngineError } from "./engine.ts";
 import { type OpenSecret, removeFiles, writeFiles } from "./fileMounts.ts";
 import { describeHiddenFiles } from "./hiddenFiles.ts";
 import { ensureImage } from "./image.ts";
+import { type PortHolder, startOnFreePorts } from "./portHolders.ts";
 import type { GuardClient } from "./startGuard.ts";
 import { mountVolumes } from "./volumes.ts";
 import { type ReplicaReport, watchContainer } from "./watch.ts";
@@ -47,6 +48,7 @@ export type SupervisorDependencies = {
   readonly boot: Pick<Boot, "mayStart">;
   /** Returns the replica's current row. */
   readonly readReplica: (replicaKey: string) => Replica | undefined;
+  readonly isGivenUp: (holder: PortHolder) => boolean;
   /** Returns the current rows of the replica's volumes. */
   readonly readVolumes: (replica: Replica) => readonly Volume[];
 };
@@ -338,10 +340,10 @@ async function startNewContainer(
   const fileMounts = await writeFiles(folder, deployment, volumes, context.openSecret);
   const project = findNetworkProject(template);
   if (project !== null) await context.relays.waitUntilReady(workloadHost, project);
-  signal.throwIfAborted();
-  return workloadHost.networks.withNetworks(async () => {
+  async function createAndStart(): Promise<Container | null> {
     const id = await createContainer(workloadHost, {
       replicaKey,
+      member: replica.member,
       template,
       image,
       volumes,
@@ -355,6 +357,13 @@ async function startNewContainer(
     signal.throwIfAborted();
     await startContainer(workloadHost, id);
     return inspectContainer(workloadHost, id);
+  }
+  signal.throwIfAborted();
+  return startOnFreePorts(context, async (isRetry) => {
+    signal.throwIfAborted();
+    const failed = isRetry ? await context.findOwnContainer() : null;
+    if (failed !== null) await removeContainer(workloadHost, failed.id, 0);
+    return workloadHost.networks.withNetworks(createAndStart);
   });
 }
 

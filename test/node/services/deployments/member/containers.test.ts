@@ -39,6 +39,7 @@ function createFakeHost(taken?: string): WorkloadHost & { nameOf: () => string |
 
 const containerOptions = {
   replicaKey: "web/9-0",
+  member: "0xa1",
   stopAfterDisconnectMs: null,
   volumes: [],
   mounts: [],
