@@ -367,6 +367,22 @@ describe("deployments", () => {
     expect(machines).toHaveLength(members.length);
   });
 
+  test.each([
+    ["until all members have reported", 0],
+    ["for ten seconds if a member does not report", 1],
+  ])("placement waits %s", async (_, silentCount) => {
+    const { cluster, call, say, replicas } = createFleet();
+    await say();
+    await call("POST /deploy", { name: "web", image, replicas: 2 });
+    cluster.restore({ onto: "newContract" });
+    const { members } = cluster.cluster;
+    await say({}, members.slice(0, 1));
+    expect(replicas()).toEqual([]);
+    await say({}, members.slice(1, members.length - silentCount));
+    await cluster.advance(silentCount * 10_000);
+    expect(new Set(replicas().map(({ member }) => member)).size).toBe(2);
+  });
+
   test("a finished task does not run again, and can be removed", async () => {
     const { cluster, call, say, become, replicas } = createFleet();
     await say();

@@ -1,6 +1,6 @@
 /** Applies a member's heartbeat to the replicated state. */
 import type { Timer } from "../../framework/service.ts";
-import { scheduleReconcile } from "./placement.ts";
+import { haveAllReported, scheduleReconcile } from "./placement.ts";
 import { isHealthyOrDone } from "./rollout.ts";
 import { lostMs } from "./silence.ts";
 import {
@@ -48,6 +48,8 @@ export function onReport(
     standing,
   };
   context.members.set(reporter, reported);
+  // Ends the wait of `reconcileOnceReported`.
+  if (previous === undefined && haveAllReported(context)) context.isLookDue.delete();
   const hasMemberChanged =
     (previous?.silentMs ?? lostMs) >= lostMs ||
     previous?.reason !== reason ||

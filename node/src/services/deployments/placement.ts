@@ -40,6 +40,24 @@ export function scheduleReconcile(context: DeploymentTables, reconcileTimer: Tim
   context.at(context.now, reconcileTimer, null);
 }
 
+/** How long a restored cluster waits for its members' first heartbeats. */
+const firstReportsMs = 10_000;
+
+/**
+ * Schedules a reconciliation, and holds others back, until every member has reported or `firstReportsMs` has passed.
+ * Otherwise the first member to report would get all replicas, and their volumes would keep them there.
+ */
+export function reconcileOnceReported(
+  context: DeploymentTables,
+  reconcileTimer: Timer<null>,
+): void {
+  context.isLookDue.set(true);
+  context.at(context.now + (haveAllReported(context) ? 0 : firstReportsMs), reconcileTimer, null);
+}
+
+export const haveAllReported = ({ cluster, members }: DeploymentTables): boolean =>
+  cluster.members.every((member) => members.has(member));
+
 /**
  * @param checkCapacity the effect that checks whether members with sealed capacity have room, and then triggers another
  * reconciliation

@@ -1,5 +1,5 @@
 /**
- * Forgets the machines of the old cluster, so that the reconciler starts all deployments on the new members at once.
+ * Forgets the machines of the old cluster, so that the reconciler starts all deployments once the new members report.
  * It would otherwise wait for machines that never report again: for their volumes, and for at-most-once replicas to stop.
  */
 import type { RestoredContext, Timer } from "../../framework/service.ts";
@@ -12,7 +12,7 @@ import {
   rowsPerRoundMax,
 } from "../restored.ts";
 import { source } from "./onOrder.ts";
-import { scheduleReconcile } from "./placement.ts";
+import { reconcileOnceReported } from "./placement.ts";
 import { isDone } from "./rollout.ts";
 import { hasSealedValues } from "./spec.ts";
 import { type deploymentTables, findReplicaVersion, recordEvent } from "./tables.ts";
@@ -55,7 +55,7 @@ export function adaptDeployments(context: Context, reconcileTimer: Timer<null>):
     if (isGone(context, member)) context.members.delete(member);
   }
   context.isLookDue.delete();
-  if (progress.name !== "") scheduleReconcile(context, reconcileTimer);
+  if (progress.name !== "") reconcileOnceReported(context, reconcileTimer);
   return describeLosses(progress);
 }
 
