@@ -53,18 +53,21 @@ export function withBudget(account: Account, budget: bigint, stopSignal?: AbortS
     if (stopSignal?.aborted) refuseUnsent("the adapter is stopping");
     requireWithin(value, balanceBefore, "account.poor", `the balance of ${account.address}`);
     remaining -= charged;
+    let isUnsent = false;
     try {
       return await account.send(purpose, outgoing);
     } catch (error) {
-      // The adapter itself has refused the transaction before sending it.
-      if (error instanceof RefusedError) remaining += charged;
       const { cause, message } = error as Error;
-      if (!(cause instanceof RpcRefusal) || cause.revertData === null) throw error;
-      // The simulated call reverted, so nothing was sent.
-      remaining += charged;
+      const hasReverted = cause instanceof RpcRefusal && cause.revertData !== null;
+      // Nothing was sent if the simulated call reverted, or if the adapter itself refused the transaction.
+      isUnsent = hasReverted || error instanceof RefusedError;
+      if (isUnsent) remaining += charged;
+      if (!hasReverted) throw error;
       return refuse(400, "funding.refused", `${message}; amounts are in wei, times in seconds`);
     } finally {
-      const gasCost = balanceBefore - value - (await account.balance().catch(() => balanceBefore));
+      // If nothing was sent, a lower balance is due to some other transaction of the account.
+      const balance = isUnsent ? balanceBefore : await account.balance().catch(() => balanceBefore);
+      const gasCost = balanceBefore - value - balance;
       if (gasCost > 0n) remaining -= gasCost;
       if (cost?.isApproval === true) lastApprovalGas = gasCost > 0n ? gasCost : 0n;
     }

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { RefusedError } from "../../../../node/client/errors.ts";
 import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { withBudget } from "../../../../scripts/operations/adapter/budget.ts";
 import {
@@ -258,4 +259,21 @@ test("records are beside the key if its folder is writable, and stay where they 
   for (const folder of [inStateHome, join(home, "secrets")]) mkdirSync(folder, { recursive: true });
   expect(await findDefaultFolder(key, "first")).toBe(inStateHome);
   expect(await findDefaultFolder(key, "second")).toBe(join(`${key}.payments`, "second"));
+});
+
+test("a transaction that was never sent is not charged for what the account spent meanwhile", async () => {
+  const { owner, transfer } = await setUp();
+  const problem = {
+    status: 503,
+    code: "funding.unsent",
+    title: "No",
+    outcome: "definite",
+  } as const;
+  const send = vi.fn(owner.send).mockImplementationOnce(async () => {
+    await transfer(owner);
+    throw new RefusedError(problem, { outcome: "definite", idempotencyKey: null });
+  });
+  const account = withBudget({ ...owner, send }, 1n);
+  await expect(transfer(account)).rejects.toThrow(RefusedError);
+  await expect(transfer(account)).resolves.toBeDefined();
 });
