@@ -6,10 +6,11 @@
  * Several adapters may share the folder. A file is replaced only as a whole, and is never deleted.
  */
 import { randomBytes } from "node:crypto";
-import { access, constants, mkdir, open, readdir, readFile, rename } from "node:fs/promises";
+import { access, constants, open, readdir, readFile, rename } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
+import { makePrivateFolder } from "../../../node/src/folder.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readJson } from "../../lib/readJson.ts";
 
@@ -134,7 +135,7 @@ async function readRecord(file: string): Promise<PaymentRecord> {
 
 async function replaceFile(file: string, text: string): Promise<void> {
   const folder = dirname(file);
-  const firstCreated = await mkdir(folder, { recursive: true, mode: 0o700 });
+  const [firstCreated] = await makePrivateFolder(folder);
   const partial = join(folder, `.${randomBytes(6).toString("hex")}.partial`);
   await sync(partial, text);
   await rename(partial, file);
