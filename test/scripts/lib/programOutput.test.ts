@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { toPlainText } from "../../../scripts/lib/programOutput.ts";
-import { printLine } from "../../../scripts/lib/terminal.ts";
+import { humanStream, printLine } from "../../../scripts/lib/terminal.ts";
 import { formatLogs } from "../../../scripts/operations/deployments/followLogs.ts";
 
 function print(text: string): unknown {
-  const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
+  const write = vi.spyOn(humanStream(), "write").mockReturnValue(true);
   onTestFinished(() => write.mockRestore());
   printLine(text);
   return write.mock.lastCall?.[0];

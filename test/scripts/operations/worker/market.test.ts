@@ -34,12 +34,12 @@ test("a refused file is not retried, but a missing file is requested from the ne
       const problem = { status: code, code: "content.no", title: "No", outcome: "definite" };
       response.end(JSON.stringify({ ...problem, detail }));
     });
-  const members = [await refusing(404, "not here"), await refusing(413, "no room")];
-  members.push(await refusing(413, "no room either"));
+  const members = [await refusing(404, "not here"), await refusing(413, "too large")];
+  members.push(await refusing(413, "too large here too"));
   const market = await openMarket({ members, signer, contract: null });
-  const uploaded = market.raw("POST", "/api/v1/content?by=me", { body: new Uint8Array(1) });
-  await expect(uploaded).rejects.toThrow(/^POST \/api\/v1\/content: content.no: no room$/);
-  expect(attempts).toEqual(["not here", "no room"]);
+  const fetched = market.raw("GET", "/ipfs/any?by=me", {});
+  await expect(fetched).rejects.toThrow(/^GET \/ipfs\/any: content.no: too large$/);
+  expect(attempts).toEqual(["not here", "too large"]);
 });
 
 test("a file transfer waits while the members have no leader", async () => {
