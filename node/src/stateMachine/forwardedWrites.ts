@@ -44,7 +44,7 @@ export function createResponseWrite(
   if (writes.length === 0) return null;
   if (findRequestId(writes) === id && result === encodePutResult(revision)) return null;
   const content = result.length > loggedResultBytesMax ? flags.omitted : flags.included + result;
-  // Whoever may read the first put learns its salt, so the response needs a salt of its own.
+  // A reader of the first put learns its salt, so the response needs a salt of its own.
   return { kind: "response", value: toBytes(id + content), salt: makeSalt() };
 }
 

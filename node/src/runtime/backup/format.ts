@@ -64,7 +64,7 @@ export const summarySchema = z.object({
   /** The age recipients that can open the file; none if it is not encrypted. */
   recipients: z.array(z.string()).readonly(),
   bytes: count,
-  /** Of the file as it is stored, in hex. */
+  /** The hash of the stored file, in hex. */
   sha256: z.string(),
 });
 export type BackupSummary = Readonly<z.output<typeof summarySchema>>;

@@ -50,7 +50,7 @@ export type RestoreRequest = Readonly<z.output<typeof restoreRequestSchema>>;
 /** `isAllowed` is the setting of this member. */
 export type RestoreInspection = RestoreReadiness & { readonly isAllowed: boolean };
 
-/** Who restores which backup. */
+/** Identifies the caller and its restore. */
 export type Restorer = { readonly caller: string | null; readonly ticket: string };
 
 /** All functions throw CallError, and `inspect` and `begin` also throw MembersBehindError. */

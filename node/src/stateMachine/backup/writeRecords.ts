@@ -12,7 +12,7 @@ import type { RestoreProgress } from "./progress.ts";
 /** Internal keys that describe the old members, their log or their backups, and not the data. */
 const skippedPrefixes = [
   ...["clusterVersion", "memberFormats", "compaction", "alarm/", "backup/", "restore/"],
-  // Whoever holds a backup must not be able to make tokens.
+  // The holder of a backup must not be able to make tokens.
   "auth/secret",
   // Without these, every lease gets its full TTL, in which its holder can find the new cluster.
   ...["lease/checkpoint", "lease/renewed/"],

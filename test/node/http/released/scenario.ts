@@ -33,7 +33,7 @@ type Result = { readonly [name in "id" | "fence" | "block" | "transaction"]?: un
 type Send = (route: string, request?: Request) => Promise<Result>;
 
 export type Observed = {
-  /** Of each request in turn. */
+  /** The status of each request, in order. */
   readonly statuses: number[];
   readonly shape: Shape;
 };

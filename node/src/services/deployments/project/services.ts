@@ -1,4 +1,4 @@
-/** Which services of Compose projects a member's replicas can reach, and where connections to them go. */
+/** Lists the Compose services that a member's replicas can reach, and the routes to them. */
 import { hash } from "node:crypto";
 import type { Route } from "../../../framework/streams.ts";
 import type { Rows } from "../../../framework/tables.ts";
