@@ -15,6 +15,7 @@ import {
 import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { storeOptions } from "../../../support/storeCommands.ts";
+import { countTurns } from "../../../support/turns.ts";
 import { host, nextResponse, start } from "../wire.ts";
 
 type Attempt = () => ReturnType<StoreAccess["executeRequest"]>;
@@ -140,24 +141,17 @@ test("a long response is encoded and written one chunk per event loop turn, and 
   const value = Buffer.alloc(300_000, "x").toString("base64");
   const keys = ["YQ==", "Yg==", "Yw==", "ZA=="];
   for (const key of keys) await post("kv/put", { key, value });
-  let turn = 0;
-  let next = setImmediate(function count() {
-    turn += 1;
-    next = setImmediate(count);
-  });
+  const getTurn = countTurns();
   const turns: number[] = [];
   const { write } = ServerResponse.prototype;
   const spy = vi.spyOn(ServerResponse.prototype, "write").mockImplementation(function (
     this: ServerResponse,
     piece: unknown,
   ) {
-    turns.push(turn);
+    turns.push(getTurn());
     return write.call(this, piece, "utf8");
   });
-  onTestFinished(() => {
-    clearImmediate(next);
-    spy.mockRestore();
-  });
+  onTestFinished(() => spy.mockRestore());
   const response = await post("kv/range", { key: "YQ==", range_end: "ZQ==" });
   const text = await response.text();
   expect(response.headers.get("content-length")).toBe(String(text.length));

@@ -1,9 +1,11 @@
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { createSendBacklog, send } from "../../../../node/src/http/etcd/sendBacklog.ts";
+import { clientMsMax } from "../../../../node/src/runtime/lib/clientWork.ts";
 import { listenLocally } from "../../../support/servers.ts";
+import { countTurns } from "../../../support/turns.ts";
 import { base64, client } from "./client.ts";
 
 const mebibyte = 1_024 * 1_024;
@@ -44,25 +46,36 @@ test("a single client may exceed the backlog's limit", async () => {
   expect(response.destroyed).toBe(false);
 });
 
-test("a change of a large key is sent to many watchers over many turns of the event loop", async () => {
+test("a change that is slow to send reaches many watchers over many turns of the event loop", async () => {
+  // Only deliveries advance the clock, so the result does not depend on this machine's speed.
+  let nowMs = Math.ceil(performance.now());
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  const watching = new AbortController();
+  onTestFinished(() => {
+    watching.abort();
+    clock.mockRestore();
+  });
   const { ask, listen } = client();
-  const { signal } = new AbortController();
   const key = base64("k");
+  const getTurn = countTurns();
   const deliveryTurns: number[] = [];
-  let turn = 0;
-  const count = 40;
-  for (let at = 0; at < count; at += 1) {
-    void listen("etcdserverpb.Watch/Watch", { create_request: { key } }, signal, (response) => {
-      if ("events" in response) deliveryTurns.push(turn);
-      return true;
-    });
+  function onResponse(response: object): boolean {
+    if ("events" in response) {
+      deliveryTurns.push(getTurn());
+      nowMs += clientMsMax;
+    }
+    return true;
   }
-  await ask("etcdserverpb.KV/Put", { key, value: base64("x".repeat(mebibyte)) });
-  const next = (): void => {
-    turn += 1;
-    if (deliveryTurns.length < count) setImmediate(next);
-  };
-  next();
+  const count = 40;
+  for (let at = 0; at < count; at += 1)
+    void listen(
+      "etcdserverpb.Watch/Watch",
+      { create_request: { key } },
+      watching.signal,
+      onResponse,
+    );
+  await ask("etcdserverpb.KV/Put", { key, value: base64("x") });
   await expect.poll(() => deliveryTurns.length, { interval: 5 }).toBe(count);
-  expect(new Set(deliveryTurns).size).toBeGreaterThan(count / 10);
+  // The first two may share a count, if the scheduler's turn starts before the counter's.
+  expect(new Set(deliveryTurns).size).toBeGreaterThanOrEqual(count - 1);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { computeCid } from "../../../../node/src/services/content/cid.ts";
+import { chunkSize, computeCid } from "../../../../node/src/services/content/cid.ts";
+import { countTurns } from "../../../support/turns.ts";
 
 /** The CIDs that another program gives: js-ipfs 0.18, with `ipfs add --cid-version=1`. */
 test.each([
@@ -16,12 +17,10 @@ test.each([
   expect(await computeCid(Buffer.alloc(bytes, "attested "))).toBe(expected);
 });
 
-test("computing a large file's CID yields to the event loop", async () => {
-  let turns = 0;
-  const counting = setInterval(() => {
-    turns += 1;
-  });
-  await computeCid(Buffer.alloc(40_000_000));
-  clearInterval(counting);
-  expect(turns).toBeGreaterThan(5);
+test("computing a large file's CID yields to the event loop after each block", async () => {
+  // The first call loads modules, which takes turns too.
+  await computeCid(Buffer.alloc(0));
+  const getTurn = countTurns();
+  await computeCid(Buffer.alloc(20 * chunkSize));
+  expect(getTurn()).toBeGreaterThanOrEqual(20);
 });
