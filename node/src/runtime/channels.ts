@@ -16,7 +16,15 @@ import { handleKeepAlives, keepAliveService } from "./calls/keepAliveBatches.ts"
 import { clockService, confirmTime, encodeTime } from "./clock/clockMonitor.ts";
 import { toVoteStatement } from "./contract/statements.ts";
 import type { Member, MemberOptions } from "./memberTypes.ts";
-import type { ChainView, PeerAddress, PeerEvents, PeerRequest, PeerResponse } from "./ports.ts";
+import type {
+  ChainView,
+  PeerAddress,
+  PeerEvents,
+  PeerRequest,
+  PeerResponse,
+  RecoverVoter,
+  VoteStatement,
+} from "./ports.ts";
 import type { Runner } from "./runner.ts";
 import { filesService, handleFileRequest } from "./state/fileRequests.ts";
 
@@ -57,6 +65,7 @@ export function createPeerEvents(
 ): PeerEvents {
   const { log, pollViewFaster, refreshView, recoverVoter, count, execute } = options;
   const budget = createCommandBudget();
+  const isSignedBy = createVoteVerifier(recoverVoter);
   const deliver = (from: Boot, message: Message) =>
     runner.input({ kind: "received", from, message });
 
@@ -75,8 +84,8 @@ export function createPeerEvents(
       refreshView();
       return;
     }
-    const signer = await recoverVoter(toVoteStatement(vote, view), vote.signature);
-    if (signer === from.member) deliver(from, vote);
+    if (await isSignedBy(from.member, toVoteStatement(vote, view), vote.signature))
+      deliver(from, vote);
     else count("peer_rejected_total", { reason: "vote-signature" });
   }
 
@@ -122,6 +131,23 @@ export function createPeerEvents(
       }
       return toServiceResponse(options.handleMemberRequest(request.service, request.payload, from));
     },
+  };
+}
+
+/**
+ * Remembers the check of each member's last vote. Every member repeats its vote to all others, and a check takes
+ * milliseconds, so in a large cluster the repeats would delay the successor until it is voted out too.
+ */
+function createVoteVerifier(
+  recoverVoter: RecoverVoter,
+): (member: MemberId, statement: VoteStatement, signature: string) => Promise<boolean> {
+  const lastChecks = new Map<MemberId, { vote: string; signer: Promise<MemberId | null> }>();
+  return async (member, statement, signature) => {
+    const vote = JSON.stringify([statement, signature]);
+    const last = lastChecks.get(member);
+    const signer = last?.vote === vote ? last.signer : recoverVoter(statement, signature);
+    lastChecks.set(member, { vote, signer });
+    return (await signer) === member;
   };
 }
 

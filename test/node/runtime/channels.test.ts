@@ -22,7 +22,7 @@ type Options = Parameters<typeof createPeerEvents>[2];
 
 /** What a node in mandate 5 does with a vote from B. @param signer as recovered from the signature, or how to do that */
 async function deliverVote(
-  vote: NoConfidence | Removal,
+  votes: NoConfidence | Removal | readonly NoConfidence[],
   signer: MemberId | null | RecoverVoter,
   elections = noElections,
 ) {
@@ -36,11 +36,12 @@ async function deliverVote(
     recoverVoter: typeof signer === "function" ? signer : async () => signer,
   };
   const { clock } = startMachine();
-  createPeerEvents(runner, {} as Calls, {
+  const { message } = createPeerEvents(runner, {} as Calls, {
     ...(options as Options),
     clock,
     peers: () => null,
-  }).message(b, vote);
+  });
+  for (const vote of [votes].flat()) message(b, vote);
   await turn();
   return { inputs: input.mock.calls.flat(), refreshes: refreshView.mock.calls.length, counted };
 }
@@ -78,6 +79,25 @@ describe.each([
     }
   });
 });
+
+test("a repeated vote is delivered each time, but its signature is checked only once", async () => {
+  const recoverVoter = vi.fn<RecoverVoter>(async () => b.member);
+  const vote = makeVote(5, c, 100);
+  const { inputs } = await deliverVote([vote, { ...vote }, { ...vote }], recoverVoter);
+  expect(inputs).toHaveLength(3);
+  expect(recoverVoter).toHaveBeenCalledOnce();
+});
+
+test.each([{ deadline: 101 }, { successor: b.member }, { signature: "0x01" }])(
+  "a valid vote does not vouch for a copy with %j",
+  async (change) => {
+    const recoverVoter = vi.fn<RecoverVoter>(async () => null).mockResolvedValueOnce(b.member);
+    const vote = makeVote(5, c, 100);
+    const forged = { ...vote, ...change };
+    const { inputs } = await deliverVote([vote, forged, forged], recoverVoter);
+    expect(inputs).toEqual([{ kind: "received", from: b, message: vote }]);
+  },
+);
 
 test("a vote that renews an unrecorded election is checked against that election's leader", async () => {
   const election = { mandate: mandate(4), leader: c.member, successor: a.member };
