@@ -31,15 +31,17 @@ export type Post = {
   readonly hasDefaultDeadline: boolean;
   readonly chainJobId: number | null;
   readonly idempotencyKey: string | null;
+  /** Aborts if the client stops waiting for the response. */
+  readonly disconnected: AbortSignal | undefined;
 };
 
 export function createPosts(context: PostContext) {
   const { jobContext, records } = context;
   const { market } = jobContext;
-  const run: Run = { answered: new Set(), inFlight: [] };
+  const run: Run = { answered: new Set(), lastUnnamed: new Map() };
   return {
     post: (post: Post): Promise<{ readonly id: string }> =>
-      post.reward === 0n ? postUnfunded(context, post) : postOnce(context, run, post),
+      post.reward === 0n ? postUnfunded(context, post) : postInTurn(context, run, post),
 
     /** @returns the job that the client posted with this number, or null */
     async findByChainJobId(chainJobId: number): Promise<Job | null> {
@@ -63,8 +65,8 @@ export function createPosts(context: PostContext) {
 type Run = {
   /** The jobs that were returned to a client. */
   readonly answered: Set<string>;
-  /** The fingerprint of each post that is in flight. */
-  readonly inFlight: string[];
+  /** For each fingerprint, the last post without names that is still in flight. */
+  readonly lastUnnamed: Map<string, Promise<unknown>>;
 };
 
 function toRecordFields(post: Post) {
@@ -92,6 +94,25 @@ async function postUnfunded(context: PostContext, post: Post): Promise<Job> {
 }
 
 /**
+ * Equal posts without names run one at a time. Only when the earlier post has ended is it known whether its client got a
+ * response, and so whether the later post repeats it.
+ */
+async function postInTurn(context: PostContext, run: Run, post: Post) {
+  const fields = toRecordFields(post);
+  if (fields.names.length > 0) return await postOnce(context, run, post);
+  const { fingerprint } = fields.post;
+  const posted = Promise.allSettled([run.lastUnnamed.get(fingerprint)]).then(() => {
+    // An adapter that stops disconnects its clients, and must not begin further payments.
+    if (post.disconnected?.aborted) throw new Error("the client has disconnected");
+    return postOnce(context, run, post);
+  });
+  run.lastUnnamed.set(fingerprint, posted);
+  return await posted.finally(() => {
+    if (run.lastUnnamed.get(fingerprint) === posted) run.lastUnnamed.delete(fingerprint);
+  });
+}
+
+/**
  * A repeat gets the same job, unless the adapter has returned that job since its start. Then it gets 409 with the job's
  * id, as in earlier releases. A post without names looks the same as a second, equal job. So it counts as a repeat only
  * of an attempt that has ended without a response, and never of one that another adapter has begun since this one started.
@@ -101,44 +122,39 @@ async function postOnce(context: PostContext, run: Run, post: Post) {
   const { market } = jobContext;
   const fields = toRecordFields(post);
   const { fingerprint } = fields.post;
-  const mayResume = fields.names.length === 0 && !run.inFlight.includes(fingerprint);
-  run.inFlight.push(fingerprint);
-  try {
-    const { id } = await payments.pay<{ readonly id: string }>({
-      ...fields,
-      pay(account) {
-        const funded = { body: post.description, reward: post.reward, files: new Map() };
-        return postFunded({ ...jobContext, account }, funded, log);
-      },
-      isEarlierAttempt: (record) =>
-        mayResume &&
-        record.names.length === 0 &&
-        !record.isAnswered &&
-        record.post?.fingerprint === fingerprint &&
-        !records.isForeign(record),
-      hasResult: async (record) => (await findJob(context, record)) !== null,
-      async repeat(record, receipt) {
-        const id = receipt === null ? `${record.result}` : readJobId(receipt);
-        const isAnswered = record.result === id && run.answered.has(id);
-        if (isAnswered || record.post?.fingerprint !== fingerprint) {
-          const name = findSharedName(fields.names, record);
-          refuseRepeat("job", name, `it is the job ${id}`, { id });
-        }
-        if (receipt !== null) await describe(market, id, record);
-        return { id };
-      },
-    });
-    run.answered.add(id);
-    // An error here would tell the client that its post has failed.
-    const job = await market
-      .call<Job>("GET /api/v1/jobs/:id", { params: { id } })
-      .catch(() => ({ id, jobId: id }));
-    const record = records.list().find(({ result }) => result === id);
-    if (record !== undefined) void saveResult(context, { ...record, isAnswered: true }, job);
-    return job;
-  } finally {
-    run.inFlight.splice(run.inFlight.indexOf(fingerprint), 1);
-  }
+  const { id } = await payments.pay<{ readonly id: string }>({
+    ...fields,
+    pay(account) {
+      const funded = { body: post.description, reward: post.reward, files: new Map() };
+      return postFunded({ ...jobContext, account }, funded, log);
+    },
+    isEarlierAttempt: (record) =>
+      fields.names.length === 0 &&
+      record.names.length === 0 &&
+      !record.isAnswered &&
+      record.post?.fingerprint === fingerprint &&
+      !records.isForeign(record),
+    hasResult: async (record) => (await findJob(context, record)) !== null,
+    async repeat(record, receipt) {
+      const id = receipt === null ? `${record.result}` : readJobId(receipt);
+      const isAnswered = record.result === id && run.answered.has(id);
+      if (isAnswered || record.post?.fingerprint !== fingerprint) {
+        const name = findSharedName(fields.names, record);
+        refuseRepeat("job", name, `it is the job ${id}`, { id });
+      }
+      if (receipt !== null) await describe(market, id, record);
+      return { id };
+    },
+  });
+  // An error here would tell the client that its post has failed.
+  const job = await market
+    .call<Job>("GET /api/v1/jobs/:id", { params: { id } })
+    .catch(() => ({ id, jobId: id }));
+  if (post.disconnected?.aborted) return job;
+  run.answered.add(id);
+  const record = records.list().find(({ result }) => result === id);
+  if (record !== undefined) void saveResult(context, { ...record, isAnswered: true }, job);
+  return job;
 }
 
 /** A new development chain, or a reorganization, can give a record's id to another job. */

@@ -70,11 +70,11 @@ export function createServer(settings: ServerOptions): Server {
   for (const [route, write] of Object.entries(writes)) {
     const [method = "", path = ""] = route.split(" ");
     app.on(method, path, async ({ req }) => {
+      const client = { authorization: req.header("authorization"), disconnected: req.raw.signal };
       const input = { ...req.query(), ...parseBody(await readBody(req.raw, bodyBytesMax)) };
       // An empty header is not a key.
       const key = req.header("idempotency-key") || undefined;
-      const authorization = req.header("authorization");
-      const result = await write(input, req.param("id") ?? "", key, authorization);
+      const result = await write(input, req.param("id") ?? "", key, client);
       return Response.json(await convertResponse(options, req.path, result));
     });
   }

@@ -23,14 +23,20 @@ import type { Program } from "./program.ts";
 /**
  * @param id the path's parameter, if it has one
  * @param key the call's `Idempotency-Key`
- * @param authorization the call's header of that name
  */
 export type WriteHandler = (
   input: Fields,
   id: string,
   key?: string,
-  authorization?: string,
+  client?: Client,
 ) => Promise<object>;
+
+type Client = {
+  /** The call's header of that name. */
+  readonly authorization: string | undefined;
+  /** Aborts if the client disconnects before it has the response. */
+  readonly disconnected: AbortSignal;
+};
 
 export type Adapter = {
   readonly jobContext: JobContext;
@@ -65,14 +71,15 @@ export function createStatusHandler(adapter: Adapter, status?: string): WriteHan
 /** Drops null fields before parsing, because legacy clients send null for a field without a value. */
 export function defineWrite<Schema extends z.ZodObject>(
   schema: Schema,
-  run: (input: z.output<Schema>, id: string, key?: string) => Promise<object>,
+  run: (input: z.output<Schema>, id: string, key?: string, client?: Client) => Promise<object>,
 ): WriteHandler {
-  return async (input, id, key) => {
+  return async (input, id, key, client) => {
     const nonNullEntries = Object.entries(input).filter(([, value]) => value !== null);
     const ignored = nonNullEntries.flatMap(([name]) =>
       Object.hasOwn(schema.shape, name) ? [] : name,
     );
-    const result = await run(parseFields(schema, Object.fromEntries(nonNullEntries)), id, key);
+    const parsed = parseFields(schema, Object.fromEntries(nonNullEntries));
+    const result = await run(parsed, id, key, client);
     return { ...result, success: true, ...(ignored.length > 0 && { ignored }) };
   };
 }
@@ -116,7 +123,7 @@ export function createPostHandler({
   posts,
 }: Adapter): WriteHandler {
   const { market } = jobContext;
-  return defineWrite(fields.job, async (input, _id, key) => {
+  return defineWrite(fields.job, async (input, _id, key, client) => {
     requireOwnAddress(market, "creator_address", input.creator_address);
     if (image === undefined && module === undefined) {
       refuse(
@@ -146,6 +153,7 @@ export function createPostHandler({
       hasDefaultDeadline: input.deadline === undefined,
       chainJobId: input.chain_job_id ?? null,
       idempotencyKey: key ?? null,
+      disconnected: client?.disconnected,
     });
   });
 }

@@ -22,7 +22,7 @@ export async function closeAdapters(): Promise<void> {
 }
 
 /** The caller closes it. Another call with the same owner restarts the adapter. */
-export async function openClient(owner: string) {
+export async function openClient(owner: string, overrides: { readonly rpc?: string } = {}) {
   await expectEventually("/api/v1/events/summary/stats", {
     chainTime: { block: expect.any(Number) },
   });
@@ -30,6 +30,7 @@ export async function openClient(owner: string) {
     dataDir: cluster.layout.dataDir,
     cluster: [getUrl(here)],
     key: keyFile(owner),
+    ...overrides,
   };
   const options = { ...location, port: await freePort(), origin: [], image, budget: ether };
   const { url, address, close } = await openAdapter(options, () => undefined);

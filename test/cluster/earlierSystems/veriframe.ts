@@ -42,7 +42,13 @@ import {
   requireDatabase,
 } from "./scenarios.ts";
 import { getAdapterClient, renderedJob, unchangedWorker } from "./unchanged.ts";
-import { checkInterruptedPost, checkPages, checkPayment, checkPolls } from "./veriframePrograms.ts";
+import {
+  checkAbandonedPost,
+  checkInterruptedPost,
+  checkPages,
+  checkPayment,
+  checkPolls,
+} from "./veriframePrograms.ts";
 
 const [workers, jobs, events] = ["/api/v1/workers", "/api/v1/jobs", "/api/v1/events"];
 
@@ -253,6 +259,7 @@ export const veriframe: readonly Row[] = [
       }
     }),
     late(checkInterruptedPost),
+    late(checkAbandonedPost),
   ),
   row(
     "V17",

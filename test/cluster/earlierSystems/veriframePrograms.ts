@@ -207,3 +207,22 @@ export async function checkInterruptedPost(): Promise<void> {
   // Other rows expect no reward to be in escrow.
   await call(`PUT /api/jobs/${id}/status`, { status: "cancelled" });
 }
+
+/** A post has no name, and its client times out while the adapter pays. */
+export async function checkAbandonedPost(): Promise<void> {
+  const proxy = await startRpcProxy(cluster.rpcUrl);
+  onTestFinished(proxy.stop);
+  const { url, address, call, close } = await openClient("impatient", { rpc: proxy.url });
+  onTestFinished(close);
+  const timeout = new AbortController();
+  proxy.tamper(({ method }, respond) => {
+    if (method === "eth_sendRawTransaction") timeout.abort();
+    return respond();
+  });
+  const post = { ...toPost(0, address, cid), chain_job_id: null };
+  const sent = { method: "POST", body: JSON.stringify(post), signal: timeout.signal };
+  await expect(fetch(`${url}${jobs}/`, sent)).rejects.toThrow();
+  const { id } = await call(`POST ${jobs}/`, post);
+  expect(await pluck(`${jobs}?creator=${address}`, "id")).toEqual([id]);
+  await call(`PUT /api/jobs/${id}/status`, { status: "cancelled" });
+}

@@ -19,8 +19,8 @@ export function createVeriframeExtension(adapter: Adapter, secret: string): Exte
 
   function createWrite(status: string): WriteHandler {
     const write = createStatusHandler(adapter, status);
-    return async (input, id, key, authorization) => {
-      const signedIn = findSignedInWorker(secret, authorization);
+    return async (input, id, key, client) => {
+      const signedIn = findSignedInWorker(secret, client?.authorization);
       const { worker_address: named } = input;
       const isOwn = signedIn !== null && `${named}`.toLowerCase() === signedIn;
       const ownInput = isOwn ? { ...input, worker_address: market.address } : input;

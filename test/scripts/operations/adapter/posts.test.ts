@@ -6,7 +6,7 @@ import {
   type PaymentRecord,
 } from "../../../../scripts/operations/adapter/paymentRecords.ts";
 import type { Payment } from "../../../../scripts/operations/adapter/payments.ts";
-import { createPosts } from "../../../../scripts/operations/adapter/posts.ts";
+import { createPosts, type Post } from "../../../../scripts/operations/adapter/posts.ts";
 import { type Adapter, createPostHandler } from "../../../../scripts/operations/adapter/writes.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
@@ -88,4 +88,59 @@ test("a post without names repeats one from before the start, until any adapter 
   const record = first.records.list()[0] as PaymentRecord;
   await first.records.save({ ...record, result: "c1", isAnswered: true });
   expect(await second.post({ reward: 1 })).toBe("a new job");
+});
+
+/** An adapter whose payments succeed, once `mine` has been called. */
+async function startPaying() {
+  const records = await openPaymentRecords(temporaryFolder());
+  const [sent, mined] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const paid: string[] = [];
+  async function pay({ what, names, post, isEarlierAttempt, repeat }: Payment<{ id: string }>) {
+    const earlier = records.list().find((record) => isEarlierAttempt?.(record));
+    if (earlier !== undefined) return await repeat?.(earlier, null);
+    const id = `c${paid.length + 1}`;
+    paid.push(id);
+    sent.resolve();
+    await mined.promise;
+    const transaction = { hash: `0x${id.padStart(64, "0")}`, nonce: 0, signedMs: 1 };
+    await records.save({
+      format: 1,
+      ...transaction,
+      what,
+      names,
+      post,
+      result: id,
+      isAnswered: false,
+    });
+    return { id };
+  }
+  const market = { call: async (_route: string, { params }: { params: object }) => params };
+  const context = { jobContext: { market }, payments: { pay }, records, log: () => undefined };
+  const posts = createPosts(context as unknown as Parameters<typeof createPosts>[0]);
+  const request = { description: { deadline }, reward: 1n, chainJobId: null, idempotencyKey: null };
+  const post = (disconnected?: AbortSignal) => posts.post({ ...request, disconnected } as Post);
+  return { post, paid, sent: sent.promise, mine: mined.resolve };
+}
+
+test.for(["before", "after"])(
+  "a post without names whose client timed out is paid once if it is repeated %s it ends",
+  async (when) => {
+    const { post, paid, sent, mine } = await startPaying();
+    const timeout = new AbortController();
+    const abandoned = post(timeout.signal);
+    await sent;
+    timeout.abort();
+    const repeated = when === "before" ? post() : abandoned.then(() => post());
+    mine();
+    expect([await repeated, paid]).toEqual([{ id: "c1" }, ["c1"]]);
+    expect(await post()).toEqual({ id: "c2" });
+  },
+);
+
+test("equal posts without names are separate jobs if their clients keep waiting", async () => {
+  const { post, paid, mine } = await startPaying();
+  const posted = Promise.all([post(), post(AbortSignal.abort()).catch(() => null), post()]);
+  mine();
+  expect(await posted).toEqual([{ id: "c1" }, null, { id: "c2" }]);
+  expect(paid).toEqual(["c1", "c2"]);
 });
