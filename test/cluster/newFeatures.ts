@@ -50,6 +50,14 @@ const features: readonly Feature[] = [
     },
   },
   {
+    name: "the dry run of a Compose project's service",
+    needs: { build: "current", refusedBy: "leader" },
+    use(url) {
+      const spec = { image: "nginx", replicas: 0, project: { name: "shop", service: "web" } };
+      return send(`${url}/api/v1/deployments/shop-web/plan`, "POST", spec);
+    },
+  },
+  {
     name: "the choice of a placement strategy",
     needs: { build: "4838b3b4", refusedBy: "leader" },
     use: (url) => send(`${url}/api/v1/placement`, "PUT", { jobs: "pareto" }),

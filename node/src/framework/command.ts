@@ -217,7 +217,7 @@ function toCheckedRequest(
   const [, route, , query, sentBody] = command;
   const { call, body } = findCommand(route, sentBody);
   if (call.options.worksWithOlderMembers === true) return null;
-  return { service: name, route: call.route, query, body };
+  return { service: name, route: call.route, query, body, isDryRun: call.options.dryRun === true };
 }
 
 function toRefusalOutcome(refusal: Refusal, [kind]: Command): Outcome {

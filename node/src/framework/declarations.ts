@@ -46,6 +46,11 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
    */
   readonly worksWithOlderMembers?: boolean;
   /**
+   * The command only shows what another command would do. Although it writes nothing, it is refused like that command
+   * while some members would reject its input.
+   */
+  readonly dryRun?: boolean;
+  /**
    * For a command: a check that has to wait for something, such as the chain. The member that receives the request runs
    * it before it passes the command to the leader. It catches a caller's mistakes, but the command cannot rely on it,
    * because that member's host or release may differ.

@@ -24,6 +24,7 @@ export type CheckedRequest = {
   readonly route: string;
   readonly query: unknown;
   readonly body: unknown;
+  readonly isDryRun?: boolean;
 };
 
 export type CheckedCommand = {
@@ -48,7 +49,7 @@ export class MembersBehindRefusal extends Refusal {
 
 /** @throws MembersBehindRefusal */
 export function requireReadable(others: readonly OtherMember[], command: CheckedCommand): void {
-  if (command.writes.length === 0) return;
+  if (command.writes.length === 0 && !command.request?.isDryRun) return;
   const checks = new Set(others.map(({ check }) => check));
   const features = new Map([...checks].map((check) => [check, check(command)]));
   const feature = [...features.values()].find((found) => found !== null);

@@ -51,9 +51,12 @@ async function prepareProject(
   try {
     await requireAccepted(cluster, requests);
   } catch (error) {
-    if (!(isJson && isRefusedAsTooNew(error))) throw error;
+    if (!isRefusedAsTooNew(error)) throw error;
+    if (!isJson) throw explainEarlierMembers(error);
     requests = await buildRequests(cluster, named.map(forEarlierMembers));
-    await requireAccepted(cluster, requests);
+    await requireAccepted(cluster, requests).catch((cause: unknown) => {
+      throw isRefusedAsTooNew(cause) ? explainEarlierMembers(cause) : cause;
+    });
     notes.splice(0, notes.length, earlierMembersNote);
   }
   const services = requests.flatMap(({ compose, settings }) =>
@@ -122,12 +125,25 @@ const earlierMembersNote =
   "Some members run an earlier release. So the project is not recorded, services do not find each other by name, " +
   "root file systems are read-only, and images' own health checks are not run.";
 
-function isRefusedAsTooNew(error: unknown): boolean {
+type RefusedPlan = Error & { readonly cause: RefusedError };
+
+function isRefusedAsTooNew(error: unknown): error is RefusedPlan {
   const cause = error instanceof Error ? error.cause : null;
   if (!(cause instanceof RefusedError)) return false;
   const { code, detail = "" } = cause.problem;
   return (
-    code === "members.behind" || (code === "request.invalid" && /writableRoot|project/.test(detail))
+    code === "members.behind" ||
+    (code === "request.invalid" && /writableRoot|project|unknown field/.test(detail))
+  );
+}
+
+/** A member of an earlier release does not know that it is behind, and responds with a list of the fields that it has. */
+function explainEarlierMembers(error: RefusedPlan): Error {
+  if (error.cause.problem.code === "members.behind") return error;
+  return new Error(
+    "nothing was changed, because this project needs features that a member of an earlier release lacks: " +
+      "try again once all members are upgraded",
+    { cause: error.cause },
   );
 }
 

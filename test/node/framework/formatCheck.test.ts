@@ -204,13 +204,17 @@ test.each([
   { volumes: [{ name: "data", path: "/data", readOnly: true }] },
   { user: "node" },
   { writableRoot: true },
-])("a deployment with %j is refused while a member runs 0.2.0", (settings) => {
+])("a deployment with %j and its dry run are refused while a member runs 0.2.0", (settings) => {
   const leader = createLeader(
     services.find(({ name }) => name === "deployments") ?? expect.unreachable(),
   );
   const deploy = () => leader.call("POST /deploy", { image: "nginx", ...settings });
+  const plan = (spec: object) =>
+    leader.call("POST /api/v1/deployments/:name/plan", { image: "nginx", ...spec });
   leader.setOthers({ older: readEarlierFormats("0.2.0") });
-  expect(deploy()).toMatchObject({ status: 409, code: "members.behind", members: ["older"] });
+  for (const response of [plan(settings), deploy()])
+    expect(response).toMatchObject({ status: 409, code: "members.behind", members: ["older"] });
+  expect(plan({}).status).toBe(200);
   leader.setOthers({});
-  expect(deploy().status).toBe(200);
+  expect([plan(settings).status, deploy().status]).toEqual([200, 200]);
 });
