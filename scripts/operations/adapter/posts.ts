@@ -8,7 +8,7 @@ import { sortedJson } from "../../../node/src/services/typedCall.ts";
 import { describeError } from "../../lib/failure.ts";
 import { waitForReceipt } from "../../lib/viem.ts";
 import type { MinedTransaction } from "../jobs/account.ts";
-import { type JobContext, postFunded, waitUntilKnown } from "../jobs/post.ts";
+import { hashDescription, type JobContext, postFunded, waitUntilKnown } from "../jobs/post.ts";
 import type { Market } from "../worker/market.ts";
 import type { PaymentRecord, PaymentRecords } from "./paymentRecords.ts";
 import { findSharedName, type Payments, refuseRepeat, saveResult } from "./payments.ts";
@@ -134,7 +134,10 @@ async function postOnce(context: PostContext, run: Run, post: Post) {
       !record.isAnswered &&
       record.post?.fingerprint === fingerprint &&
       !records.isForeign(record),
-    hasResult: async (record) => (await findJob(context, record)) !== null,
+    async hasResult(record) {
+      const job = await findJob(context, record);
+      return job !== null && job.chain?.isTakenBack !== true;
+    },
     async repeat(record, receipt) {
       const id = receipt === null ? `${record.result}` : readJobId(receipt);
       const isAnswered = record.result === id && run.answered.has(id);
@@ -189,7 +192,7 @@ function readJobId({ logs }: MinedTransaction): string {
 async function describe(market: Market, id: string, { post }: PaymentRecord): Promise<void> {
   const request = { params: { id }, body: post?.description };
   try {
-    await waitUntilKnown(market, id);
+    await waitUntilKnown(market, id, hashDescription(post?.description));
     await market.call("POST /api/v1/jobs/:id/description", request);
   } catch (error) {
     if (error instanceof RefusedError && error.code === "job.state") return;

@@ -10,6 +10,7 @@ import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { computeCid } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
+import type { Job } from "../../../node/src/services/jobs/schema.ts";
 import { type Order, order, withKindChecks } from "../../../node/src/services/jobs/schema.ts";
 import type { Tier } from "../../../node/src/services/jobs/tiers.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
@@ -113,7 +114,7 @@ export async function postFunded(
     reward,
     deadline,
     reviewSeconds,
-    descriptionHash: Hash.keccak256(Hex.fromString(text)),
+    descriptionHash: hashDescription(body),
     inputCid: inputs[0] ?? "",
   };
   const id = await fundJob(account, book, funding, await readFeeLimit(context.rpc, book));
@@ -122,7 +123,7 @@ export async function postFunded(
   const feeNote = feePercent ? `; ${feePercent} % of the reward is a fee set by governance` : "";
   log(`${id}: funded by ${account.address}${feeNote}`);
   try {
-    await waitUntilKnown(market, id);
+    await waitUntilKnown(market, id, funding.descriptionHash);
     await uploadFiles(context, id, files);
     const { size } = files;
     if (size === 1) log("uploaded 1 file");
@@ -285,20 +286,31 @@ async function isFollowingBook(market: Market, address: string): Promise<boolean
 
 const jobVisibleTimeoutMs = 60_000;
 
-/** Waits until a quorum of members has seen the job on the chain. */
-export async function waitUntilKnown(market: Market, id: string): Promise<void> {
+export function hashDescription(description: unknown): Hex.Hex {
+  return Hash.keccak256(Hex.fromString(sortedJson(description)));
+}
+
+/**
+ * Waits until a quorum of members has seen the job on the chain. After a reorganisation, the id may still name a job
+ * whose funding was reverted, so the description's hash has to match too.
+ */
+export async function waitUntilKnown(
+  market: Pick<Market, "call">,
+  id: string,
+  descriptionHash?: string,
+): Promise<void> {
   const deadlineMs = performance.now() + jobVisibleTimeoutMs;
   for (;;) {
+    const isLastAttempt = performance.now() > deadlineMs;
     try {
-      await market.call("GET /api/v1/jobs/:id", { params: { id } });
-      return;
+      const { chain } = await market.call<Pick<Job, "chain">>("GET /api/v1/jobs/:id", {
+        params: { id },
+      });
+      if (descriptionHash === undefined) return;
+      if (chain?.descriptionHash === descriptionHash && !chain.isTakenBack) return;
+      if (isLastAttempt) throw new Error(`the members have not seen this funding of ${id}`);
     } catch (error) {
-      if (
-        !(error instanceof RefusedError) ||
-        error.status !== 404 ||
-        performance.now() > deadlineMs
-      )
-        throw error;
+      if (!(error instanceof RefusedError) || error.status !== 404 || isLastAttempt) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, 500));
   }

@@ -144,3 +144,27 @@ test("equal posts without names are separate jobs if their clients keep waiting"
   expect(await posted).toEqual([{ id: "c1" }, null, { id: "c2" }]);
   expect(paid).toEqual(["c1", "c2"]);
 });
+
+test.for([false, true])(
+  "a recorded job counts as paid unless its funding was reverted: %s",
+  async (isTakenBack) => {
+    const record = {
+      hash: "0x01",
+      result: "c1",
+      post: { description: { deadline } },
+    } as PaymentRecord;
+    const job = { creator: "0xab", deadline, chain: { isTakenBack } };
+    async function pay({ hasResult }: Payment<{ id: string }>): Promise<never> {
+      throw new Error((await hasResult?.(record)) ? "paid" : "the chain decides");
+    }
+    const market = { address: "0xab", call: async () => job };
+    const context = {
+      jobContext: { market },
+      payments: { pay },
+      records: { list: () => [record] },
+    };
+    const { post } = createPosts(context as unknown as Parameters<typeof createPosts>[0]);
+    const request = { description: { deadline }, reward: 1n, chainJobId: 7, idempotencyKey: null };
+    await expect(post(request as Post)).rejects.toThrow(isTakenBack ? "the chain decides" : "paid");
+  },
+);
