@@ -13,6 +13,7 @@ import {
   namedSpec,
   storedSpec,
 } from "../../../node/src/services/deployments/spec.ts";
+import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { UsageError } from "../../lib/command.ts";
 import { composeFields, type SpecInput } from "./compose/service.ts";
 import { type Difference, diffSpecs } from "./diff.ts";
@@ -29,11 +30,13 @@ import { type DeploymentView, fetchDeployment } from "./wait.ts";
  */
 export async function buildRequest(
   cluster: Pick<Cluster, "call" | "seal" | "fetchSealingId" | "lookUpImage">,
-  { name, settings, secrets, login, compose }: DeploymentRequest,
+  request: DeploymentRequest,
 ) {
+  const { name, secrets, login, compose } = request;
   const current = await findDeployment(cluster, name);
   const currentSpec = current?.spec ?? null;
   const base = currentSpec !== null && compose ? keepNonComposeFields(currentSpec) : currentSpec;
+  const { settings, warnings } = dropPlainSecrets(request, base?.env, currentSpec?.env);
   const fullSpec =
     base === null ? settings : { ...mergeFields(base, settings), image: settings.image };
   const parsed = parseInput(namedSpec, "deployment", { ...fullSpec, name });
@@ -52,6 +55,7 @@ export async function buildRequest(
   };
   const tag = await checkTag(cluster, current, settings.image);
   return {
+    settings,
     body: { ...settings, ...sealedFields },
     fullSpec: { ...fullSpec, ...sealedFields },
     kept: base === null ? [] : listKeptFields(base, { ...settings, ...sealedFields }),
@@ -60,12 +64,44 @@ export async function buildRequest(
       ...diffSpecs(currentSpec, deploymentSpec.parse({ ...fullSpec, ...sealedFields })),
     ],
     hasTagMoved: tag.changes.length > 0,
-    warnings: tag.warnings,
+    warnings: [...warnings, ...tag.warnings],
     current,
   };
 }
 
 export type BuiltRequest = DeploymentRequest & Awaited<ReturnType<typeof buildRequest>>;
+
+/**
+ * A variable that is sealed must not be stored in clear as well. The sealed names are not recorded, so a later run of the
+ * same file without --secret would store it again. That is why YAML is refused. Earlier releases took the other forms.
+ *
+ * @param keptEnv the variables that hold unless the request has its own
+ * @throws UsageError
+ */
+function dropPlainSecrets(
+  { name, settings, secrets, compose }: DeploymentRequest,
+  keptEnv: Env = {},
+  storedEnv: Env = {},
+): { readonly settings: SpecInput; readonly warnings: readonly string[] } {
+  const isSecret = (variable: string) => Object.hasOwn(secrets, variable);
+  const listSecrets = (env: Env) => Object.keys(env).filter(isSecret).join(", ");
+  const [requested, stored] = [listSecrets(settings.env ?? {}), listSecrets(storedEnv)];
+  if (requested && compose?.isJson === false) {
+    throw new UsageError(
+      `nothing was changed, because ${name} has ${requested} both as a secret and as a plain variable, ` +
+        "which anyone who may read the store could read. Remove it from `environment` and `env_file`",
+    );
+  }
+  const warnings = [
+    requested &&
+      `${name}: ${requested} is only sealed now. Remove the plain variable, or a run without --secret stores it in clear.`,
+    stored &&
+      `${name}: The plain value of ${stored} stays readable in earlier versions. Do not use that value again.`,
+  ].filter((warning) => warning !== "");
+  if (warnings.length === 0) return { settings, warnings };
+  const plain = Object.entries(settings.env ?? keptEnv).filter(([variable]) => !isSecret(variable));
+  return { settings: { ...settings, env: Object.fromEntries(plain) }, warnings };
+}
 
 /** Members remember the image that a tag named when it was deployed. This checks whether it still names that image. */
 async function checkTag(

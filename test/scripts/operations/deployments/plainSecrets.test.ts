@@ -1,0 +1,49 @@
+/** A variable that is given with --secret is not stored in clear as well. */
+import { expect, test } from "vitest";
+import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
+import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
+import { buildRequest } from "../../../../scripts/operations/deployments/request.ts";
+import type { DeploymentRequest } from "../../../../scripts/operations/deployments/specOptions.ts";
+
+const image = "web:1";
+const env = { MODE: "fast", PASSWORD: "hunter2" };
+
+function build(overrides: object, storedEnv = {}) {
+  const view = { name: "web", image: null, spec: deploymentSpec.parse({ image, env: storedEnv }) };
+  const cluster = { call: async () => view, seal: async () => "0000" };
+  const request = { name: "web", settings: { image }, secrets: { PASSWORD: "hunter2" } };
+  return buildRequest(
+    cluster as unknown as Cluster,
+    { ...request, ...overrides } as DeploymentRequest,
+  );
+}
+
+test.each([
+  ["--env", { settings: { image, env } }, {}, "a run without --secret"],
+  [
+    "a JSON project",
+    { settings: { image, env }, compose: { isJson: true } },
+    {},
+    "a run without --secret",
+  ],
+  ["the running version", {}, env, "stays readable in earlier versions"],
+])(
+  "a secret replaces the plain variable from %s, with a warning",
+  async (_, request, stored, warning) => {
+    const { body, fullSpec, warnings } = await build(request, stored);
+    for (const sent of [body, fullSpec])
+      expect([sent.env, sent.sealedEnv]).toEqual([{ MODE: "fast" }, "0000"]);
+    expect(warnings).toEqual([expect.stringContaining(warning)]);
+  },
+);
+
+test("a secret that a YAML project also sets is refused", async () => {
+  await expect(build({ settings: { image, env }, compose: { isJson: false } })).rejects.toThrow(
+    "has PASSWORD both as a secret and as a plain variable",
+  );
+});
+
+test("a secret with a new name leaves the plain variables alone", async () => {
+  const { body, kept, warnings } = await build({}, { MODE: "fast" });
+  expect([body.env, kept, warnings]).toEqual([undefined, ["env"], []]);
+});
