@@ -35,12 +35,14 @@ export function chooseName(service: string, settings: SpecInput, options: Naming
   const own = holders.find((holder) => isDeepStrictEqual(holder.project, project));
   if (own !== undefined) return { name: own.name };
   const fullName = joinNames(project);
+  const other = findHolder(fullName);
+  // `run` makes such a deployment while members of an earlier release remain, because they cannot record the project.
+  if (other?.project === null && adopt === true) return adoptHolder(fullName, project);
   if (namesake?.project === null && adopt !== false) {
     const isAlike = resembles(namesake, settings);
     const hasData = namesake.volumes.length > 0 || Boolean(namesake.spec?.sealedEnv);
     if (adopt === true || (prefersServiceName && (isAlike || !hasData))) {
-      const note = `${service} had no project. It now belongs to ${project.name}, with its volumes and secrets.`;
-      return { name: service, note };
+      return adoptHolder(service, project);
     }
     if (prefersServiceName || isAlike) {
       return {
@@ -52,19 +54,29 @@ export function chooseName(service: string, settings: SpecInput, options: Naming
   }
   const isUsable = namesake === undefined && deploymentName.safeParse(service).success;
   if (prefersServiceName && isUsable) return { name: service };
-  const other = findHolder(fullName);
   if (other !== undefined) {
-    const advice =
-      other.project?.name === project.name
-        ? `Rename the service ${service}`
-        : "Remove it with its volumes, or set COMPOSE_PROJECT_NAME";
-    return { problem: `${fullName} belongs to ${describe(other)}. ${advice}` };
+    return {
+      problem: `${fullName} belongs to ${describe(other)}. ${adviseOnTakenName(other, project)}`,
+    };
   }
   if (!prefersServiceName || namesake === undefined) return { name: fullName };
   return {
     name: fullName,
     note: `${service} belongs to ${describe(namesake)}, so this one is ${fullName}.`,
   };
+}
+
+function adoptHolder(name: string, project: Project): Choice {
+  const note = `${name} had no project. It now belongs to ${project.name}, with its volumes and secrets.`;
+  return { name, note };
+}
+
+function adviseOnTakenName(holder: Holder, project: Project): string {
+  if (holder.project === null)
+    return "Pass --adopt to update it, with its volumes and secrets, or set COMPOSE_PROJECT_NAME";
+  return holder.project.name === project.name
+    ? `Rename the service ${project.service}`
+    : "Remove it with its volumes, or set COMPOSE_PROJECT_NAME";
 }
 
 function describe({ project }: Holder): string {

@@ -75,3 +75,10 @@ test("every Compose name leads to a valid name, and long ones stay distinct", ()
   const names = ["a", "b", "c_"].map((end) => joinNames({ name: "x".repeat(40), service: end }));
   expect(new Set(names.map((name) => deploymentName.parse(name))).size).toBe(3);
 });
+
+test("--adopt takes the deployment that --no-adopt made during an upgrade, and not the db beside it", () => {
+  const beside = { ...released, name: "blog-db" };
+  expect(choose([ofShop, beside], true)).toContain("Pass --adopt");
+  expect(choose([released, beside], true, false)).toContain("Pass --adopt");
+  for (const db of [ofShop, released]) expect(choose([db, beside], true, true)).toBe("blog-db");
+});
