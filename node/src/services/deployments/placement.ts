@@ -149,7 +149,13 @@ export function decideNextStep(
     departing,
     hasRoom: false,
   });
-  return { step: freesRoom(context, deployment, stepWithoutRoom) ? stepWithoutRoom : step, placed };
+  const afterStopping = placeAfterStopping(context, deployment, stepWithoutRoom);
+  // A member with sealed capacity counts as having room. It is checked once the replicas have stopped.
+  if (afterStopping.starts.length + afterStopping.capacityQuestions.length > 0)
+    return { step: stepWithoutRoom, placed };
+  // The old replica will not stop, so the obstacle is not that it holds the volumes.
+  const waiting = isPinnedToHome ? afterStopping.waiting : placed.waiting;
+  return { step, placed: { ...placed, waiting } };
 }
 
 /**
@@ -163,12 +169,12 @@ function explainUnresolvedImage(context: DeploymentTables, { name }: Deployment)
     : reported;
 }
 
-/** Whether stopping these replicas, in addition to the replicas that are already stopping, makes room for one more. */
-function freesRoom(
+/** Places one more replica as if these replicas, and the replicas that are already stopping, had ended. */
+function placeAfterStopping(
   context: PlacementContext,
   deployment: Deployment,
   { stop: replicasToStop }: RolloutStep,
-): boolean {
+) {
   const stoppingKeys = replicasToStop.map(({ id }) => `${deployment.name}/${id}`);
   const replicas = toRows(
     [...context.replicas.entries()].filter(
@@ -178,13 +184,11 @@ function freesRoom(
   const { members, verdicts, volumes, cluster } = context;
   // Every strategy finds room for a single replica if there is any, so use the default strategy, which is the fastest.
   const strategies = { get: () => undefined };
-  const placed = placeReplicas(
+  return placeReplicas(
     { replicas, members, verdicts, volumes, strategies, cluster },
     deployment,
     1,
   );
-  // A member with sealed capacity counts as having room. It is checked once the replicas have stopped.
-  return placed.starts.length + placed.capacityQuestions.length > 0;
 }
 
 /** Wraps entries as `Rows`. A plain `Map` would satisfy the type, but its `entries` ignores the prefix. */

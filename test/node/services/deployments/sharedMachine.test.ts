@@ -58,6 +58,15 @@ test("further replicas and other deployments wait for the port", async () => {
   expect(fleet.states("other")).toEqual([]);
 });
 
+test("an update with volumes names the port that another deployment holds", async () => {
+  const fleet = await startDeployment({ volumes: [{ name: "data", path: "/data" }] });
+  const otherPorts = [{ port: 80, published: 8_001 }];
+  await fleet.deploy({ name: "other", image, ports: otherPorts });
+  await fleet.deploy({ image, ports: otherPorts });
+  expect(fleet.states()).toEqual(["healthy"]);
+  expect(await fleet.waiting()).toContain("port 8001 is taken");
+});
+
 test("a lost replica is replaced", async () => {
   const fleet = await startDeployment();
   await fleet.miss(fleet.replicas()[0]?.member ?? "", 10_000);
