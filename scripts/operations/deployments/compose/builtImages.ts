@@ -1,5 +1,6 @@
 /** Finds the images of services with `build`. Members build nothing, so Compose has to build them first. */
 import { z } from "zod";
+import { isLoopback } from "../../../../node/src/config/rpcUrls.ts";
 import { readJson } from "../../../lib/readJson.ts";
 import { shellWord } from "../../../lib/shellWord.ts";
 import { DockerError, docker } from "../../../target/docker/docker.ts";
@@ -21,7 +22,10 @@ export const findBuiltImage: FindBuiltImage = async (tag, isNamed) => {
   const output = await tryDocker(["image", "inspect", "--format", "{{json .}}", tag]);
   const local = readJson(output ?? "", inspected);
   if (!local.ok) {
-    const isInRegistry = isNamed && (await tryDocker(["manifest", "inspect", tag])) !== null;
+    // The engine pushes to loopback without TLS, but this command has to be told.
+    const flags = isLoopback(`http://${tag}`) && tag.includes("/") ? ["--insecure"] : [];
+    const isInRegistry =
+      isNamed && (await tryDocker(["manifest", "inspect", ...flags, tag])) !== null;
     return isInRegistry ? { image: tag } : null;
   }
   const repository = tag.replace(/^docker\.io\/(library\/)?|:[^/:]+$/g, "");
