@@ -67,7 +67,8 @@ export async function findLocalCluster(
   } catch (error) {
     if (!(error instanceof ChangeError && allowsCompose(choice))) throw error;
     const composeHint =
-      "No Compose project is running from this folder either; `docker compose up` starts one";
+      "No Compose project is running from this folder either; in the clone, `docker compose up` starts one. " +
+      "For a cluster that `start` runs from another folder, set DSTACK_CLUSTER_DATA_DIR to its .cluster";
     throw new ChangeError(`${error.message}. ${composeHint}`, { cause: error });
   }
 }

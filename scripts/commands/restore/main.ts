@@ -1,4 +1,5 @@
 /** Checks a backup, and writes it into an empty cluster. */
+import { replacedReason } from "../../../node/src/stateMachine/backup/commands.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createProgressReporter } from "../../lib/progress.ts";
@@ -59,7 +60,7 @@ async function restore(
   }
   return await restoreSource(etcd, source, { bump, startsOver, onPosition }).catch(
     (cause: unknown) => {
-      if (written === null) throw cause;
+      if (written === null || describeError(cause).includes(replacedReason)) throw cause;
       throw new Error(
         `${describeError(cause)}; ${written} of ${itemCount} items are written, and the same command goes on from there`,
         { cause },

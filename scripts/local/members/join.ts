@@ -77,7 +77,7 @@ async function waitUntilMember(
     log(progress);
     if (abandoned.aborted || performance.now() > deadlineMs) {
       throw new ChangeError(
-        `${name} is not a member after ${timeoutMs / 1_000} s: ${progress}; it keeps trying in the background, ` +
+        `${name} does not serve as a member after ${timeoutMs / 1_000} s: ${progress}; it keeps trying in the background, ` +
           `see ${url}/status and ${context.layout.log(name)}`,
       );
     }

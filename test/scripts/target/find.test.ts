@@ -60,7 +60,7 @@ test("the error for a missing cluster mentions Compose only if Compose was searc
   const dataDir = temporaryFolder();
   await expect(findLocalCluster({ dataDir })).rejects.toThrow(/start .* creates one$/);
   await expect(findLocalCluster({ dataDir, allowsCompose: true })).rejects.toThrow(
-    /start .* creates one.*`docker compose up` starts one$/,
+    /start .* creates one.*`docker compose up` starts one.*DSTACK_CLUSTER_DATA_DIR/,
   );
 });
 

@@ -98,7 +98,7 @@ function describeLosses({ unique, sealed, volumes }: Progress): string[] {
     unique.count > 0 &&
       `These deployments must run at most once, and start here now: ${formatNames(unique)}. If the old cluster still runs them, remove them there.`,
     sealed.count > 0 &&
-      `The secret variables, secret files or registry logins of these deployments were sealed for the old cluster, and cannot be opened here: ${formatNames(sealed)}. Deploy them again with \`dstack-cluster run\` and their secrets.`,
+      `The secret variables, secret files or registry logins of these deployments were sealed for the old cluster, and need its key: ${formatNames(sealed)}. Unless this cluster has the same key, as local clusters do, deploy them again with \`dstack-cluster run\` and their secrets.`,
   ];
   return notes.filter((note) => note !== false);
 }

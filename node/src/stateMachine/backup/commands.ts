@@ -53,3 +53,6 @@ export function decodeRestoreCommand(text: string): RestoreCommand & { readonly 
   const command = JSON.parse(decodeURIComponent(text.slice(0, end))) as RestoreCommand;
   return { ...command, records: text.slice(end + 1) };
 }
+
+/** The refusal for a restore whose items were discarded, so that it cannot go on. */
+export const replacedReason = "this backup is not being restored: another restore has replaced it";

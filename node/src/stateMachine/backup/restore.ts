@@ -21,6 +21,7 @@ import {
   type RestoreCommand,
   type RestoreReadiness,
   type RestoreStatus,
+  replacedReason,
   restoreService,
 } from "./commands.ts";
 import { finishRestore } from "./finishRestore.ts";
@@ -77,7 +78,7 @@ export function* restore(
     return save(transaction, yield* beginRestore(transaction, command, ticketHash, automaticKeys));
   }
   if (progress === null || !isSameBackup) {
-    return refuse("this backup is not being restored: another restore has replaced it");
+    return refuse(replacedReason);
   }
   if (command.step === "write" && command.position === progress.position) {
     const position = progress.position + command.count;
