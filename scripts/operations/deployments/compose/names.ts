@@ -37,7 +37,8 @@ export function chooseName(service: string, settings: SpecInput, options: Naming
   const fullName = joinNames(project);
   const other = findHolder(fullName);
   // `run` makes such a deployment while members of an earlier release remain, because they cannot record the project.
-  if (other?.project === null && adopt === true) return adoptHolder(fullName, project);
+  const mayBeOwn = other?.project === null && resembles(other, settings);
+  if (mayBeOwn && adopt === true) return adoptHolder(fullName, project);
   if (namesake?.project === null && adopt !== false) {
     const isAlike = resembles(namesake, settings);
     const hasData = namesake.volumes.length > 0 || Boolean(namesake.spec?.sealedEnv);
@@ -56,7 +57,7 @@ export function chooseName(service: string, settings: SpecInput, options: Naming
   if (prefersServiceName && isUsable) return { name: service };
   if (other !== undefined) {
     return {
-      problem: `${fullName} belongs to ${describe(other)}. ${adviseOnTakenName(other, project)}`,
+      problem: `${fullName} belongs to ${describe(other)}. ${adviseOnTakenName(other, project, mayBeOwn)}`,
     };
   }
   if (!prefersServiceName || namesake === undefined) return { name: fullName };
@@ -71,10 +72,10 @@ function adoptHolder(name: string, project: Project): Choice {
   return { name, note };
 }
 
-function adviseOnTakenName(holder: Holder, project: Project): string {
-  if (holder.project === null)
+function adviseOnTakenName(holder: Holder, project: Project, mayBeOwn: boolean): string {
+  if (mayBeOwn)
     return "Pass --adopt to update it, with its volumes and secrets, or set COMPOSE_PROJECT_NAME";
-  return holder.project.name === project.name
+  return holder.project?.name === project.name
     ? `Rename the service ${project.service}`
     : "Remove it with its volumes, or set COMPOSE_PROJECT_NAME";
 }

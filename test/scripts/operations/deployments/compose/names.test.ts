@@ -82,3 +82,7 @@ test("--adopt takes the deployment that --no-adopt made during an upgrade, and n
   expect(choose([released, beside], true, false)).toContain("Pass --adopt");
   for (const db of [ofShop, released]) expect(choose([db, beside], true, true)).toBe("blog-db");
 });
+
+test("--adopt leaves an unrelated deployment alone that has the project's prefix", () => {
+  expect(choose([released, { ...unrelated, name: "blog-db" }], true, true)).toBe("db");
+});
