@@ -64,8 +64,9 @@ async function list(path: string): Promise<List> {
   return JSON.parse((await callApi(path)).body) as List;
 }
 
-const scheduled = async () =>
-  (await list("/api/v1/pods?fieldSelector=spec.nodeName=machine")).items.length;
+const scheduled = async (labels = "") =>
+  (await list(`/api/v1/pods?fieldSelector=spec.nodeName=machine&labelSelector=${labels}`)).items
+    .length;
 const deploy = (name: string, replicas: number) =>
   create("/apis/apps/v1/namespaces/default/deployments", describeDeployment(name, replicas));
 
@@ -105,16 +106,20 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     writeCredentials(folder, server);
     await startApiServer(urls());
     const common = ["--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false"];
-    start("kube-controller-manager", ...common, "--controllers=deployment,replicaset");
+    start(
+      "kube-controller-manager",
+      ...common,
+      "--controllers=deployment,replicaset,garbagecollector",
+    );
     start("kube-scheduler", ...common);
     await create("/api/v1/nodes", machine);
     await deploy("web", podCount);
-    await expect.poll(scheduled, patience).toBeGreaterThan(0);
+    await expect.poll(() => scheduled(), patience).toBeGreaterThan(0);
 
     const leader = await leaderPosition(cluster);
     await cluster.kill(leader, "SIGKILL");
     const sinceMs = Date.now();
-    await expect.poll(scheduled, patience).toBe(podCount);
+    await expect.poll(() => scheduled(), patience).toBe(podCount);
     console.info(`all pods were scheduled ${Date.now() - sinceMs} ms after the kill`);
     await cluster.restart(leader);
     await cluster.waitUntilServing(patience.timeout);
@@ -148,20 +153,22 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     const file = join(folder, "backup");
     await runCli(["backup", file, "--url", urls()[0] ?? ""]);
     await deploy("later", 2);
-    await expect.poll(scheduled, patience).toBe(podCount + 2);
+    await expect.poll(() => scheduled(), patience).toBe(podCount + 2);
     const { resourceVersion } = (await list("/api/v1/pods")).metadata;
 
     await cluster.stop();
     await runCli(["restore", file, "--url", replacement.url]);
     await replacement.takeOver(urls());
-    // The cache forgets the later pods. The others keep their UIDs and resource versions.
+    // The cache forgets the later pods. The others keep their UIDs and resource versions. A controller that has not yet
+    // listed all kinds again may replace the later pods, and the garbage collector then deletes the replacements.
     const cachedPods = async () => (await list("/api/v1/pods?resourceVersion=0")).items;
     await expect.poll(cachedPods, patience).toEqual(pods);
     // This response makes informers list again.
     const watched = await callApi(`/api/v1/pods?watch=1&resourceVersion=${resourceVersion}`);
     expect(watched.body).toContain('"code":410');
-    await deploy("later", 3);
-    await expect.poll(scheduled, patience).toBe(podCount + 3);
+    await deploy("restored", 3);
+    await expect.poll(() => scheduled("app=restored"), patience).toBe(3);
+    await expect.poll(() => scheduled(), patience).toBe(podCount + 3);
 
     const [key, range_end] = ["/", "0"].map((end) => btoa(`/registry/events/default${end}`));
     const oldest = { key, range_end, limit: 1, sort_target: "CREATE", sort_order: "ASCEND" };
@@ -194,12 +201,14 @@ const machine = {
 
 function describeDeployment(name: string, replicas: number) {
   const labels = { app: name };
+  // With a grace period, a deleted pod would wait for a kubelet.
+  const podSpec = { containers: [{ name: "web", image: "web" }], terminationGracePeriodSeconds: 0 };
   return {
     metadata: { name },
     spec: {
       replicas,
       selector: { matchLabels: labels },
-      template: { metadata: { labels }, spec: { containers: [{ name: "web", image: "web" }] } },
+      template: { metadata: { labels }, spec: podSpec },
     },
   };
 }
