@@ -214,15 +214,21 @@ export async function checkAbandonedPost(): Promise<void> {
   onTestFinished(proxy.stop);
   const { url, address, call, close } = await openClient("impatient", { rpc: proxy.url });
   onTestFinished(close);
-  const timeout = new AbortController();
-  proxy.tamper(({ method }, respond) => {
-    if (method === "eth_sendRawTransaction") timeout.abort();
-    return respond();
-  });
-  const post = { ...toPost(0, address, cid), chain_job_id: null };
-  const sent = { method: "POST", body: JSON.stringify(post), signal: timeout.signal };
-  await expect(fetch(`${url}${jobs}/`, sent)).rejects.toThrow();
-  const { id } = await call(`POST ${jobs}/`, post);
-  expect(await pluck(`${jobs}?creator=${address}`, "id")).toEqual([id]);
-  await call(`PUT /api/jobs/${id}/status`, { status: "cancelled" });
+  const ids: string[] = [];
+  // A request under /fog is passed on inside the adapter, which must still notice the disconnection.
+  for (const path of [jobs, `/fog${jobs}`]) {
+    const timeout = new AbortController();
+    proxy.tamper(({ method }, respond) => {
+      if (method === "eth_sendRawTransaction") timeout.abort();
+      return respond();
+    });
+    const post = { ...toPost(0, address, cid), chain_job_id: null };
+    const sent = { method: "POST", body: JSON.stringify(post), signal: timeout.signal };
+    await expect(fetch(url + path, sent)).rejects.toThrow();
+    const { id } = await call(`POST ${jobs}/`, post);
+    ids.push(id);
+    await call(`PUT /api/jobs/${id}/status`, { status: "cancelled" });
+  }
+  const posted = await pluck(`${jobs}?creator=${address}`, "id");
+  expect(posted.toSorted()).toEqual(ids.toSorted());
 }

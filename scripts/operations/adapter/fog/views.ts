@@ -29,8 +29,8 @@ export function addViews(app: Hono, views: Views): void {
   app.all(`${prefix}/:path{(?:api/.+|health)}`, ({ req }) => {
     const url = new URL(req.url);
     url.pathname = `/${req.param("path")}`;
-    const { method, headers, body } = req.raw;
-    const request = new Request(url, { method, headers, body, duplex: "half" });
+    const { method, headers, body, signal } = req.raw;
+    const request = new Request(url, { method, headers, body, signal, duplex: "half" });
     prefixed.add(request);
     return app.fetch(request);
   });
