@@ -79,7 +79,12 @@ function nameServices(
   for (const deployment of deployments) {
     const { name: service, settings, compose } = deployment;
     const prefersServiceName = compose?.isJson === true;
-    const choice = chooseName(service, settings, { holders, prefersServiceName, adopt });
+    const choice = chooseName(service, settings, {
+      holders,
+      prefersServiceName,
+      adopt,
+      serviceNames: compose?.serviceNames,
+    });
     if ("problem" in choice) {
       problems.push(choice.problem);
       continue;

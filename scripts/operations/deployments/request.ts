@@ -89,7 +89,7 @@ function dropPlainSecrets(
   if (requested && compose?.isJson === false) {
     throw new UsageError(
       `nothing was changed, because ${name} has ${requested} both as a secret and as a plain variable, ` +
-        "which anyone who may read the store could read. Remove it from `environment` and `env_file`",
+        "which anyone who may read the store could read. Remove it from `environment`, `env_file` or --env",
     );
   }
   const warnings = [
