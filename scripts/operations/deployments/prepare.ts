@@ -52,7 +52,9 @@ async function prepareProject(
     await requireAccepted(cluster, requests);
   } catch (error) {
     if (!isRefusedAsTooNew(error)) throw error;
-    if (!isJson) throw explainEarlierMembers(error);
+    // Unless its project is recorded, a later run finds a deployment only under its service's own name.
+    const hasServiceNames = named.every(({ name, compose }) => name === compose?.service.name);
+    if (!isJson || !hasServiceNames) throw explainEarlierMembers(error);
     requests = await buildRequests(cluster, named.map(forEarlierMembers));
     await requireAccepted(cluster, requests).catch((cause: unknown) => {
       throw isRefusedAsTooNew(cause) ? explainEarlierMembers(cause) : cause;
@@ -79,12 +81,7 @@ function nameServices(
   for (const deployment of deployments) {
     const { name: service, settings, compose } = deployment;
     const prefersServiceName = compose?.isJson === true;
-    const choice = chooseName(service, settings, {
-      holders,
-      prefersServiceName,
-      adopt,
-      serviceNames: compose?.serviceNames,
-    });
+    const choice = chooseName(service, settings, { holders, prefersServiceName, adopt });
     if ("problem" in choice) {
       problems.push(choice.problem);
       continue;

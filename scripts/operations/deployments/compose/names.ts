@@ -5,9 +5,8 @@
  * scripts written for earlier releases expect that. Those releases did not record the project. So a deployment without
  * one may be this service's or somebody else's, and where a wrong guess could cost data, the user has to decide.
  */
-
+import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { joinNames } from "../../../../node/src/services/deployments/project/ownership.ts";
 import { deploymentName, type Project } from "../../../../node/src/services/deployments/spec.ts";
 import type { Holder } from "./holders.ts";
 import type { SpecInput } from "./service.ts";
@@ -16,8 +15,6 @@ export type NamingOptions = {
   readonly holders: readonly Holder[];
   /** Whether the project came as JSON. */
   readonly prefersServiceName: boolean;
-  /** All services of the file. */
-  readonly serviceNames?: readonly string[] | undefined;
   /** `--adopt` or `--no-adopt`. */
   readonly adopt?: boolean | undefined;
 };
@@ -27,7 +24,7 @@ export type Choice =
   | { readonly problem: string };
 
 export function chooseName(service: string, settings: SpecInput, options: NamingOptions): Choice {
-  const { holders, prefersServiceName, adopt, serviceNames = [] } = options;
+  const { holders, prefersServiceName, adopt } = options;
   const { project } = settings;
   const findHolder = (name: string) => holders.find((holder) => holder.name === name);
   const namesake = findHolder(service);
@@ -38,16 +35,12 @@ export function chooseName(service: string, settings: SpecInput, options: Naming
   const own = holders.find((holder) => isDeepStrictEqual(holder.project, project));
   if (own !== undefined) return { name: own.name };
   const fullName = joinNames(project);
-  const other = findHolder(fullName);
-  // `run` makes such a deployment while members of an earlier release remain, because they cannot record the project.
-  const mayBeOwn =
-    other?.project === null && resembles(other, settings) && !serviceNames.includes(fullName);
-  if (mayBeOwn && adopt === true) return adoptHolder(fullName, project);
-  if (mayBeOwn && hasData(other)) return refuseTakenName(other, project, mayBeOwn);
   if (namesake?.project === null && adopt !== false) {
     const isAlike = resembles(namesake, settings);
-    if (adopt === true || (prefersServiceName && (isAlike || !hasData(namesake)))) {
-      return adoptHolder(service, project);
+    const hasData = namesake.volumes.length > 0 || Boolean(namesake.spec?.sealedEnv);
+    if (adopt === true || (prefersServiceName && (isAlike || !hasData))) {
+      const note = `${service} had no project. It now belongs to ${project.name}, with its volumes and secrets.`;
+      return { name: service, note };
     }
     if (prefersServiceName || isAlike) {
       return {
@@ -59,34 +52,19 @@ export function chooseName(service: string, settings: SpecInput, options: Naming
   }
   const isUsable = namesake === undefined && deploymentName.safeParse(service).success;
   if (prefersServiceName && isUsable) return { name: service };
-  if (other !== undefined) return refuseTakenName(other, project, mayBeOwn);
+  const other = findHolder(fullName);
+  if (other !== undefined) {
+    const advice =
+      other.project?.name === project.name
+        ? `Rename the service ${service}`
+        : "Remove it with its volumes, or set COMPOSE_PROJECT_NAME";
+    return { problem: `${fullName} belongs to ${describe(other)}. ${advice}` };
+  }
   if (!prefersServiceName || namesake === undefined) return { name: fullName };
   return {
     name: fullName,
     note: `${service} belongs to ${describe(namesake)}, so this one is ${fullName}.`,
   };
-}
-
-function adoptHolder(name: string, project: Project): Choice {
-  const note = `${name} had no project. It now belongs to ${project.name}, with its volumes and secrets.`;
-  return { name, note };
-}
-
-function hasData({ volumes, spec }: Holder): boolean {
-  return volumes.length > 0 || Boolean(spec?.sealedEnv);
-}
-
-function refuseTakenName(holder: Holder, project: Project, mayBeOwn: boolean): Choice {
-  const advice = adviseOnTakenName(holder, project, mayBeOwn);
-  return { problem: `${holder.name} belongs to ${describe(holder)}. ${advice}` };
-}
-
-function adviseOnTakenName(holder: Holder, project: Project, mayBeOwn: boolean): string {
-  if (mayBeOwn)
-    return "Pass --adopt to update it, with its volumes and secrets, or set COMPOSE_PROJECT_NAME";
-  return holder.project?.name === project.name
-    ? `Rename the service ${project.service}`
-    : "Remove it with its volumes, or set COMPOSE_PROJECT_NAME";
 }
 
 function describe({ project }: Holder): string {
@@ -100,4 +78,14 @@ function resembles({ spec, volumes }: Holder, settings: SpecInput): boolean {
   // Unlike a Compose file, `run IMAGE` grants no capabilities by default.
   const isFromCompose = spec.capabilities.length > 0 || settings.capabilities?.length === 0;
   return isFromCompose && repository(spec.image) === repository(settings.image);
+}
+
+/** Compose allows names that deployments cannot have. A name that has to be cut ends with a hash of the whole. */
+export function joinNames({ name, service }: Project): string {
+  const joined = `${name}-${service}`
+    .toLowerCase()
+    .replace(/[^a-z0-9]+/g, "-")
+    .replace(/^(?![a-z])/, "p");
+  if (deploymentName.safeParse(joined).success) return joined;
+  return `${joined.slice(0, 33)}-${hash("sha256", `${name}/${service}`).slice(0, 6)}`;
 }

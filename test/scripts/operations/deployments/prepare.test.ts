@@ -23,7 +23,12 @@ let sealCount = 0;
 let sealingId = "first key";
 
 /** Prepares a project in JSON for members that have these deployments. @returns the first request, and the notes */
-async function prepare(project: object, specs: Record<string, DeploymentSpec>, isBehind = false) {
+async function prepare(
+  project: object,
+  specs: Record<string, DeploymentSpec>,
+  isBehind = false,
+  adopt?: boolean,
+) {
   const file = join(temporaryFolder(), "project.json");
   writeFileSync(file, JSON.stringify(project));
   const views = Object.entries(specs).map(([name, spec]) => ({ name, spec, image: null }));
@@ -45,6 +50,7 @@ async function prepare(project: object, specs: Record<string, DeploymentSpec>, i
   const notes: string[] = [];
   const deployments = await parseDeploymentRequests(undefined, { file });
   const [request] = await prepareRequests(cluster, deployments, {
+    adopt,
     log: (line) => notes.push(line),
   });
   return { ...(request as BuiltRequest), notes: notes.join("\n") };
@@ -171,6 +177,13 @@ test("while members of an earlier release remain, JSON is sent without the field
   expect(Object.keys(fullSpec).sort()).toEqual(released.sort());
   expect(fullSpec.health).toBeNull();
   expect(notes).toContain("Some members run an earlier release");
+});
+
+test("--no-adopt runs a service beside another deployment only once all members can record its project", async () => {
+  const project = { name: "shop", services: { db: { image: "db:1" } } };
+  const existing = { db: deploymentSpec.parse({ image: "db:1" }) };
+  await expect(prepare(project, existing, true, false)).rejects.toThrow("nothing was changed");
+  expect((await prepare(project, existing, false, false)).name).toBe("shop-db");
 });
 
 test("the last service of a file keeps its name while a service that has left the file still runs", async () => {

@@ -2,10 +2,8 @@
  * Keeps Compose projects apart. A deployment's name stands for its volumes and its secrets, so the name belongs to one
  * service of one project. It still does after the deployment is removed, as long as any of its volumes is left.
  */
-
-import { hash } from "node:crypto";
 import type { Rows } from "../../../framework/tables.ts";
-import { type DeploymentSpec, deploymentName, type Project } from "../spec.ts";
+import type { DeploymentSpec, Project } from "../spec.ts";
 import type { Deployment, DeploymentTables, Volume } from "../tables.ts";
 
 type Tables = { readonly deployments: Rows<Deployment>; readonly volumes: Rows<Volume> };
@@ -20,27 +18,13 @@ export function findOwnerConflict(
   const volume = [...tables.volumes.entries(`${name}/`)].find(([, { wanted }]) => wanted)?.[1];
   if (existing === undefined && volume === undefined) return null;
   const owner = existing === undefined ? volume?.project : existing.spec.project;
-  // Earlier releases stored no project, and named the deployment like its service. While their members remain, `run`
-  // stores no project for PROJECT-SERVICE either.
-  const isAdopted =
-    owner === undefined &&
-    project !== undefined &&
-    [project.service, joinNames(project)].includes(name);
+  // Earlier releases stored no project, and named the deployment like its service.
+  const isAdopted = owner === undefined && project?.service === name;
   if (isAdopted || isSameOwner(owner, project)) return null;
   const owners = `${describeOwner(owner)}, and not to ${describeOwner(project)}`;
   return existing === undefined
     ? `the volumes that ${name} has left belong to ${owners}: choose another name, or remove them`
     : `${name} belongs to ${owners}: choose another name`;
-}
-
-/** Compose allows names that deployments cannot have. A name that has to be cut ends with a hash of the whole. */
-export function joinNames({ name, service }: Project): string {
-  const joined = `${name}-${service}`
-    .toLowerCase()
-    .replace(/[^a-z0-9]+/g, "-")
-    .replace(/^(?![a-z])/, "p");
-  if (deploymentName.safeParse(joined).success) return joined;
-  return `${joined.slice(0, 33)}-${hash("sha256", `${name}/${service}`).slice(0, 6)}`;
 }
 
 export function isSameOwner(a: Project | undefined, b: Project | undefined): boolean {

@@ -103,15 +103,7 @@ test("a name is free once its deployment and its volumes are removed", async () 
   expect((await send("POST /deploy", { project: blog })).status).toBe(200);
 });
 
-test("a deployment PROJECT-SERVICE without a project is adopted only by that project's service", async () => {
-  const { send } = await startOwner(undefined);
-  const deploy = (project?: object) => send("POST /deploy", { name: "shop-db", project });
-  await deploy();
-  expect(await deploy(blog)).toMatchObject(taken);
-  expect((await deploy(shop)).status).toBe(200);
-});
-
-test("a deployment without a project is adopted by a service of the same name, and not by another", async () => {
+test("a deployment without a project is adopted only by a service of the same name", async () => {
   const { send, call, readSpec } = await startOwner(undefined);
   expect(await send("POST /deploy", { project: shop })).toMatchObject(taken);
   const project = { name: "shop", service: "web" };

@@ -1,11 +1,13 @@
 import { expect, test } from "vitest";
-import { joinNames } from "../../../../../node/src/services/deployments/project/ownership.ts";
 import {
   deploymentName,
   deploymentSpec,
 } from "../../../../../node/src/services/deployments/spec.ts";
 import type { Holder } from "../../../../../scripts/operations/deployments/compose/holders.ts";
-import { chooseName } from "../../../../../scripts/operations/deployments/compose/names.ts";
+import {
+  chooseName,
+  joinNames,
+} from "../../../../../scripts/operations/deployments/compose/names.ts";
 import type { SpecInput } from "../../../../../scripts/operations/deployments/compose/service.ts";
 
 const blog = { name: "blog", service: "db" };
@@ -72,22 +74,4 @@ test("every Compose name leads to a valid name, and long ones stay distinct", ()
   expect(joinNames({ name: "01_demo", service: "Web.App" })).toBe("p01-demo-web-app");
   const names = ["a", "b", "c_"].map((end) => joinNames({ name: "x".repeat(40), service: end }));
   expect(new Set(names.map((name) => deploymentName.parse(name))).size).toBe(3);
-});
-
-test("--adopt takes the deployment that --no-adopt made during an upgrade, and not the db beside it", () => {
-  const beside = { ...released, name: "blog-db" };
-  expect(choose([ofShop, beside], true)).toContain("Pass --adopt");
-  for (const adopt of [false, undefined])
-    expect(choose([released, beside], true, adopt)).toContain("Pass --adopt");
-  for (const db of [ofShop, released]) expect(choose([db, beside], true, true)).toBe("blog-db");
-});
-
-test("a service does not adopt the deployment of another service in its file", () => {
-  const holders = [released, { ...released, name: "blog-db" }];
-  const options = { holders, prefersServiceName: true, serviceNames: ["db", "blog-db"] };
-  expect(chooseName("db", { ...service, project: blog }, options)).toMatchObject({ name: "db" });
-});
-
-test("--adopt leaves an unrelated deployment alone that has the project's prefix", () => {
-  expect(choose([released, { ...unrelated, name: "blog-db" }], true, true)).toBe("db");
 });
