@@ -10,8 +10,12 @@ import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { computeCid } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
-import type { Job } from "../../../node/src/services/jobs/schema.ts";
-import { type Order, order, withKindChecks } from "../../../node/src/services/jobs/schema.ts";
+import {
+  type Job,
+  type Order,
+  order,
+  withKindChecks,
+} from "../../../node/src/services/jobs/schema.ts";
 import type { Tier } from "../../../node/src/services/jobs/tiers.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
@@ -122,8 +126,14 @@ export async function postFunded(
   const feePercent = await readJobFee(context.rpc, book, id).catch(() => null);
   const feeNote = feePercent ? `; ${feePercent} % of the reward is a fee set by governance` : "";
   log(`${id}: funded by ${account.address}${feeNote}`);
+  await waitUntilKnown(market, id, funding.descriptionHash).catch((cause: unknown) => {
+    throw new Error(
+      `${id} was paid for, but the members do not show that payment: ${describeError(cause)}. If the chain has ` +
+        `reverted it, another job may get this id, so check "job show ${id}" before you use "job cancel ${id}"`,
+      { cause },
+    );
+  });
   try {
-    await waitUntilKnown(market, id, funding.descriptionHash);
     await uploadFiles(context, id, files);
     const { size } = files;
     if (size === 1) log("uploaded 1 file");
@@ -308,7 +318,7 @@ export async function waitUntilKnown(
       });
       if (descriptionHash === undefined) return;
       if (chain?.descriptionHash === descriptionHash && !chain.isTakenBack) return;
-      if (isLastAttempt) throw new Error(`the members have not seen this funding of ${id}`);
+      if (isLastAttempt) throw new Error(`${id} has a reverted or different payment`);
     } catch (error) {
       if (!(error instanceof RefusedError) || error.status !== 404 || isLastAttempt) throw error;
     }
