@@ -229,6 +229,6 @@ export async function checkAbandonedPost(): Promise<void> {
     ids.push(id);
     await call(`PUT /api/jobs/${id}/status`, { status: "cancelled" });
   }
-  const posted = await pluck(`${jobs}?creator=${address}`, "id");
+  const posted = await pluck(`${jobs}?creator=${address}&consistency=linearizable`, "id");
   expect(posted.toSorted()).toEqual(ids.toSorted());
 }

@@ -92,7 +92,13 @@ test("a post without names repeats one from before the start, until any adapter 
 
 /** An adapter whose payments succeed, once `mine` has been called. */
 async function startPaying() {
-  const records = await openPaymentRecords(temporaryFolder());
+  // In memory, because the adapter saves its last record after it has responded, when the test may have ended.
+  const saved = new Map<string, PaymentRecord>();
+  const records = {
+    list: () => [...saved.values()],
+    save: async (record: PaymentRecord) => saved.set(record.hash, record),
+    isForeign: () => false,
+  };
   const [sent, mined] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const paid: string[] = [];
   async function pay({ what, names, post, isEarlierAttempt, repeat }: Payment<{ id: string }>) {
