@@ -6,6 +6,7 @@
  * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller. 3:
  * snapshots are manifests of files, and values in files no longer count as memory. 4: elections do not wait for the
  * chain, and the entries of forwarded writes carry their responses. 5: entries may restore keys from a backup.
+ * 6: one entry may switch to the files that a restore has built.
  */
 import { ClusterError } from "../errors.ts";
 import { toBytes } from "../store/bytes.ts";
@@ -14,7 +15,7 @@ import { createLookup } from "./etcd/rights.ts";
 import { encodeRequest } from "./request.ts";
 
 /** The newest version that this program supports. */
-export const newestVersion = 5;
+export const newestVersion = 6;
 /** From this version on, entries name their author. */
 export const authorsVersion = 2;
 /** From this version on, two callers may use the same idempotency key. */
