@@ -2,6 +2,7 @@
  * A leader and a follower without consensus, behind the real routes for backups and restores. Every entry is committed
  * at once, unless a test loses it.
  */
+
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
@@ -32,6 +33,7 @@ import type { Quota } from "../../node/src/stateMachine/quota.ts";
 import type { RequestOrBytes } from "../../node/src/stateMachine/request.ts";
 import { type CommandEntry, createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { recordsAt } from "../../node/src/store/snapshot.ts";
+import type { ValueWriter } from "../../node/src/store/storedValues.ts";
 import { withSource } from "../../scripts/operations/backup/openSource.ts";
 import { type RestoreOptions, restoreSource } from "../../scripts/operations/backup/restore.ts";
 import type { Etcd } from "../../scripts/operations/store/etcd.ts";
@@ -55,6 +57,8 @@ import { storeOptions } from "./storeCommands.ts";
 export type BackupClusterOptions = ExternalAuth &
   Quota & {
     readonly services?: readonly AnyService[];
+    /** Stores the leader's large values. */
+    readonly values?: ValueWriter;
     readonly allowsRestore?: boolean;
     readonly recipients?: readonly string[];
     /** The contract's first beginning, as hex. */
@@ -109,7 +113,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
   }
 
   async function readBackup(): Promise<Buffer> {
-    const backup = await backups.open();
+    const backup = await backups.open({ acceptsLostValues: true });
     return await buffer(backup.chunks).finally(backup.close);
   }
 

@@ -37,7 +37,11 @@ export type ValueWriter = Pick<ValueReader, "hold"> & {
   drained(): Promise<void> | null;
 };
 
-export type ValueFile = { readonly name: string; readonly reader: ValueReader };
+export type ValueFile = {
+  readonly name: string;
+  readonly reader: ValueReader;
+  readonly isDeleted?: boolean;
+};
 
 export type ValueLocation = {
   readonly file: ValueFile;
@@ -48,6 +52,8 @@ export type ValueLocation = {
 };
 
 export const notCached = -1;
+/** A special value of `cachePosition`: the last attempt to load the value failed. */
+export const unavailable = -2;
 
 export class StoredVersion implements Version, ValueLocation {
   readonly key: Bytes;
@@ -61,7 +67,7 @@ export class StoredVersion implements Version, ValueLocation {
   offset: number;
   readonly valueBytes: number;
   readonly valueHash: Bytes;
-  /** The value's position in the cache. Only the reader uses this. */
+  /** The value's position in the cache. Only the reader sets this. */
   cachePosition = notCached;
 
   constructor(fields: Omit<Version, "value" | "salt">, location: ValueLocation) {
@@ -124,17 +130,30 @@ export function needsLoading(version: Version | null): version is StoredVersion 
   return version instanceof StoredVersion && !version.file.reader.isCached(version);
 }
 
+/** Whether the last attempt to load the value found no intact copy, although its file was not deleted on purpose. */
+export function isLost(version: Version): version is StoredVersion {
+  return (
+    version instanceof StoredVersion &&
+    version.cachePosition === unavailable &&
+    version.file.isDeleted !== true
+  );
+}
+
 /** A batch uses only a small part of the cache, so that many readers can load at once. */
 const loadedBytesMax = 524_288;
 const loadedCountMax = 2_048;
 
-/** Loads the values of a long list from `start` on, as many as are worth reading together. */
-export function* loadAhead(versions: readonly Version[], start: number): Steps<void> {
+/**
+ * Loads the values of a long list from `start` on, as many as are worth reading together.
+ * @returns the index after the last of them
+ */
+export function* loadAhead(versions: readonly Version[], start: number): Steps<number> {
   const [batch = []] = splitIntoBatches(
     versions.slice(start, start + loadedCountMax),
     loadedBytesMax,
   );
   yield* loadValues(batch);
+  return start + batch.length;
 }
 
 /**

@@ -4,8 +4,8 @@ import { describeError } from "../../lib/failure.ts";
 import { requireUnused } from "../../lib/newFile.ts";
 import { createProgressReporter, formatSize } from "../../lib/progress.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
-import { describeMissingFiles } from "../../operations/backup/backupFile.ts";
 import { downloadBackup, recordBackup } from "../../operations/backup/download.ts";
+import { describeGaps } from "../../operations/backup/gaps.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
 import { ok } from "../../operations/receipts/certificate.ts";
@@ -31,7 +31,7 @@ async function backUp(etcd: Etcd, file: string): Promise<Result> {
   const { revision, keys, files, bytes, recipients, missingFiles } = summary;
   const recordProblem = await recordBackup(etcd, summary).then(() => null, describeError);
   const notes = [
-    ...describeMissingFiles(missingFiles),
+    ...describeGaps({ missingFiles, lostKeys: [] }),
     ...(recordProblem === null
       ? []
       : [

@@ -1,4 +1,5 @@
 /** Reads a decrypted backup (node/src/runtime/backup/format.ts), and checks it against its own checkpoint. */
+
 import { createHash } from "node:crypto";
 import {
   type BackupHeader,
@@ -22,17 +23,20 @@ import { readJson } from "../../lib/readJson.ts";
 import type { Input } from "../store/input.ts";
 import { servicesPrefix } from "../store/leftOut.ts";
 import { createByteReader, DamageError, readFrame } from "./frames.ts";
+import { describeGaps } from "./gaps.ts";
 import { createItemCounter, type Item, type RestoreSource } from "./source.ts";
 
 export type BackupSource = RestoreSource & {
   readonly header: BackupHeader;
   /** Uploaded files that the state lists, and that the backup lacks. */
   readonly missingFiles: readonly string[];
+  /** Keys that the signed state has, and whose values the backup lacks. They are not among the items. */
+  readonly lostKeys: readonly string[];
 };
 
 type Section =
   | { readonly kind: "header"; readonly header: BackupHeader }
-  | { readonly kind: "withheld"; readonly records: readonly Version[] }
+  | { readonly kind: "withheld" | "lost"; readonly records: readonly Version[] }
   | { readonly kind: "items"; readonly items: readonly Item[] }
   | { readonly kind: "end"; readonly sha256: string };
 
@@ -45,6 +49,7 @@ export async function checkBackupFile(input: Input): Promise<BackupSource> {
   const [hasher, counter] = [createKeyListHasher(sha256Bytes), createItemCounter()];
   const fileRows = new Map<string, string>();
   const authKeys = new Set<string>([enabledKey, rootKey]);
+  const lostKeys: string[] = [];
   let [header, ticket]: [BackupHeader | null, string] = [null, ""];
 
   async function checkItem(item: Item): Promise<void> {
@@ -63,12 +68,18 @@ export async function checkBackupFile(input: Input): Promise<BackupSource> {
     else if (key.startsWith(fileRowPrefix)) fileRows.set(key.slice(fileRowPrefix.length), value);
   }
 
+  function addHashes(kind: "withheld" | "lost", records: readonly Version[]): void {
+    for (const record of records) {
+      hasher.add(kind === "lost" ? "data" : "system", record, record.value ?? noBytes);
+      if (kind === "lost") lostKeys.push(record.key);
+    }
+  }
+
   for await (const section of readSections(input)) {
     if (section.kind === "header") header = section.header;
     else if (section.kind === "end") ticket = section.sha256;
     else if (section.kind === "items") for (const item of section.items) await checkItem(item);
-    else
-      for (const record of section.records) hasher.add("system", record, record.value ?? noBytes);
+    else addHashes(section.kind, section.records);
   }
   if (header === null) throw new DamageError("it has no header");
   const stateHash = hasher.hash({ data: header.revision, compacted: header.compacted });
@@ -86,24 +97,17 @@ export async function checkBackupFile(input: Input): Promise<BackupSource> {
   return {
     header,
     missingFiles,
+    lostKeys,
     ticket,
     description: `the backup of revision ${header.revision}, taken at ${new Date(time).toISOString()}`,
     request: { ...describeOrigin(header), ...counter.sizes, permissions },
     counts: counter.counts,
-    notes: describeMissingFiles(missingFiles),
+    notes: describeGaps({ missingFiles, lostKeys }),
     async *readItems() {
       for await (const section of readSections(input))
         if (section.kind === "items") yield section.items;
     },
   };
-}
-
-export function describeMissingFiles(names: readonly string[]): readonly string[] {
-  if (names.length === 0) return [];
-  const list = `${names.slice(0, 10).join(", ")}${names.length > 10 ? ` and ${names.length - 10} more` : ""}`;
-  return [
-    `The backup lacks uploaded files that no reachable member had: ${list}. After a restore, upload them again.`,
-  ];
 }
 
 function describeOrigin({
@@ -155,7 +159,10 @@ async function* readSections(input: Input): AsyncGenerator<Section, void> {
   }
 }
 
-function parseSection(kind: "header" | "withheld" | "system" | "data", content: Buffer): Section {
+function parseSection(
+  kind: "header" | "withheld" | "system" | "data" | "lost",
+  content: Buffer,
+): Section {
   if (kind === "header") {
     const parsed = readJson(content.toString(), headerSchema);
     if (!parsed.ok) throw new DamageError(`its header is invalid: ${parsed.problem}`);
@@ -168,9 +175,11 @@ function parseSection(kind: "header" | "withheld" | "system" | "data", content: 
     version > 0 &&
     (lease === "" || (lease.length === 8 && lease !== "\0".repeat(8))) &&
     // Any other key could be taken out of a backup by withholding its value.
-    (kind !== "withheld" || (withheldKeys.includes(key) && value?.length === 32));
+    (kind !== "withheld" || (withheldKeys.includes(key) && value?.length === 32)) &&
+    // The rows of services stay in memory, so no disk can lose them.
+    (kind !== "lost" || (!key.startsWith(servicesPrefix) && value?.length === 32));
   if (input.failed || !records.every(isValid)) throw new DamageError("a record is invalid");
-  if (kind === "withheld") return { kind, records };
+  if (kind === "withheld" || kind === "lost") return { kind, records };
   return {
     kind: "items",
     items: records.map((record) => ({ kind: "record", space: kind, record })),

@@ -1,4 +1,5 @@
 /** Takes backups at this member. Any member that reaches a quorum can do so, without stopping any writes. */
+
 import { createHash } from "node:crypto";
 import type { AnyService } from "../../framework/anyService.ts";
 import { bindReadOnlyTables } from "../../framework/readOnlyTables.ts";
@@ -10,9 +11,12 @@ import {
 import { readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { createLookup, isEnabled } from "../../stateMachine/etcd/rights.ts";
+import type { Bytes } from "../../store/bytes.ts";
 import type { Sha256 } from "../../store/stateTree.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Moment, Store } from "../../store/store.ts";
+import { ValueUnavailableError } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import { CallError, overloaded } from "../calls/calls.ts";
 import type { NodeApi } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
@@ -28,8 +32,15 @@ export type OpenBackup = {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** Complete once all chunks are read. */
   summarize(): BackupSummary;
+  /** The keys whose values the backup lacks. Only root may see them. Complete once all chunks are read. */
+  readonly lostKeys: readonly Bytes[];
   /** Always call this. Until then the member keeps the backup's values, even if they are deleted. */
   close(): void;
+};
+
+export type BackupRequest = {
+  /** Otherwise a lost value ends the backup, because earlier commands would report the file as complete. */
+  readonly acceptsLostValues?: boolean;
 };
 
 export type Backups = {
@@ -37,7 +48,7 @@ export type Backups = {
    * The backup contains every write that was acknowledged before this call. It checks no permission.
    * @throws CallError; ProofError
    */
-  open(): Promise<OpenBackup>;
+  open(request?: BackupRequest): Promise<OpenBackup>;
   /** Call this once a backup is safely stored. @throws CallError */
   record(backup: LastBackup): Promise<void>;
 };
@@ -58,7 +69,7 @@ export function createBackups(options: BackupsOptions): Backups {
   const { service, nodeState, recipients } = options;
   let openCount = 0;
   return {
-    async open() {
+    async open(request = {}) {
       if (recipients.length === 0 && nodeState.attestationRoot !== "other") {
         const reason =
           "a backup would leave the enclave unencrypted: create a key with `age-keygen`, and deploy the members with its public key in BACKUP_RECIPIENTS";
@@ -70,7 +81,7 @@ export function createBackups(options: BackupsOptions): Backups {
       try {
         const state = await readState(options);
         let isClosed = false;
-        return encodeState(options, state, () => {
+        return encodeState({ ...options, ...request }, state, () => {
           if (isClosed) return;
           isClosed = true;
           openCount -= 1;
@@ -134,7 +145,7 @@ function* listNoFiles(): Steps<readonly string[]> {
 }
 
 function encodeState(
-  { service, services, recipients, sha256 }: BackupsOptions,
+  { service, services, recipients, sha256, acceptsLostValues }: BackupsOptions & BackupRequest,
   { certified, system, data, extra }: SignedState<Details>,
   close: () => void,
 ): OpenBackup {
@@ -142,7 +153,13 @@ function encodeState(
   const header = { ...details, certified };
   const missingFiles: string[] = [];
   const hash = createHash("sha256");
+  const lostKeys: Bytes[] = [];
   let bytes = 0;
+
+  function onLost({ key, modRevision }: Version): void {
+    if (acceptsLostValues !== true) throw new ValueUnavailableError(modRevision);
+    lostKeys.push(key);
+  }
 
   async function* readFiles() {
     const uploader = services.find((definition) => definition.options.uploads !== undefined);
@@ -157,7 +174,7 @@ function encodeState(
   }
 
   async function* readChunks(): AsyncGenerator<Uint8Array, void> {
-    const plaintext = writeBackup({ header, system, data, files: readFiles(), sha256 });
+    const plaintext = writeBackup({ header, system, data, files: readFiles(), sha256, onLost });
     for await (const chunk of recipients.length > 0 ? encrypt(recipients, plaintext) : plaintext) {
       hash.update(chunk);
       bytes += chunk.length;
@@ -171,13 +188,15 @@ function encodeState(
     summarize: () => ({
       time: header.time,
       revision: header.revision,
-      keys: data.length,
+      keys: data.length - lostKeys.length,
       files: fileNames.length - missingFiles.length,
       missingFiles,
+      lostValues: lostKeys.length,
       recipients,
       bytes,
       sha256: hash.copy().digest("hex"),
     }),
+    lostKeys,
     close,
   };
 }

@@ -1,10 +1,12 @@
 /**
  * Backup format 1, before encryption: the line `dstack-cluster backup 1`, and then frames. A frame is a kind (1 byte),
- * the length of its content (4), and the content. The frames come in the order of `frameKinds`:
+ * the length of its content (4), and the content. The frames come in this order:
  *
  * - `header`: JSON.
  * - `withheld`: a record whose value is replaced by SHA-256(salt ‖ value), which is enough for the state's hash.
  * - `system` and `data`: records as in store/snapshot.ts. Clients' keys are in the order of their mod revisions.
+ * - `lost`: clients' keys whose values no member could supply, in the form of `withheld`. Only an incomplete backup has
+ *   such frames. A reader that does not know them refuses the file, and so cannot take it for complete.
  * - `file`: the name of an uploaded file. The `part` frames after it have its content.
  * - `end`: the SHA-256 of all bytes before this frame.
  *
@@ -18,9 +20,22 @@ import { certifiedShape, hashSchema } from "../proofs/certified.ts";
 export const magicPrefix = "dstack-cluster backup ";
 export const magic = `${magicPrefix}1\n`;
 
-export const frameKinds = ["header", "withheld", "system", "data", "file", "part", "end"] as const;
-/** The frames of a download: parts of the file, and then a `BackupSummary` as JSON or the reason for a failure. */
-export const downloadFrameKinds = ["part", "summary", "failure"] as const;
+/** A frame's first byte is its index in this list. */
+export const frameKinds = [
+  "header",
+  "withheld",
+  "system",
+  "data",
+  "file",
+  "part",
+  "end",
+  "lost",
+] as const;
+/**
+ * The frames of a download: parts of the file, a frame with the name of each lost key, and then a `BackupSummary` as
+ * JSON or the reason for a failure.
+ */
+export const downloadFrameKinds = ["part", "summary", "failure", "lostKey"] as const;
 export const downloadType = "application/vnd.dstack-cluster.backup-download";
 
 export const frameHeadBytes = 5;
@@ -52,7 +67,7 @@ export const headerSchema = z.object({
 });
 export type BackupHeader = Readonly<z.output<typeof headerSchema>>;
 
-/** Describes a complete backup file. */
+/** Describes a backup file that was written to its end. */
 export const summarySchema = z.object({
   time: count,
   revision: count,
@@ -61,6 +76,8 @@ export const summarySchema = z.object({
   files: count,
   /** Uploaded files that no reachable member could supply. */
   missingFiles: z.array(z.string()).readonly(),
+  /** The number of keys whose values no reachable member could supply. `keys` does not include them. */
+  lostValues: count.default(0),
   /** The age recipients that can open the file; none if it is not encrypted. */
   recipients: z.array(z.string()).readonly(),
   bytes: count,

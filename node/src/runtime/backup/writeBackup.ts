@@ -1,11 +1,11 @@
 /** Encodes a state as a backup file (format.ts), as fast as its reader takes it. */
 import { createHash } from "node:crypto";
-import { noBytes } from "../../store/bytes.ts";
+import { type Bytes, noBytes } from "../../store/bytes.ts";
 import { writer, writtenSoFar } from "../../store/codec.ts";
 import { writeRecord } from "../../store/snapshot.ts";
 import type { Sha256 } from "../../store/stateTree.ts";
 import type { Steps } from "../../store/steps.ts";
-import { loadAhead, needsLoading } from "../../store/storedValues.ts";
+import { isLost, loadAhead, needsLoading, type StoredVersion } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import { hashValue } from "../../store/writes.ts";
 import { clientWork } from "../lib/clientWork.ts";
@@ -18,6 +18,8 @@ export type BackupContent = {
   /** The uploaded files, each with its verified content. */
   readonly files: AsyncIterable<{ readonly name: string; readonly parts: readonly Uint8Array[] }>;
   readonly sha256: Sha256;
+  /** Receives each key whose value no member supplies. It may throw to end the backup. */
+  readonly onLost: (record: Version) => void;
 };
 
 /** Hashing and encrypting a frame of this size takes about a millisecond. */
@@ -39,8 +41,8 @@ async function* writeContent(content: BackupContent): AsyncGenerator<Uint8Array,
   const { header, system, data, files, sha256 } = content;
   const isWithheld = ({ key }: Version) => withheldKeys.includes(key);
   const withheld = system.filter(isWithheld).map((record) => {
-    const value = hashValue({ salt: record.salt, value: record.value ?? noBytes }, sha256);
-    return { ...record, salt: noBytes, value };
+    const valueHash = hashValue({ salt: record.salt, value: record.value ?? noBytes }, sha256);
+    return replaceValue(record, valueHash);
   });
   yield Buffer.from(magic);
   yield encodeFrame(frameKinds, "header", JSON.stringify(header));
@@ -49,7 +51,12 @@ async function* writeContent(content: BackupContent): AsyncGenerator<Uint8Array,
     "system",
     system.filter((record) => !isWithheld(record)),
   );
-  yield* writeList("data", data);
+  const lost: Version[] = [];
+  yield* writeList("data", data, (record) => {
+    content.onLost(record);
+    lost.push(replaceValue(record, record.valueHash));
+  });
+  yield* writeList("lost", lost);
   for await (const { name, parts } of files) {
     yield encodeFrame(frameKinds, "file", name);
     for (const part of parts) {
@@ -61,18 +68,38 @@ async function* writeContent(content: BackupContent): AsyncGenerator<Uint8Array,
   }
 }
 
+function replaceValue(record: Version, valueHash: Bytes): Version {
+  const { key, createRevision, modRevision, version, lease } = record;
+  return {
+    key,
+    createRevision,
+    modRevision,
+    version,
+    lease,
+    salt: noBytes,
+    value: valueHash,
+    previous: null,
+  };
+}
+
 async function* writeList(
-  kind: "withheld" | "system" | "data",
+  kind: "withheld" | "system" | "data" | "lost",
   records: readonly Version[],
+  onLost?: (record: StoredVersion) => void,
 ): AsyncGenerator<Uint8Array, void> {
   const output = writer();
   let index = 0;
 
+  /** The members have been asked for all values before this index, so a lost one among them is not requested again. */
+  let loadedEnd = 0;
+
   function* fillFrame(): Steps<void> {
     output.length = 0;
     for (let record = records[index]; record !== undefined; record = records[index]) {
-      if (needsLoading(record)) yield* loadAhead(records, index);
-      writeRecord(output, record);
+      const isKnownLost = index < loadedEnd && isLost(record);
+      if (!isKnownLost && needsLoading(record)) loadedEnd = yield* loadAhead(records, index);
+      if (onLost !== undefined && isLost(record)) onLost(record);
+      else writeRecord(output, record);
       index += 1;
       if (output.length >= frameBytes) return;
       if (index % recordsAtOnce === 0) yield;

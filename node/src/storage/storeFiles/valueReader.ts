@@ -3,6 +3,7 @@ import { hash } from "node:crypto";
 import {
   type StoredVersion,
   sizeInFile,
+  unavailable,
   type ValueFile,
   type ValueReader,
   ValueUnavailableError,
@@ -49,8 +50,6 @@ export type ValueReaderOptions = {
   ) => Promise<StoredVersion[]>;
 };
 
-/** A special value of `cachePosition`: the last attempt to load the value failed. */
-const unavailable = -2;
 /** The thread pool also writes the journal, which must not wait behind many reads. */
 const concurrentReadsMax = 8;
 /** Values separated by no more than this gap are read in one call. */

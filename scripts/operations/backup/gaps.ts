@@ -1,0 +1,38 @@
+/** Describes what an incomplete backup lacks. */
+
+export type Gaps = {
+  readonly missingFiles: readonly string[];
+  /** One character per byte. */
+  readonly lostKeys: readonly string[];
+};
+
+const namedMax = 10;
+const shownBytesMax = 200;
+
+/** @returns no notes for a complete backup */
+export function describeGaps({ missingFiles, lostKeys }: Gaps): readonly string[] {
+  const notes: string[] = [];
+  if (lostKeys.length > 0) {
+    notes.push(
+      `The backup lacks keys whose values no reachable member had: ${formatList(lostKeys, quoteKey)}. \`dstack-cluster backup --check --json\` lists them all. After a restore, write them again.`,
+    );
+  }
+  if (missingFiles.length > 0) {
+    notes.push(
+      `The backup lacks uploaded files that no reachable member had: ${formatList(missingFiles, String)}. After a restore, upload them again.`,
+    );
+  }
+  return notes;
+}
+
+function formatList(names: readonly string[], format: (name: string) => string): string {
+  const list = names.slice(0, namedMax).map(format).join(", ");
+  return names.length > namedMax ? `${list} and ${names.length - namedMax} more` : list;
+}
+
+/** Clients choose the keys, so control characters must not reach the operator's terminal. */
+function quoteKey(key: string): string {
+  const text = Buffer.from(key.slice(0, shownBytesMax), "latin1").toString();
+  const quoted = JSON.stringify(key.length > shownBytesMax ? `${text}…` : text);
+  return quoted.replaceAll(/\p{C}/gu, "\ufffd");
+}
