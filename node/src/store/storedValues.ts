@@ -18,11 +18,25 @@ export type ValueReader = {
   isCached(version: StoredVersion): boolean;
   /** Reads values into the cache, from another member if necessary. The promise never rejects. */
   load(versions: readonly StoredVersion[]): Promise<void>;
+  /** Keeps the files of all current and later versions, even after compaction. */
+  hold(): ValueHold;
+};
+
+export type ValueHold = {
   /**
-   * Keeps the files of all current versions, even after compaction.
-   * @returns a function that releases the files
+   * From now on keeps only these versions, and only within limits of bytes and time. Call it once, before anything
+   * waits for a client.
    */
-  hold(): () => void;
+  narrow(lists: readonly (readonly Version[])[], purpose: "response" | "backup"): Steps<void>;
+  readonly release: () => void;
+};
+
+/** For a store whose values are never deleted from files. */
+export const noHold: ValueHold = {
+  *narrow() {
+    yield;
+  },
+  release: () => undefined,
 };
 
 export type ValueWriter = Pick<ValueReader, "hold"> & {
@@ -101,12 +115,15 @@ export class ValueUnavailableError extends ClusterError<{
   readonly code: "value.unavailable";
   readonly revision: number;
 }> {
-  constructor(revision: number) {
-    super(
-      { code: "value.unavailable", revision },
-      `${unavailableValueText} ${revision} is damaged on this member's disk, and no other member has ` +
-        "supplied it: try again when the others are up, or overwrite or delete its key",
-    );
+  /** Nothing is damaged: the value is no longer part of the store, and its reader was too slow. */
+  readonly isDiscarded: boolean;
+
+  constructor(revision: number, isDiscarded = false) {
+    const reason = isDiscarded
+      ? "was compacted while it was being read, and this member could not keep it any longer: try again, and read faster or request fewer keys"
+      : "is damaged on this member's disk, and no other member has supplied it: try again when the others are up, or overwrite or delete its key";
+    super({ code: "value.unavailable", revision }, `${unavailableValueText} ${revision} ${reason}`);
+    this.isDiscarded = isDiscarded;
   }
 }
 

@@ -7,6 +7,7 @@ import type { Manifest } from "../../../node/src/storage/storeFiles/manifest.ts"
 import { matchesValueHash } from "../../../node/src/storage/storeFiles/valueReader.ts";
 import { findVersion, type Keyspace } from "../../../node/src/store/keyspace.ts";
 import {
+  noHold,
   StoredVersion,
   sizeInFile,
   type ValueFile,
@@ -28,7 +29,7 @@ class ReadOnlyFile implements ValueFile {
     },
     isCached: () => true,
     load: () => Promise.resolve(),
-    hold: () => () => undefined,
+    hold: () => noHold,
   };
 
   constructor(directory: string, name: string) {

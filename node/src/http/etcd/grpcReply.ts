@@ -70,6 +70,9 @@ export type LongMessage = {
 
 /** The same amount that the response budget reserves for a long response. */
 const bufferedBytesMax = 2 * 1_024 * 1_024;
+/** Time for a client to read each `drainBytes` of a long response. */
+const drainTimeoutMs = 30_000;
+const drainBytes = 65_536;
 
 export function sendLong(
   channel: ReplyChannel,
@@ -128,7 +131,11 @@ export function sendLong(
       for (;;) {
         const paused = await clientWork.runSteps(sendUntilBlocked(values));
         if (paused === null) return;
+        const timeoutMs = drainTimeoutMs * Math.ceil((countQueuedBytes(stream) + 1) / drainBytes);
+        // Trailers with a reason would have to wait behind the data that the client does not read.
+        const timer = setTimeout(reset, timeoutMs, stream, codes.internal).unref();
         await paused.drained;
+        clearTimeout(timer);
       }
     } finally {
       values.release();

@@ -1,12 +1,17 @@
 /**
  * Lets a long response read its values while it is sent. The values that come next are loaded into the cache, so that
- * the encoder finds them there. Until the response is sent, its files are kept, even if its revision is compacted.
+ * the encoder finds them there. Its files are kept meanwhile, even if its revision is compacted: see `ValueHold`.
  */
 import { isUnread, type StoredKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import type { Event, KeyValue } from "../../stateMachine/etcd/schema.ts";
 import { toBytes } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
-import { loadAhead, needsLoading, type StoredVersion } from "../../store/storedValues.ts";
+import {
+  loadAhead,
+  needsLoading,
+  type StoredVersion,
+  type ValueHold,
+} from "../../store/storedValues.ts";
 
 export type ReadAhead = {
   /** Run this before encoding each 32 KiB of the response. */
@@ -30,18 +35,19 @@ export function* startReadAhead(message: unknown): Steps<ReadAhead> {
   const response = message as LongResponse;
   const unread: StoredKeyValue[] = [];
   const versions: StoredVersion[] = [];
-  let release: (() => void) | null = null;
+  let hold: ValueHold | undefined;
   let nextIndex = 0;
 
   function add(kv: KeyValue | null): void {
     if (!isUnread(kv)) return;
-    release ??= kv.stored.file.reader.hold();
+    hold ??= kv.stored.file.reader.hold();
     unread.push(kv);
     versions.push(kv.stored);
   }
 
   yield* mapInSteps(response.kvs ?? [], add);
   yield* mapInSteps(response.events ?? [], ({ kv, prev_kv }) => [add(kv), add(prev_kv)]);
+  if (hold !== undefined) yield* hold.narrow([versions], "response");
 
   return {
     *load() {
@@ -61,7 +67,7 @@ export function* startReadAhead(message: unknown): Steps<ReadAhead> {
     *withBlankValues() {
       return unread.length === 0 ? response : yield* blankValues(response);
     },
-    release: () => release?.(),
+    release: () => hold?.release(),
   };
 }
 

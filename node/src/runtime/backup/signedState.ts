@@ -52,6 +52,7 @@ export async function listSignedState<Extra>(
     const { certificate, moment } = await waitForCertificate(options, hold);
     const certified = options.certificates.format(certificate);
     const lists = await clientWork.runSteps(listKeys(hold.store, moment));
+    await clientWork.runSteps(hold.narrowValues([lists.data], "backup"));
     const extra = await clientWork.runSteps(readExtra(hold.store, moment));
     return { moment, certified, ...lists, extra, release: hold.releaseValues };
   } catch (error) {

@@ -2,6 +2,7 @@
 import type { Checkpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import type { StateMachine } from "../../stateMachine/stateMachine.ts";
 import type { Moment, Store } from "../../store/store.ts";
+import { noHold, type ValueHold } from "../../store/storedValues.ts";
 import type { Marks } from "./marks.ts";
 import type { StoreFiles } from "./storeFiles.ts";
 
@@ -14,6 +15,7 @@ export type StateHold = {
   findMoment(checkpoint: Pick<Checkpoint, "index" | "stateHash">): Moment | null;
   /** Lets compaction free memory again. Versions that were listed before stay valid. */
   readonly releaseHistory: () => void;
+  readonly narrowValues: ValueHold["narrow"];
   readonly releaseValues: () => void;
 };
 
@@ -23,6 +25,7 @@ export function holdState(
   files: StoreFiles | undefined,
 ): StateHold {
   const [store, since] = [machine.store(), machine.committed()];
+  const values = files?.values.hold() ?? noHold;
   return {
     store,
     findMoment({ index, stateHash }) {
@@ -31,6 +34,7 @@ export function holdState(
       return isHeld ? moment : null;
     },
     releaseHistory: machine.holdHistory(),
-    releaseValues: files?.values.hold() ?? (() => undefined),
+    narrowValues: values.narrow,
+    releaseValues: values.release,
   };
 }

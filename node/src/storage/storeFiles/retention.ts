@@ -3,9 +3,11 @@
  *
  * - the store in memory may refer to it;
  * - the snapshot on the disk names it, or a later one that is not durable yet;
- * - a reader that began while the store still used it has not finished;
+ * - a task of this member that began while the store still used it has not finished;
+ * - a client is reading values from it, within the limits of clientHolds.ts;
  * - it is being written, fetched or sent.
  */
+import { ClientHolds } from "./clientHolds.ts";
 
 export type Retention = {
   /** The value files that the store may refer to. */
@@ -13,10 +15,11 @@ export type Retention = {
   markInUse(name: string): void;
   retire(name: string): void;
   /**
-   * Keeps all files that are in use now or later.
+   * Keeps all files that are in use now or later. It has no limit, so its end must not depend on a client.
    * @returns a function that releases them
    */
   hold(): () => void;
+  readonly clients: Pick<ClientHolds, "open" | "shrinkTo">;
   /**
    * Keeps these files.
    * @returns a function that releases them
@@ -43,6 +46,15 @@ export function createRetention(
   let durable = durableAtStart;
   /** Snapshots that are not durable yet, oldest first. */
   const pending: SnapshotFiles[] = [];
+  const clients = new ClientHolds({ inUse, holdAll: hold, onRelease });
+
+  /** A version that is compacted meanwhile may be pointed back at a file that only a client has kept. */
+  function hold(): () => void {
+    return addTo(
+      holds,
+      clients.listFiles().filter((name) => !inUse.has(name)),
+    );
+  }
 
   function addTo(lists: Set<string[]>, names: string[]): () => void {
     lists.add(names);
@@ -59,8 +71,10 @@ export function createRetention(
     retire(name) {
       inUse.delete(name);
       for (const retired of holds) retired.push(name);
+      clients.noteRetired(name);
     },
-    hold: () => addTo(holds, []),
+    hold,
+    clients,
     keep: (names) => addTo(kept, [...names]),
     keepForSnapshot(state, names) {
       pending.push({ state, names });
@@ -72,7 +86,7 @@ export function createRetention(
     },
     selectUnneeded(names) {
       const lists = [durable, ...kept, ...holds, ...pending.map((snapshot) => snapshot.names)];
-      const needed = new Set([...inUse, ...lists.flat()]);
+      const needed = new Set([...inUse, ...clients.listFiles(), ...lists.flat()]);
       return names.filter((name) => !needed.has(name));
     },
   };

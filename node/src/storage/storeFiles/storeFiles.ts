@@ -123,7 +123,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
         value.length >= storedBytesMin && !resident.some((keys) => isWithin(key, keys)),
       store: values.store,
       drained: values.appender.drained,
-      hold: retention.hold,
+      hold: retention.clients.open,
     },
     write: writer.write,
     estimateWriteBytes: writer.estimateBytes,
@@ -143,7 +143,11 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     fetch: transfer.fetch,
     readPiece: transfer.readPiece,
     readValues: values.reader.readLocal,
-    hasFreeSpace: async () => hasRoom(await readDiskSpace(directory), measureIndexBytes()),
+    async hasFreeSpace() {
+      const isEnough = hasRoom(await readDiskSpace(directory), measureIndexBytes());
+      if (!isEnough) retention.clients.shrinkTo(0);
+      return isEnough;
+    },
     usage: () => ({
       bytes: [...retention.inUse()]
         .flatMap((name) => values.find(name) ?? [])

@@ -36,7 +36,7 @@ export type ValueFiles = {
 
 export type ValueFilesOptions = Omit<ValueAppenderOptions, "createFile"> &
   Pick<ValueReaderOptions, "repair"> & {
-    readonly retention: Pick<Retention, "markInUse" | "hold">;
+    readonly retention: Pick<Retention, "markInUse" | "clients">;
   };
 
 /** More than twice the largest value. */
@@ -48,7 +48,7 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
   const cache = createValueCache(cacheBytes);
   const appender = createValueAppender({ ...options, createFile });
   const reader = createValueReader({ cache, repair, findUnwritten: appender.findUnwritten });
-  const versionReader: ValueReader = { ...reader, hold: retention.hold };
+  const versionReader: ValueReader = { ...reader, hold: retention.clients.open };
 
   function open(name: string, bytes: number): OpenValueFile {
     const content = new FileReader(directory, name);

@@ -134,7 +134,7 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
       if (bytes === null) {
         // The caller cannot wait, but its next attempt may succeed.
         void load([version]);
-        throw new ValueUnavailableError(version.modRevision);
+        throw new ValueUnavailableError(version.modRevision, getOpenFile(version).isDeleted);
       }
       addToCache(version, bytes);
       return bytes.toString("latin1", start, end);

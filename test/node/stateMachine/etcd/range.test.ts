@@ -14,6 +14,7 @@ import {
 } from "../../../../node/src/store/keyspace.ts";
 import { finish, type Steps } from "../../../../node/src/store/steps.ts";
 import {
+  noHold,
   StoredVersion,
   type ValueReader,
   ValueUnavailableError,
@@ -130,7 +131,7 @@ test.each([
     },
     isCached: () => false,
     load: async () => undefined,
-    hold: () => () => undefined,
+    hold: () => noHold,
   };
   const place = { file: { name: "", reader }, offset: 0, valueBytes: 1, valueHash: noBytes };
   const data = emptyKeyspace({

@@ -36,7 +36,7 @@ test("garbage collection frees compacted values, but only once the new snapshot 
 
 test("value files are kept while a reader uses them, even if their versions are compacted meanwhile", async () => {
   const { member, replaced, path } = await startWasteful();
-  const release = member.files.values.hold();
+  const { release } = member.files.values.hold();
   await cleanOnce(member);
   await member.snapshot();
   // These push the value out of the cache.
@@ -61,4 +61,13 @@ test("files that no snapshot references are deleted once the store is up to date
   member.files.maintain(member.machine.store());
   await expect.poll(count).toEqual([1, 1]);
   expect(await member.read("kept")).toBe(makeValue("kept"));
+});
+
+test("a reader whose value was compacted and deleted is not told that the disk is damaged", async () => {
+  const { member, replaced, path } = await startWasteful();
+  await cleanOnce(member);
+  await member.snapshot();
+  await expect.poll(() => existsSync(path)).toBe(false);
+  for (let at = 0; at < 17; at += 1) await member.put(`other${at}`, makeValue("other", bytes));
+  expect(() => replaced?.value).toThrow("was compacted while it was being read");
 });
