@@ -34,7 +34,12 @@ export async function openDiskMember(
 ) {
   const { journal, lines, counted } = await openTestJournal(directory, { segmentBytesMax: 65_536 });
   const { snapshot, entries } = journal.recovered;
-  const files = journal.openStoreFiles({ sealKeys, inMemoryKeys: [], fetchValues: async () => {} });
+  const files = journal.openStoreFiles({
+    sealKeys,
+    inMemoryKeys: [],
+    fetchValues: async () => {},
+    readOwnState: () => Promise.reject(new Error("this member fetches no snapshots")),
+  });
   const machine = createStateMachine({ ...options, values: files.values });
   const capturer = createCapturer(machine, files);
   let last = snapshot?.at ?? origin;

@@ -69,11 +69,12 @@ export type StateCaptured = {
   readonly index: number;
   readonly state: Uint8Array;
 };
-/** The outcome of `fetch-files` for exactly this state. If `isComplete`, all its files are durable here. */
+/** The outcome of `fetch-files` for exactly this state. */
 export type FilesFetched = {
   readonly kind: "files-fetched";
   readonly state: Uint8Array;
-  readonly isComplete: boolean;
+  /** The same state in this replica's own files, which are verified and durable; null if the fetch has failed. */
+  readonly ownState: Uint8Array | null;
 };
 /** Hash of the application's state at the mark at `index`, which this replica has applied. */
 export type StateHashed = {

@@ -88,7 +88,14 @@ function registerStoreGauges({ gauge }: Metrics, nodeState: NodeState): void {
   gauge("version", () => nodeState.member?.replicated.read(readClusterVersion) ?? null);
   gauge("store_full", () => (nodeState.member === null ? null : Number(size()?.isFull)));
   gauge("store_files_bytes", () => nodeState.member?.files.usage().bytes ?? null);
-  gauge("values_unavailable", () => nodeState.member?.files.usage().unavailableValues ?? null);
+  const integrity = () => nodeState.member?.files.integrity();
+  gauge("values_unavailable", () => integrity()?.missingValues ?? null);
+  gauge("values_awaiting_repair", () => integrity()?.damagedValues ?? null);
+  gauge("values_unchecked_bytes", () => integrity()?.uncheckedBytes ?? null);
+  gauge("store_check_age_seconds", () => {
+    const agoMs = integrity()?.checkedAgoMs;
+    return agoMs === undefined ? null : agoMs / 1_000;
+  });
   gauge("etcd_debugging_mvcc_keys_total", () => size()?.keyCount ?? null);
 }
 

@@ -209,8 +209,8 @@ function receiveChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step 
   const updated = { ...replica, incomingSnapshot };
   if (incomingSnapshot.offset < incomingSnapshot.totalBytes)
     return acknowledgeChunk(updated, from, chunk);
-  const { at, state, hasFiles } = incomingSnapshot;
-  if (hasFiles === true || replica.setup.referencesFiles?.(state) !== true) {
+  const { at, state, ownState } = incomingSnapshot;
+  if (ownState !== undefined || replica.setup.referencesFiles?.(state) !== true) {
     return andThen(installSnapshot(updated, incomingSnapshot), (installed) =>
       acknowledgeSnapshot(installed, from, chunk),
     );
@@ -244,9 +244,9 @@ function acknowledgeChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): S
  */
 function installSnapshot(
   replica: Replica,
-  { at, membership, tree, state }: IncomingSnapshot,
+  { at, membership, tree, state, ownState }: IncomingSnapshot,
 ): Step {
-  const snapshot: Snapshot = { at, membership, tree, state };
+  const snapshot: Snapshot = { at, membership, tree, state: ownState ?? state };
   const continues = positionAt(replica.log, at.index)?.hash === at.hash;
   const suffix = continues ? sliceEntries(replica.log, at.index, replica.log.last.index) : [];
   const log: Log = append(logAfter(at), suffix);

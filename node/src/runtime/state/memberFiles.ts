@@ -1,6 +1,8 @@
 /** Connects a member to the store's files on its own disk, and to the store's files on the other members. */
+import { setTimeout as pause } from "node:timers/promises";
 import type { FilesFetched } from "../../consensus/input.ts";
 import type { Boot } from "../../consensus/state/ids.ts";
+import { sliceEntries } from "../../consensus/state/log.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import type { AnyService } from "../../framework/anyService.ts";
@@ -8,8 +10,9 @@ import { listServiceKeys } from "../../framework/command.ts";
 import type { Journal, Log, Peers } from "../ports.ts";
 import { createDiskSpaceMonitor, type DiskSpaceMonitor } from "./diskSpaceMonitor.ts";
 import { createFileClient } from "./fileRequests.ts";
+import type { Replicated } from "./replicated.ts";
 import { createSnapshotFetcher, type SnapshotFetcher } from "./snapshotFetcher.ts";
-import type { SealKeys, StoreFiles } from "./storeFiles.ts";
+import type { OwnState, SealKeys, StoreFiles } from "./storeFiles.ts";
 
 export type MemberFilesOptions = {
   readonly journal: Pick<Journal, "openStoreFiles">;
@@ -30,13 +33,17 @@ export type MemberFiles = {
   readonly diskSpace: DiskSpaceMonitor;
 };
 
-export function openMemberFiles(options: MemberFilesOptions): MemberFiles {
+export function openMemberFiles(
+  options: MemberFilesOptions,
+  replicated: () => Replicated,
+): MemberFiles {
   const { replica, peers, log } = options;
   const client = createFileClient(peers, () => listReachable(replica()));
   const files = options.journal.openStoreFiles({
     sealKeys: options.sealKeys,
     inMemoryKeys: listServiceKeys(options.services),
     fetchValues: client.fetchValues,
+    readOwnState: () => readOwnState(replica, replicated()),
   });
   return {
     files,
@@ -48,6 +55,21 @@ export function openMemberFiles(options: MemberFilesOptions): MemberFiles {
       nowMs: () => performance.now(),
       log,
     }),
+  };
+}
+
+const pollMs = 20;
+
+/** Every value that this member has is in its store or its log, except while it reads an installed snapshot. */
+async function readOwnState(replica: () => Replica, replicated: Replicated): Promise<OwnState> {
+  while (replicated.appliedIndex() < replica().log.before.index) await pause(pollMs);
+  const { log } = replica();
+  return {
+    data: replicated.read((store) => store.data),
+    listCommands: () =>
+      sliceEntries(log, log.before.index, log.last.index).flatMap(({ body }) =>
+        body.kind === "command" ? [body.payload] : [],
+      ),
   };
 }
 

@@ -13,7 +13,10 @@ export type SnapshotFetcherOptions = {
 };
 
 export type SnapshotFetcher = {
-  /** A newer offer cancels the fetch of an older offer. Data that has already arrived is kept. */
+  /**
+   * Another leader's offer cancels the fetch in progress. The same leader's offer waits for it, because a fetch begins
+   * with the index, and might otherwise never get to the values. Data that has already arrived is kept.
+   */
   fetch(offer: FetchFiles): void;
   /** Resolves once no file is being written. */
   stop(): Promise<void>;
@@ -27,10 +30,12 @@ export function createSnapshotFetcher(options: SnapshotFetcherOptions): Snapshot
   /** Each function cancels the wait for one piece. */
   const pieceCancellers = new Set<(piece: null) => void>();
 
+  const isCancelled = ({ from }: FetchFiles) => currentOffer?.from.bootKey !== from.bootKey;
+
   function createPieceFetcher(offer: FetchFiles): FetchPiece {
     const fetchPiece = client.fetchPieceFrom(offer.from);
     return async (request) => {
-      if (currentOffer !== offer) return null;
+      if (isCancelled(offer)) return null;
       const { promise, resolve } = Promise.withResolvers<null>();
       pieceCancellers.add(resolve);
       const piece = await Promise.race([fetchPiece(request), promise]);
@@ -40,19 +45,23 @@ export function createSnapshotFetcher(options: SnapshotFetcherOptions): Snapshot
   }
 
   async function work(): Promise<void> {
-    for (let offer = currentOffer; offer !== null; offer = currentOffer) {
-      const isComplete = await files.fetch(offer, createPieceFetcher(offer));
+    while (currentOffer !== null) {
+      const offer: FetchFiles = currentOffer;
+      const ownState = await files.fetch(offer, createPieceFetcher(offer), () =>
+        isCancelled(offer),
+      );
       if (currentOffer !== offer) continue;
       currentOffer = null;
-      report({ kind: "files-fetched", state: offer.state, isComplete });
+      report({ kind: "files-fetched", state: offer.state, ownState });
     }
     working = null;
   }
 
   /** A former leader may never respond, so its pieces are not waited for. */
   function setOffer(offer: FetchFiles | null): void {
+    const isSameLeader = offer !== null && !isCancelled(offer);
     currentOffer = offer;
-    for (const cancel of pieceCancellers) cancel(null);
+    if (!isSameLeader) for (const cancel of pieceCancellers) cancel(null);
   }
 
   return {

@@ -2,6 +2,7 @@
 import type { Position } from "../../consensus/state/log.ts";
 import type { Snapshot } from "../../consensus/state/snapshot.ts";
 import type { Interval } from "../../store/bytes.ts";
+import type { Keyspace } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { StoredVersion, ValueWriter } from "../../store/storedValues.ts";
@@ -40,6 +41,15 @@ export type StoreFilesOptions = {
   /** Keys whose values stay in memory, because the code that reads them cannot wait for the disk. */
   readonly inMemoryKeys: readonly Interval[];
   readonly fetchValues: FetchValues;
+  /** Resolves once no snapshot is being read. */
+  readonly readOwnState: () => Promise<OwnState>;
+};
+
+/** The state that another member's snapshot would replace. */
+export type OwnState = {
+  readonly data: Keyspace;
+  /** The payloads of the commands in the log, whether they are applied or not. */
+  listCommands(): readonly Uint8Array[];
 };
 
 export type StoreFiles = {
@@ -71,14 +81,18 @@ export type StoreFiles = {
    */
   maintain(store: Store): void;
   /**
-   * Fetches the files of another member's snapshot, except for what is here already. One call at a time.
+   * Verifies the values of another member's snapshot, and fetches those that are not intact here. One call at a time.
    *
-   * @returns whether all of them are durable here
+   * @returns this member's own manifest of the same state, once its files are durable; null if they are not complete
    */
-  fetch(snapshot: Pick<Snapshot, "at" | "state">, from: FetchPiece): Promise<boolean>;
+  fetch(
+    snapshot: Pick<Snapshot, "at" | "state">,
+    from: FetchPiece,
+    isCancelled?: () => boolean,
+  ): Promise<Uint8Array | null>;
   /** Serves another member's `fetch`. */
   readPiece: FetchPiece;
-  /** Serves another member's `fetchValues`. Damaged values are left out. */
+  /** Serves another member's `fetchValues`. Damaged values are left out, and their repair begins. */
   readValues(
     versions: readonly StoredVersion[],
     onValue: (version: StoredVersion, bytes: Uint8Array) => void,
@@ -86,11 +100,23 @@ export type StoreFiles = {
   /** Whether the disk has room for more keys, beyond a reserve for the log, the index and cleaning. */
   hasFreeSpace(): Promise<boolean>;
   usage(): FileUsage;
+  integrity(): FileIntegrity;
 };
 
 export type FileUsage = {
-  /** The total size of the value files and index files that the store uses. */
+  /** The total size of the value files and index files on the disk, including those that wait for deletion. */
   readonly bytes: number;
   /** The number of values that are damaged here, and that no member has supplied. */
   readonly unavailableValues: number;
+};
+
+export type FileIntegrity = {
+  /** The number of values that were found damaged here, and are not repaired yet. */
+  readonly damagedValues: number;
+  /** How many of those could not be fetched from any member, or could not be written back. */
+  readonly missingValues: number;
+  /** How much of the value files has not been checked since the start, or since damage was found. */
+  readonly uncheckedBytes: number;
+  /** The time since a check of all values last ended, or since the start if none has. */
+  readonly checkedAgoMs: number;
 };

@@ -6,7 +6,7 @@
  * A round begins when the files are 1.5 times as large as the live values, and moves at most a fifth of the live
  * values. So the files stay below twice the size of the live values.
  */
-import { type Keyspace, visitVersions } from "../../store/keyspace.ts";
+import { findVersion, type Keyspace, visitVersions } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { StoredVersion, sizeInFile, splitIntoBatches } from "../../store/storedValues.ts";
 import type { ValueFiles } from "./valueFiles.ts";
@@ -65,7 +65,7 @@ function* moveAll(versions: StoredVersion[], values: ValueFiles): Steps<boolean>
 }
 
 /** @param versions versions that are all in the same file */
-export function batchesInFileOrder(versions: StoredVersion[]): StoredVersion[][] {
+export function batchesInFileOrder<Item extends StoredVersion>(versions: Item[]): Item[][] {
   return splitIntoBatches(
     versions.sort((a, b) => a.offset - b.offset),
     batchBytes,
@@ -74,14 +74,25 @@ export function batchesInFileOrder(versions: StoredVersion[]): StoredVersion[][]
 
 type FileContents = { readonly versions: StoredVersion[]; bytes: number };
 
-/** Groups by file all versions that were in files when the steps began, and are still retained. */
-export function* groupByFile(data: Keyspace): Steps<Map<OpenValueFile, FileContents>> {
+/**
+ * Groups by file all versions that were in files when the steps began, and are still retained.
+ * @param only the files to look for; all if omitted
+ */
+export function* groupByFile(
+  data: Keyspace,
+  only?: readonly OpenValueFile[],
+): Steps<Map<OpenValueFile, FileContents>> {
   const byFile = new Map<OpenValueFile, FileContents>();
   yield* visitVersions(data, (version) => {
     if (!(version instanceof StoredVersion)) return;
+    if (only?.includes(getOpenFile(version)) === false) return;
     const contents = byFile.get(getOpenFile(version)) ?? { versions: [], bytes: 0 };
     if (contents.versions.push(version) === 1) byFile.set(getOpenFile(version), contents);
     contents.bytes += sizeInFile(version);
   });
   return byFile;
+}
+
+export function isRetained(data: Keyspace, version: StoredVersion): boolean {
+  return findVersion(data, version.key, version.modRevision) === version;
 }

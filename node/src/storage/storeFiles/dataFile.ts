@@ -1,9 +1,18 @@
 /**
  * A value file or an index file. It is written once, from start to end, by one boot of one member. Its name is random,
- * so a file of the same name on another member has the same bytes, though it may still be incomplete.
+ * so a file of the same name on another member has the same bytes, though it may lack some of them.
  */
 import { randomBytes } from "node:crypto";
-import { closeSync, open, openSync, read, readdirSync, readSync, statSync } from "node:fs";
+import {
+  closeSync,
+  fstatSync,
+  open,
+  openSync,
+  read,
+  readdirSync,
+  readSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Disk } from "../disk.ts";
@@ -91,6 +100,18 @@ export class FileReader {
     }
   }
 
+  /** Whether the open file has been deleted or replaced, so that a restart would not find what this reader reads. */
+  isDetached(): boolean {
+    if (this.#descriptor === null) return false;
+    try {
+      const named = statSync(this.path, { throwIfNoEntry: false });
+      return named === undefined || named.ino !== fstatSync(this.#descriptor).ino;
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      return false;
+    }
+  }
+
   /** A later read opens the file again. */
   close(): void {
     if (this.#descriptor !== null) this.#stale.push(this.#descriptor);
@@ -121,14 +142,14 @@ function readInto(descriptor: number, bytes: Buffer, offset: number): Promise<nu
 }
 
 /** Opens a file, calls `write`, and closes the file again. */
-export async function writeInto(
+export async function writeInto<Result>(
   disk: Disk,
   path: string,
-  write: (writeAt: (bytes: Uint8Array, offset: number) => Promise<void>) => Promise<void>,
-): Promise<void> {
+  write: (writeAt: (bytes: Uint8Array, offset: number) => Promise<void>) => Promise<Result>,
+): Promise<Result> {
   const file = await disk.open(path, "keep");
   try {
-    await write((bytes, offset) => file.write(bytes, offset));
+    return await write((bytes, offset) => file.write(bytes, offset));
   } finally {
     await file.close();
   }

@@ -64,3 +64,11 @@ export function readRecord(input: Reader, files: readonly ValueFile[]): Version 
   if (input.failed || file === undefined) return null;
   return new StoredVersion(record, { file, offset, valueBytes, valueHash });
 }
+
+export type RecordLocation = { readonly fileNumber: number; readonly offset: number };
+
+/** Changes the location in the record of kind 2 that ends at `end`. */
+export function relocateRecord(records: Buffer, end: number, location: RecordLocation): void {
+  records.writeUInt32BE(location.fileNumber, end - 12);
+  records.writeUInt32BE(location.offset, end - 8);
+}

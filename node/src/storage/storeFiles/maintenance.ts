@@ -1,25 +1,19 @@
 /**
- * Background work on the value files: garbage collection (cleaning.ts), checking all values, and retrying values that
- * no member has supplied yet. The check runs after each start, after each snapshot from another member, and whenever
- * damage is found.
- *
- * The check finds damage before a client does, and before the other members lose their copies.
+ * Background work on the value files: garbage collection (cleaning.ts), and retrying values that no member has supplied
+ * yet.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { runInTurns } from "../../runtime/lib/runInTurns.ts";
-import type { Log } from "../../runtime/ports.ts";
-import { findVersion, type Keyspace } from "../../store/keyspace.ts";
+import type { Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { type StoredVersion, splitIntoBatches } from "../../store/storedValues.ts";
-import { batchesInFileOrder, clean, groupByFile, isCleaningDue } from "./cleaning.ts";
+import { clean, isCleaningDue, isRetained } from "./cleaning.ts";
 import type { Retention } from "./retention.ts";
 import type { ValueFiles } from "./valueFiles.ts";
 
 export type Maintenance = {
   /** @param mayClean false while the files emptied by the last round of cleaning still wait for a snapshot */
   run(data: Keyspace, mayClean: boolean): void;
-  /** Schedules a check of all values, unless one is already running. */
-  requestCheck(): void;
   /** Cancels the work in progress, because the store is replaced or the node stops. */
   cancel(): void;
 };
@@ -31,18 +25,14 @@ export type MaintenanceOptions = {
   readonly unavailable: Set<StoredVersion>;
   readonly readFreeBytes: () => Promise<number>;
   readonly onCleaned: () => void;
-  readonly log: Pick<Log, "debug">;
 };
 
-/** The pause after each batch of 1 MiB, so that the check reads at most 100 MB a second. */
-const checkPauseMs = 10;
 const retryMs = 5_000;
 const retriedBytesMax = 1_048_576;
 
 export function createMaintenance(options: MaintenanceOptions): Maintenance {
-  const { values, retention, unavailable, log } = options;
+  const { values, retention, unavailable } = options;
   const tasks = new Map<string, Steps<void>>();
-  let isCheckDue = false;
   const listFiles = () => [...retention.inUse()].flatMap((name) => values.find(name) ?? []);
   const sleep = (ms: number) => pause(ms, undefined, { ref: false });
 
@@ -60,22 +50,6 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     else yield sleep(retryMs);
   }
 
-  function* checkAll(data: Keyspace): Steps<void> {
-    const byFile = yield* groupByFile(data);
-    for (const [file, { versions }] of byFile) {
-      for (const batch of batchesInFileOrder(versions)) {
-        const retained = batch.filter(
-          (version) => version.file === file && isRetained(data, version),
-        );
-        yield* waitFor(values.reader.readWithRepair(retained, ignore));
-        yield sleep(checkPauseMs);
-      }
-      byFile.delete(file);
-    }
-    isCheckDue = false;
-    log.debug({ unavailable: unavailable.size }, "finished checking all values on the disk");
-  }
-
   function* retryUnavailable(data: Keyspace): Steps<void> {
     yield sleep(retryMs);
     for (const batch of splitIntoBatches([...unavailable], retriedBytesMax)) {
@@ -90,19 +64,9 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
 
   return {
     run(data, mayClean) {
-      if (isCheckDue) start("check", checkAll(data));
       if (unavailable.size > 0) start("retry", retryUnavailable(data));
       if (mayClean && isCleaningDue(listFiles(), data)) start("clean", cleanOnce(data));
-    },
-    requestCheck() {
-      isCheckDue = true;
     },
     cancel: () => tasks.clear(),
   };
 }
-
-function isRetained(data: Keyspace, version: StoredVersion): boolean {
-  return findVersion(data, version.key, version.modRevision) === version;
-}
-
-const ignore = (): void => undefined;

@@ -16,19 +16,20 @@ import type { Store } from "../../store/store.ts";
 import type { StoredVersion } from "../../store/storedValues.ts";
 import type { Disk } from "../disk.ts";
 import { isSystemError, StorageError } from "../faults.ts";
-import { snapshotPath } from "../snapshots.ts";
+import { readSnapshot, snapshotPath } from "../snapshots.ts";
 import type { WriteRetrier } from "../writeRetrier.ts";
-import { listDataFiles } from "./dataFile.ts";
+import { FileReader, listDataFiles } from "./dataFile.ts";
 import { hasRoom, readDiskSpace } from "./diskSpace.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { countIndexBytes, isSealed, listFiles, parseManifest } from "./manifest.ts";
 import { readIndex } from "./readIndex.ts";
 import { createRetention } from "./retention.ts";
+import { createScrubber } from "./scrubber.ts";
 import { createSnapshotWriter } from "./snapshotWriter.ts";
 import { createTransfer, type TransferOptions } from "./transfer.ts";
 import { createValueFiles } from "./valueFiles.ts";
-import { sizeOnDisk } from "./valueReader.ts";
 import { createValueRepair } from "./valueRepair.ts";
+import { createWriteValues } from "./writeValues.ts";
 
 /** The interface through which the journal manages the store's files. */
 export type StoreDirectory = {
@@ -59,9 +60,10 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   const removals = new Set<Promise<unknown>>();
   const components = createComponents(options, {
     onRelease: () => deleteUnneeded(),
+    hasDurableManifest: () => durableFiles.length > 0,
     waitForRemovals: () => Promise.all(removals),
   });
-  const { retention, values, maintenance, writer, transfer, unavailable } = components;
+  const { retention, values, maintenance, scrubber, writer, transfer, unavailable } = components;
   let { durableFiles } = options;
   /** Until the store is up to date, unknown files are kept, because they may belong to an interrupted transfer. */
   let phase: "starting" | "running" | "closed" = "starting";
@@ -92,15 +94,18 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     const manifest = parseManifest(snapshot.state);
     const previousFiles = [...retention.inUse()];
     maintenance.cancel();
+    scrubber.cancel();
     values.appender.endFile();
     writer.reset(null);
     retention.keepForSnapshot(snapshot.state, listFiles(manifest));
+    const isVerified = transfer.finish(snapshot.state);
     switchStore = () => {
       for (const name of previousFiles) retention.retire(name);
       for (const { name } of manifest?.values ?? []) retention.markInUse(name);
       writer.reset(manifest);
       unavailable.clear();
-      if (manifest !== null) maintenance.requestCheck();
+      scrubber.markChecked();
+      if (manifest !== null && !isVerified) scrubber.requestCheck();
     };
     if (!isManifest(snapshot.state)) {
       // Each start writes all values of a legacy snapshot to files again. Delete the previous copy first, because the
@@ -116,7 +121,6 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     return (yield* readIndex(manifest, { directory, files })) ?? failOnIndex(directory);
   }
 
-  const measureIndexBytes = () => countIndexBytes(writer.lastManifest()?.index ?? []);
   const files: StoreFiles = {
     values: {
       accepts: (key, value) =>
@@ -138,22 +142,12 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       transfer.forgetIfAbandoned();
       // Until snapshots are manifests, files emptied by cleaning can be deleted at once.
       const mayClean = !writer.isRewriteDue() || writer.lastManifest() === null;
-      if (phase === "running") maintenance.run(data, mayClean);
+      if (phase !== "running") return;
+      maintenance.run(data, mayClean);
+      scrubber.run(data);
     },
-    fetch: transfer.fetch,
-    readPiece: transfer.readPiece,
-    readValues: values.reader.readLocal,
-    async hasFreeSpace() {
-      const isEnough = hasRoom(await readDiskSpace(directory), measureIndexBytes());
-      if (!isEnough) retention.clients.shrinkTo(0);
-      return isEnough;
-    },
-    usage: () => ({
-      bytes: [...retention.inUse()]
-        .flatMap((name) => values.find(name) ?? [])
-        .reduce((sum, file) => sum + sizeOnDisk(file), measureIndexBytes()),
-      unavailableValues: unavailable.size,
-    }),
+    ...createPeerMethods(components),
+    ...createReports(directory, components),
   };
 
   return {
@@ -166,9 +160,50 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     async close() {
       phase = "closed";
       maintenance.cancel();
+      scrubber.cancel();
       writer.reset(null);
       await values.close();
     },
+  };
+}
+
+type Components = ReturnType<typeof createComponents>;
+
+function createPeerMethods({
+  transfer,
+  values,
+  repairs,
+}: Components): Pick<StoreFiles, "fetch" | "readPiece" | "readValues"> {
+  return {
+    fetch: transfer.fetch,
+    readPiece: transfer.readPiece,
+    readValues: (versions, onValue) =>
+      values.reader.readLocal(versions, onValue).then(repairs.repairIfNew),
+  };
+}
+
+function createReports(
+  directory: string,
+  { retention, writer, scrubber, repairs, unavailable }: Components,
+): Pick<StoreFiles, "hasFreeSpace" | "usage" | "integrity"> {
+  const measureIndexBytes = () => countIndexBytes(writer.lastManifest()?.index ?? []);
+  const measureFile = (name: string) => new FileReader(directory, name).readSize();
+  return {
+    async hasFreeSpace() {
+      const isEnough = hasRoom(await readDiskSpace(directory), measureIndexBytes());
+      if (!isEnough) retention.clients.shrinkTo(0);
+      return isEnough;
+    },
+    usage: () => ({
+      bytes: listFilesOrNone(directory).reduce((sum, name) => sum + measureFile(name), 0),
+      unavailableValues: unavailable.size,
+    }),
+    integrity: () => ({
+      damagedValues: repairs.countDamaged(),
+      missingValues: unavailable.size,
+      uncheckedBytes: scrubber.uncheckedBytes(),
+      checkedAgoMs: Math.round(scrubber.ageMs()),
+    }),
   };
 }
 
@@ -176,16 +211,25 @@ function createComponents(
   options: StoreDirectoryOptions,
   {
     onRelease,
+    hasDurableManifest,
     waitForRemovals: removed,
-  }: { readonly onRelease: () => void } & Pick<TransferOptions, "waitForRemovals">,
+  }: { readonly onRelease: () => void; readonly hasDurableManifest: () => boolean } & Pick<
+    TransferOptions,
+    "waitForRemovals"
+  >,
 ) {
   const { directory, retrier, log, count } = options;
   const retention = createRetention(options.durableFiles, onRelease);
   const unavailable = new Set<StoredVersion>();
-  const onDamageFound = (): void => maintenance.requestCheck();
-  const repair = createValueRepair({ ...options, unavailable, onDamageFound });
-  const values = createValueFiles({ ...options, retention, repair });
-  const shared = { ...options, values, retention };
+  const writeValues = createWriteValues(options.disk);
+  const repairs = createValueRepair({
+    ...options,
+    unavailable,
+    writeValues,
+    onDamageFound: (files): void => scrubber.requestCheck(files),
+  });
+  const values = createValueFiles({ ...options, retention, repair: repairs.repair });
+  const shared = { ...options, values, writeValues, retention };
   const writer = createSnapshotWriter({ ...shared, onWritten: retrier.createReporter() });
   const maintenance = createMaintenance({
     ...shared,
@@ -197,18 +241,41 @@ function createComponents(
     },
   });
 
+  const { lastManifest } = writer;
+  const scrubber = createScrubber({
+    ...shared,
+    unavailable,
+    lastManifest,
+    onIndexDamaged: onDamaged,
+    checkManifest() {
+      if (hasDurableManifest() && !isSnapshotReadable(directory)) rewrite(snapshotPath(directory));
+    },
+  });
+
   function onDamaged(name: string): void {
-    if (name.endsWith(".values")) maintenance.requestCheck();
-    else if (listFiles(writer.lastManifest()).includes(name) && !writer.isRewriteDue()) {
-      count("journal_damaged_total");
-      log.error({ file: join(directory, name) }, "the index is damaged: writing it again");
-      writer.requestRewrite();
-    }
+    if (name.endsWith(".values")) scrubber.requestCheck();
+    else if (listFiles(lastManifest()).includes(name)) rewrite(join(directory, name));
+  }
+
+  function rewrite(file: string): void {
+    if (writer.isRewriteDue()) return;
+    count("journal_damaged_total");
+    log.error({ file }, "the index is damaged: writing it again");
+    writer.requestRewrite();
   }
 
   const onWritten = retrier.createReporter();
   const transfer = createTransfer({ ...shared, waitForRemovals: removed, onWritten, onDamaged });
-  return { retention, values, maintenance, writer, transfer, unavailable };
+  return { retention, values, repairs, scrubber, maintenance, writer, transfer, unavailable };
+}
+
+function isSnapshotReadable(directory: string): boolean {
+  try {
+    return (readSnapshot(directory) ?? "damaged") !== "damaged";
+  } catch (error) {
+    if (!(error instanceof StorageError)) throw error;
+    return false;
+  }
 }
 
 /** Returns no files if the directory cannot be read. Unneeded files are then deleted after the next snapshot. */

@@ -1,37 +1,31 @@
 /** Both sides of the transfer of a snapshot's files. */
 import { hash } from "node:crypto";
-import type { Count, Log } from "../../runtime/ports.ts";
-import type { SealKeys, StoreFiles } from "../../runtime/state/storeFiles.ts";
-import type { Disk } from "../disk.ts";
+import type { Log } from "../../runtime/ports.ts";
+import type { FetchPiece, SealKeys, StoreFiles } from "../../runtime/state/storeFiles.ts";
 import { isSystemError } from "../faults.ts";
 import { dataFileName, FileReader } from "./dataFile.ts";
-import { fetchFiles } from "./fetchFiles.ts";
-import { isSealed, listFiles, parseManifest, pieceBytesMax } from "./manifest.ts";
-import type { Retention } from "./retention.ts";
+import { isSealed, parseManifest, pieceBytesMax, sealManifest } from "./manifest.ts";
+import { createSnapshotCopy, type SnapshotCopyOptions } from "./snapshotCopy.ts";
 import type { ValueFiles } from "./valueFiles.ts";
 
 export type Transfer = Pick<StoreFiles, "fetch" | "readPiece"> & {
+  /**
+   * Call this when a snapshot is about to be read, and its files are kept by other means.
+   * @returns whether it is the fetched snapshot, and all its values are verified
+   */
+  finish(state: Uint8Array): boolean;
   /** Releases the fetched files, if no snapshot has been offered for a while. */
   forgetIfAbandoned(): void;
   /** Call this with the files of a snapshot that is being replaced. A member may be fetching them. */
   keepForFetchers(names: readonly string[]): void;
 };
 
-export type TransferOptions = {
-  readonly directory: string;
-  readonly disk: Disk;
+export type TransferOptions = SnapshotCopyOptions & {
   readonly sealKeys: SealKeys;
-  readonly values: Pick<ValueFiles, "find" | "appender">;
-  readonly retention: Pick<Retention, "keep">;
+  readonly values: Pick<ValueFiles, "find">;
   readonly log: Pick<Log, "info" | "error">;
-  readonly count: Count;
   /** Called with the outcome of writing: null if all writes succeeded. */
   readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
-  /**
-   * Resolves when all pending deletions are done. Until then the files being deleted could be mistaken for fetched
-   * files.
-   */
-  readonly waitForRemovals: () => Promise<unknown>;
   readonly onDamaged: (name: string) => void;
 };
 
@@ -44,49 +38,49 @@ const abandonedMs = 30_000;
 
 export function createTransfer(options: TransferOptions): Transfer {
   const { directory, values, retention, log, count } = options;
-  let releaseFetched = (): void => undefined;
+  const snapshotCopy = createSnapshotCopy(options);
+  let fetched: { readonly state: Uint8Array; readonly missing: number } | null = null;
   /** Infinite while files are being fetched, and while no fetched files are kept. */
   let keptUntilMs = Number.POSITIVE_INFINITY;
   let lastServedMs = Number.NEGATIVE_INFINITY;
   let loggedIndex = 0;
-  let intactBytesByFile = new Map<string, number>();
 
-  const fetch: Transfer["fetch"] = async ({ state, at }, fetchPiece) => {
+  function release(): void {
+    fetched = null;
+    keptUntilMs = Number.POSITIVE_INFINITY;
+    options.onWritten(null);
+    snapshotCopy.release();
+  }
+
+  const fetch: Transfer["fetch"] = async ({ state, at }, fetchPiece, isCancelled) => {
     const manifest = parseManifest(state);
     const isNew = loggedIndex !== at.index;
     loggedIndex = at.index;
     if (manifest === null || !isSealed(state, at, options.sealKeys.accepted())) {
       if (isNew) log.error({ index: at.index }, "the leader's snapshot has no valid seal: refused");
-      return false;
+      return null;
     }
     keptUntilMs = Number.POSITIVE_INFINITY;
-    const releasePrevious = releaseFetched;
-    releaseFetched = retention.keep(listFiles(manifest));
-    releasePrevious();
+    fetched = null;
     const bytes = manifest.values.reduce((sum, file) => sum + file.bytes, 0);
     if (isNew) log.info({ index: at.index, bytes }, "fetching the files of the leader's snapshot");
-    const onFetched = (length: number) => count("snapshot_fetched_bytes_total", undefined, length);
+    const fetchAndCount: FetchPiece = async (request) => {
+      const piece = await fetchPiece(request);
+      if (piece !== null) count("snapshot_fetched_bytes_total", undefined, piece.length);
+      return piece;
+    };
     try {
-      // Flush first, because this member may have written some of these files itself.
-      if (!(await values.appender.flush())) return false;
-      await options.waitForRemovals();
-      const intactBytes = (name: string) =>
-        Math.max(intactBytesByFile.get(name) ?? 0, values.find(name)?.bytes ?? 0);
-      intactBytesByFile = new Map(manifest.values.map(({ name }) => [name, intactBytes(name)]));
-      const isComplete = await fetchFiles(manifest, {
-        ...options,
-        fetchPiece,
-        intactBytesByFile,
-        onFetched,
-      });
-      if (!isComplete) return false;
+      const copied = await snapshotCopy.copy(manifest, fetchAndCount, isCancelled);
+      if (copied === null) return null;
+      const { missing } = copied;
       options.onWritten(null);
-      log.info({ index: at.index }, "fetched the files of the leader's snapshot");
-      return true;
+      log.info({ index: at.index, missing }, "fetched the files of the leader's snapshot");
+      fetched = { state: sealManifest(copied.manifest, at, options.sealKeys.current()), missing };
+      return fetched.state;
     } catch (error) {
       if (!isSystemError(error)) throw error;
       options.onWritten(error);
-      return false;
+      return null;
     } finally {
       keptUntilMs = performance.now() + abandonedMs;
     }
@@ -114,11 +108,14 @@ export function createTransfer(options: TransferOptions): Transfer {
   return {
     fetch,
     readPiece,
+    finish(state) {
+      if (fetched?.state !== state) return false;
+      const isVerified = fetched.missing === 0;
+      release();
+      return isVerified;
+    },
     forgetIfAbandoned() {
-      if (performance.now() < keptUntilMs) return;
-      keptUntilMs = Number.POSITIVE_INFINITY;
-      options.onWritten(null);
-      releaseFetched();
+      if (performance.now() >= keptUntilMs) release();
     },
     keepForFetchers(names) {
       if (performance.now() - lastServedMs > keptMs) return;

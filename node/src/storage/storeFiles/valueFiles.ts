@@ -29,6 +29,8 @@ export type ValueFiles = {
    * @param bytes the file's minimum length
    */
   open(name: string, bytes: number): OpenValueFile;
+  /** Reads only what is on the disk under this name, as a restart would. The caller closes its `content`. */
+  openSeparately(name: string): OpenValueFile;
   find(name: string): OpenValueFile | undefined;
   forget(name: string): void;
   close(): Promise<void>;
@@ -50,17 +52,16 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
   const reader = createValueReader({ cache, repair, findUnwritten: appender.findUnwritten });
   const versionReader: ValueReader = { ...reader, hold: retention.clients.open };
 
-  function open(name: string, bytes: number): OpenValueFile {
+  function openSeparately(name: string): OpenValueFile {
     const content = new FileReader(directory, name);
-    const file = files.get(name) ?? {
-      name,
-      reader: versionReader,
-      content,
-      bytes,
-      bytesAtOpen: 0,
-      isDeleted: false,
-    };
-    if (bytes > 0) file.bytesAtOpen = content.readSize();
+    return { name, reader: versionReader, content, bytes: 0, bytesAtOpen: 0, isDeleted: false };
+  }
+
+  function open(name: string, bytes: number): OpenValueFile {
+    const file = files.get(name) ?? openSeparately(name);
+    // A transfer may have created the file again since it was opened.
+    file.content.close();
+    if (bytes > 0) file.bytesAtOpen = file.content.readSize();
     file.bytes = Math.max(file.bytes, bytes);
     files.set(name, file);
     return file;
@@ -92,6 +93,7 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
       version.offset = appended.offset;
     },
     open,
+    openSeparately,
     find: (name) => files.get(name),
     forget(name) {
       const file = files.get(name);

@@ -1,6 +1,7 @@
 /** Reads values from their files, and checks each against the hash in memory. */
 import { hash } from "node:crypto";
 import {
+  needsLoading,
   type StoredVersion,
   sizeInFile,
   unavailable,
@@ -8,6 +9,7 @@ import {
   type ValueReader,
   ValueUnavailableError,
 } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import type { FileReader } from "./dataFile.ts";
 import type { ValueCache } from "./valueCache.ts";
 
@@ -148,6 +150,11 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
 
 export function matchesValueHash(version: StoredVersion, bytes: Uint8Array): boolean {
   return hash("sha256", bytes, "binary") === version.valueHash;
+}
+
+/** @returns salt ‖ value; null if only the disk has them */
+export function readFromMemory(version: Version): Buffer | null {
+  return needsLoading(version) ? null : Buffer.from(version.salt + (version.value ?? ""), "latin1");
 }
 
 export function sizeOnDisk({ bytes, bytesAtOpen }: OpenValueFile): number {

@@ -2,30 +2,38 @@
 import type { Count, Log } from "../../runtime/ports.ts";
 import type { FetchValues } from "../../runtime/state/storeFiles.ts";
 import { type StoredVersion, splitIntoBatches } from "../../store/storedValues.ts";
-import type { Disk } from "../disk.ts";
 import { isSystemError } from "../faults.ts";
-import { writeInto } from "./dataFile.ts";
 import {
   getOpenFile,
   matchesValueHash,
   type OnValue,
   type OpenValueFile,
+  readFromMemory,
   type ValueReaderOptions,
 } from "./valueReader.ts";
+import type { WriteValues } from "./writeValues.ts";
+
+export type ValueRepair = {
+  readonly repair: ValueReaderOptions["repair"];
+  /** Starts to repair the values that are not known to be damaged yet. So two members never keep asking each other. */
+  repairIfNew(damaged: readonly StoredVersion[]): void;
+  /** The number of damaged values that are not repaired yet, including the unavailable ones. */
+  countDamaged(): number;
+};
 
 export type ValueRepairOptions = {
-  readonly disk: Disk;
+  readonly writeValues: WriteValues;
   readonly log: Pick<Log, "warn" | "error">;
   readonly count: Count;
   readonly fetchValues: FetchValues;
   /** Called when damage is found. There is often more damage nearby. */
-  readonly onDamageFound: () => void;
+  readonly onDamageFound: (files: readonly OpenValueFile[]) => void;
   /** Values that could not be fetched or written back stay in this set until they are repaired. */
   readonly unavailable: Set<StoredVersion>;
 };
 
 /** Even with the largest value added, a batch of this size fits into one message between members. */
-const requestBytesMax = 524_288;
+export const requestBytesMax = 524_288;
 /** Limits repeated log messages: a lost file has thousands of values, which are found in many batches. */
 const logEveryMs = 10_000;
 
@@ -36,27 +44,26 @@ type Fetched = {
   readonly bytes: Uint8Array;
 };
 
-export function createValueRepair(options: ValueRepairOptions): ValueReaderOptions["repair"] {
-  const { disk, log, count, fetchValues, unavailable } = options;
-  const loggedMs = new Map<string, number>();
-
-  function shouldLog(event: string): boolean {
-    const nowMs = performance.now();
-    if (nowMs - (loggedMs.get(event) ?? Number.NEGATIVE_INFINITY) < logEveryMs) return false;
-    loggedMs.set(event, nowMs);
-    return true;
-  }
+export function createValueRepair(options: ValueRepairOptions): ValueRepair {
+  const { writeValues, log, count, fetchValues, unavailable } = options;
+  const shouldLog = createLogLimiter();
+  /** The values whose first repair is in progress. */
+  const repairing = new Set<StoredVersion>();
+  const isNew = (version: StoredVersion) =>
+    isNeeded(version) && !unavailable.has(version) && !repairing.has(version);
 
   async function fetchBatch(batch: readonly StoredVersion[], onValue: OnValue) {
     const missing = new Set(batch);
     const fetched: Fetched[] = [];
-    await fetchValues(batch, (version, bytes) => {
-      if (!matchesValueHash(version, bytes)) return false;
+    function accept(version: StoredVersion, bytes: Uint8Array | null): boolean {
+      if (bytes === null || !matchesValueHash(version, bytes)) return false;
       missing.delete(version);
       fetched.push({ version, file: getOpenFile(version), offset: version.offset, bytes });
       onValue(version, bytes);
       return true;
-    });
+    }
+    for (const version of batch) accept(version, readFromMemory(version));
+    await fetchValues([...missing], accept);
     for (const [file, values] of Map.groupBy(fetched, (fetchedValue) => fetchedValue.file)) {
       if (!file.isDeleted) await writeBack(file, values);
     }
@@ -66,11 +73,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
   async function writeBack(file: OpenValueFile, values: readonly Fetched[]): Promise<void> {
     const { path } = file.content;
     try {
-      await writeInto(disk, path, async (write) => {
-        for (const { bytes, offset } of values) await write(bytes, offset);
-      });
-      // The file may have been deleted or replaced since it was opened for reading.
-      file.content.close();
+      await writeValues(path, values);
       for (const { version } of values) unavailable.delete(version);
       count("values_repaired_total", undefined, values.length);
     } catch (error) {
@@ -81,15 +84,11 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     }
   }
 
-  return async (damaged, onValue) => {
-    // A slow reader may request a value whose file was deleted on purpose. The value is fetched, but does not count as
-    // damage.
-    const isNeeded = (version: StoredVersion) => !getOpenFile(version).isDeleted;
-    const newlyDamaged = damaged.filter(
-      (version) => isNeeded(version) && !unavailable.has(version),
-    );
+  const repair: ValueRepair["repair"] = async (damaged, onValue) => {
+    const newlyDamaged = damaged.filter(isNew);
+    for (const version of newlyDamaged) repairing.add(version);
     count("values_damaged_total", undefined, newlyDamaged.length);
-    if (newlyDamaged.length > 0) options.onDamageFound();
+    if (newlyDamaged.length > 0) options.onDamageFound([...new Set(newlyDamaged.map(getOpenFile))]);
     if (newlyDamaged.length > 0 && shouldLog("damaged")) {
       log.warn(
         buildLogFields(newlyDamaged),
@@ -100,6 +99,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     for (const batch of splitIntoBatches(damaged, requestBytesMax)) {
       for (const version of await fetchBatch(batch, onValue)) lost.push(version);
     }
+    for (const version of newlyDamaged) repairing.delete(version);
     const needed = lost.filter(isNeeded);
     for (const version of needed) unavailable.add(version);
     if (needed.length > 0 && shouldLog("lost")) {
@@ -109,6 +109,33 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
       );
     }
     return lost;
+  };
+
+  return {
+    repair,
+    repairIfNew(damaged) {
+      if (damaged.some(isNew)) void repair(damaged.filter(isNew), () => undefined);
+    },
+    countDamaged: () =>
+      unavailable.size + [...repairing].filter((version) => !unavailable.has(version)).length,
+  };
+}
+
+/**
+ * A slow reader may request a value whose file was deleted on purpose. The value is fetched, but does not count as
+ * damage.
+ */
+function isNeeded(version: StoredVersion): boolean {
+  return !getOpenFile(version).isDeleted;
+}
+
+function createLogLimiter(): (event: string) => boolean {
+  const loggedMs = new Map<string, number>();
+  return (event) => {
+    const nowMs = performance.now();
+    if (nowMs - (loggedMs.get(event) ?? Number.NEGATIVE_INFINITY) < logEveryMs) return false;
+    loggedMs.set(event, nowMs);
+    return true;
   };
 }
 

@@ -350,6 +350,8 @@ test("8.1 a snapshot chunk does not show that its leader is active, only an appe
   expect(second.following).toMatchObject({ leader: a, active: true });
 });
 
+const ownState = Uint8Array.of(42);
+
 /** The follower `c` has been offered a snapshot that names files. */
 function offerFiles() {
   const cluster = createServingCluster([a, b, c], {
@@ -367,7 +369,7 @@ function offerFiles() {
   const [fetching] = findEffects(effects, "fetch-files");
   if (fetching === undefined) throw new Error("expected the files to be fetched");
   const report = (isWhole: boolean, of = fetching.state) =>
-    cluster.take(c, { kind: "files-fetched", state: of, isComplete: isWhole });
+    cluster.take(c, { kind: "files-fetched", state: of, ownState: isWhole ? ownState : null });
   return { cluster, chunk, effects, report };
 }
 
@@ -376,7 +378,9 @@ test("6.4 a snapshot is installed and confirmed only when its files have arrived
   const early = [...effects, ...cluster.take(c, receive(a, chunk)), ...report(true, state)];
   expect([...findEffects(early, "restore"), ...findMessages(early, "ack", a)]).toEqual([]);
   const done = report(true);
-  expect(findEffects(done, "restore")).toMatchObject([{ snapshot: { at: { index: 3 }, state } }]);
+  expect(findEffects(done, "restore")).toMatchObject([
+    { snapshot: { at: { index: 3 }, state: ownState } },
+  ]);
   expect(findMessages(done, "ack", a)).toMatchObject([{ matchIndex: 3 }]);
 });
 

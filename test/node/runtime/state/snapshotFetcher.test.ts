@@ -13,7 +13,7 @@ test("a new leader's snapshot is fetched without waiting for an unresponsive for
     files: {
       async fetch({ state }, from) {
         started.push(state);
-        return (await from({ name: "", offset: 0, length: 1, hash: "" })) !== null;
+        return await from({ name: "", offset: 0, length: 1, hash: "" });
       },
     },
     client: {
@@ -30,5 +30,7 @@ test("a new leader's snapshot is fetched without waiting for an unresponsive for
     await nextTurn();
   }
   expect(started).toEqual([former.state, newer.state]);
-  expect(reports).toEqual([{ kind: "files-fetched", state: newer.state, isComplete: true }]);
+  expect(reports).toEqual([
+    { kind: "files-fetched", state: newer.state, ownState: Uint8Array.of(1) },
+  ]);
 });

@@ -9,6 +9,7 @@ import {
   createFileClient,
   handleFileRequest,
 } from "../../../../node/src/runtime/state/fileRequests.ts";
+import type { StoreFiles } from "../../../../node/src/runtime/state/storeFiles.ts";
 import {
   encodeRaiseVersion,
   manifestsVersion,
@@ -71,12 +72,8 @@ export function makeDelete(key: string, more: Partial<schema.DeleteRangeRequest>
   return create(schema.requestOp, { request_delete_range });
 }
 
-/** Restores the directory's snapshot, if it has one. */
-export async function openMember(options: MemberOptions = {}) {
-  const { directory = temporaryFolder(), sealKey = new Uint8Array(32).fill(1) } = options;
-  const opened = await openTestJournal(directory, options.disk ? { disk: options.disk } : {});
-  const { journal } = opened;
-  /** The request handlers of the other members. */
+/** `others` holds the request handlers of the other members. */
+function connectToOthers() {
   const others: ((payload: Uint8Array) => Promise<Uint8Array>)[] = [];
   const request: Peers["request"] = async (to, peerRequest) => {
     const handler = others.find((_, slot) => makeBoot(slot).member === to.member);
@@ -87,20 +84,49 @@ export async function openMember(options: MemberOptions = {}) {
     () => ({ request }) as Peers,
     () => others.map((_, slot) => makeBoot(slot)),
   );
+  return { others, client };
+}
+
+/** Like the core, `localize` replaces the manifest of a fetched snapshot with this member's own. */
+function rememberFetched(storeFiles: StoreFiles) {
+  const ownStates = new Map<Uint8Array, Uint8Array | null>();
+  const fetch: StoreFiles["fetch"] = async (snapshot, ...rest) => {
+    const ownState = await storeFiles.fetch(snapshot, ...rest);
+    ownStates.set(snapshot.state, ownState);
+    return ownState;
+  };
+  const localize = (snapshot: Snapshot): Snapshot => ({
+    ...snapshot,
+    state: ownStates.get(snapshot.state) ?? snapshot.state,
+  });
+  return { files: { ...storeFiles, fetch }, localize };
+}
+
+/** Restores the directory's snapshot, if it has one. */
+export async function openMember(options: MemberOptions = {}) {
+  const { directory = temporaryFolder(), sealKey = new Uint8Array(32).fill(1) } = options;
+  const opened = await openTestJournal(directory, options.disk ? { disk: options.disk } : {});
+  const { journal } = opened;
+  const { others, client } = connectToOthers();
   const resident = [prefixInterval(toBytes("service/"))];
-  const files = journal.openStoreFiles({
+  /** Commands in this member's log that it has not applied. */
+  const unapplied: Uint8Array[] = [];
+  const storeFiles: StoreFiles = journal.openStoreFiles({
     sealKeys: {
       current: () => sealKey,
       accepted: () => [sealKey, ...(options.formerSealKeys ?? [])],
     },
     inMemoryKeys: resident,
     fetchValues: client.fetchValues,
+    readOwnState: async () => ({ data: machine.store().data, listCommands: () => unapplied }),
   });
+  const { files, localize } = rememberFetched(storeFiles);
   const machine = createStateMachine({ ...storeOptions, ...options.quota, values: files.values });
-  const followers: ReturnType<typeof createStateMachine>[] = [];
+  const followers: Pick<typeof machine, "apply">[] = [];
   let index = 0;
 
-  async function restore({ at, state }: Snapshot): Promise<void> {
+  async function restore(snapshot: Snapshot): Promise<void> {
+    const { at, state } = localize(snapshot);
     const read = (older: Parameters<typeof files.read>[1]) => files.read({ at, state }, older);
     if (!(await run(machine.restoreWith({ ...at, state }, read)))) throw new Error("unreadable");
     files.noteRestored();
@@ -143,6 +169,8 @@ export async function openMember(options: MemberOptions = {}) {
     client,
     others,
     followers,
+    unapplied,
+    localize,
     restore,
     execute,
     transact,

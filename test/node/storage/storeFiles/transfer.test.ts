@@ -35,7 +35,7 @@ async function expectSameStore(follower: TestMember, leader: TestMember, snapsho
   expect(Buffer.compare(own, leaders)).toBe(0);
 }
 
-test("an interrupted snapshot transfer resumes after a restart from its last chunk, which may be torn", async () => {
+test("an interrupted snapshot transfer resumes after a restart", async () => {
   const { leader, snapshot } = await startLeader();
   const first = await openMember();
   expect(await fetch(first, leader, snapshot, 2)).toBeNull();

@@ -58,12 +58,13 @@ export function createFileObserver(machine: Machine, machines: readonly Machine[
       },
       async fetch(...args) {
         const begunInBoot = machine.fetchingBoot;
-        if (!(await files.fetch(...args))) return false;
+        const ownState = await files.fetch(...args);
+        if (ownState === null) return null;
         machine.fetchingBoot = null;
         cover("files fetched");
-        if (begunInBoot === null) return true;
+        if (begunInBoot === null) return ownState;
         cover(begunInBoot === machine.boots ? "fetch resumed" : "fetch resumed after a restart");
-        return true;
+        return ownState;
       },
     };
   }

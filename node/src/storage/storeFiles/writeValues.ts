@@ -1,0 +1,49 @@
+/** Writes verified values to given places in a value file, for a repair or a transfer. */
+import { statSync } from "node:fs";
+import type { Disk } from "../disk.ts";
+import { writeInto } from "./dataFile.ts";
+
+/** `bytes` is salt ‖ value. */
+export type PlacedValue = { readonly offset: number; readonly bytes: Uint8Array };
+
+/** Resolves once the values are durable. No other byte of the file changes. @throws the error of a write */
+export type WriteValues = (path: string, values: readonly PlacedValue[]) => Promise<void>;
+
+/** Each write waits for the device. So past the end of the file, a gap up to this size is filled with zeros. */
+const gapBytesMax = 65_536;
+
+export function createWriteValues(disk: Disk): WriteValues {
+  /** Calls for one file take turns, because one call's gap may be the place of another call's value. */
+  const lastWrites = new Map<string, Promise<void>>();
+
+  return async (path, values) => {
+    if (values.length === 0) return;
+    const start = () => writeRuns(disk, path, values);
+    const written = lastWrites.get(path)?.then(start, start) ?? start();
+    lastWrites.set(path, written);
+    try {
+      await written;
+    } finally {
+      if (lastWrites.get(path) === written) lastWrites.delete(path);
+    }
+  };
+}
+
+function writeRuns(disk: Disk, path: string, values: readonly PlacedValue[]): Promise<void> {
+  return writeInto(disk, path, async (write) => {
+    const fileBytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+    const runs: { start: number; end: number; parts: PlacedValue[] }[] = [];
+    for (const value of values.toSorted((a, b) => a.offset - b.offset)) {
+      const [run, end] = [runs.at(-1), value.offset + value.bytes.length];
+      if (run !== undefined && value.offset - run.end <= (run.end < fileBytes ? 0 : gapBytesMax)) {
+        run.end = end;
+        run.parts.push(value);
+      } else runs.push({ start: value.offset, end, parts: [value] });
+    }
+    for (const { start, end, parts } of runs) {
+      const bytes = Buffer.alloc(end - start);
+      for (const part of parts) bytes.set(part.bytes, part.offset - start);
+      await write(bytes, start);
+    }
+  });
+}
