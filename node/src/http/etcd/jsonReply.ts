@@ -3,6 +3,7 @@ import type { ServerResponse } from "node:http";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Message } from "../../stateMachine/etcd/message.ts";
 import type { Steps } from "../../store/steps.ts";
+import { onResponseOver } from "../message/responseOver.ts";
 import type { ResponseConsumer } from "./context.ts";
 import { jsonPieces } from "./json.ts";
 import { type ReadAhead, startReadAhead } from "./readAhead.ts";
@@ -20,11 +21,11 @@ export function createJsonConsumer(response: ServerResponse): JsonConsumer {
     progress() {
       return this.piecesWritten;
     },
-    disconnect: () => response.destroy(slowReaderError),
+    disconnect: () => disconnect(response),
     onFinished(releaseBudget) {
       this.hasBudget = true;
-      if (response.destroyed) releaseBudget();
-      else response.once("close", releaseBudget);
+      if (response.destroyed || response.req.socket.destroyed) releaseBudget();
+      else onResponseOver(response, releaseBudget);
     },
   };
 }
@@ -33,12 +34,21 @@ const slowReaderError = new Error("the client did not read its response");
 /** Time for a client to read the next piece. */
 const drainTimeoutMs = 30_000;
 
+function disconnect(response: ServerResponse): void {
+  response.destroy(slowReaderError);
+  // A response that waits behind an earlier one has no socket of its own yet.
+  response.req.socket.destroy();
+}
+
 /** Resolves once the client reads more, or has disconnected. */
 async function untilDrained(response: ServerResponse): Promise<void> {
   // The response may have emitted `close` already.
   if (response.destroyed) return;
   const { promise, resolve } = Promise.withResolvers<void>();
-  const timer = setTimeout(() => response.destroy(slowReaderError), drainTimeoutMs);
+  const timer = setTimeout(() => {
+    disconnect(response);
+    resolve();
+  }, drainTimeoutMs);
   response.once("drain", resolve).once("close", resolve);
   await promise;
   clearTimeout(timer);

@@ -10,6 +10,7 @@ import { versionAt } from "../../store/keyspace.ts";
 import { toAbortSignal } from "./callSignal.ts";
 import { type Call, callMsMax, createResponseHeader, retryWithoutLeader } from "./context.ts";
 import { executeCommand } from "./method.ts";
+import { openStreamMemory } from "./streamMemory.ts";
 import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
 
 type Request = ValueOf<typeof leaseKeepAliveRequest>;
@@ -18,6 +19,8 @@ const messages = { request: leaseKeepAliveRequest, response: leaseKeepAliveRespo
 
 /** Maximum number of pending requests of one client. A well-behaved client waits for its responses. */
 const waitingMax = 10_000;
+/** The memory of a pending request. */
+const requestBytes = 64;
 
 /**
  * Checks that the leases exist before anything is proposed. Anybody may send a keep-alive, so if one for a missing
@@ -51,6 +54,18 @@ export function keepAlive(
   const pendingRequests: Request[] = [];
   // Batches are handled one at a time, so that responses are sent in the order of the requests.
   let currentRun: Promise<void> | null = null;
+  const memory = openStreamMemory(call, fail);
+
+  function takePending(count: number): Request[] {
+    const backlog = Math.max(0, pendingRequests.length - batchMax);
+    memory.free(Math.min(count, backlog) * requestBytes);
+    return pendingRequests.splice(0, count);
+  }
+
+  function fail(error: unknown): void {
+    takePending(waitingMax);
+    responseStream.end(error);
+  }
 
   async function renewPending(): Promise<void> {
     try {
@@ -60,19 +75,20 @@ export function keepAlive(
           toAbortSignal(call.signal),
           AbortSignal.timeout(callMsMax),
         ]);
-        const responses = await renewAll({ ...call, signal }, pendingRequests.splice(0, batchMax));
+        const responses = await renewAll({ ...call, signal }, takePending(batchMax));
         for (const response of responses) responseStream.send(response);
       }
     } catch (error) {
-      pendingRequests.length = 0;
-      responseStream.end(error);
+      fail(error);
     }
     currentRun = null;
   }
 
   return {
     receive(request) {
-      if (pendingRequests.length >= waitingMax) {
+      // One batch needs no reservation, so that a flood of watches cannot make leases expire.
+      const { length } = pendingRequests;
+      if (length >= waitingMax || (length >= batchMax && !memory.reserve(requestBytes))) {
         responseStream.end(new EtcdError("tooManyRequests"));
         return;
       }

@@ -2,7 +2,7 @@
 
 import { type leaderRequest, leaderResponse } from "../../stateMachine/etcd/concurrencySchema.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
-import { readValues, toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
+import { measureKeyValue, readValues, toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import { create, type ValueOf } from "../../stateMachine/etcd/message.ts";
 import {
   type KeyValue,
@@ -16,6 +16,7 @@ import { sortSteps } from "../../store/steps.ts";
 import type { Version } from "../../store/version.ts";
 import { type Call, createResponseHeader, readInSteps } from "./context.ts";
 import { getQueueInterval } from "./lockQueue.ts";
+import { openStreamMemory } from "./streamMemory.ts";
 import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
 import { watch } from "./watch.ts";
 
@@ -28,6 +29,8 @@ const candidatesPerStep = 500;
  * leader.
  */
 const readCandidatesMax = 16;
+/** The memory of a candidate, without its key and value. */
+const candidateBytes = 200;
 const oldestFirst = (a: Version, b: Version): number => a.createRevision - b.createRevision;
 
 export function observe(
@@ -39,6 +42,22 @@ export function observe(
   let lastSent: KeyValue | null = null;
   let hasRequest = false;
   const watchHandler = watch(call, { send: onWatchResponse, end: responses.end });
+  const memory = openStreamMemory(call, (error) => {
+    candidates.clear();
+    responses.end(error);
+  });
+
+  /**
+   * @param kv null to remove the candidate
+   * @throws EtcdError noStreamRoom
+   */
+  function setCandidate(key: Bytes, kv: KeyValue | null): void {
+    const previous = candidates.get(key);
+    if (kv === null) candidates.delete(key);
+    else if (memory.reserve(candidateBytes + measureKeyValue(kv))) candidates.set(key, kv);
+    else throw new EtcdError("noStreamRoom");
+    if (previous !== undefined) memory.free(candidateBytes + measureKeyValue(previous));
+  }
 
   /** @returns whether the client keeps up */
   function sendLeader(revision: number): boolean {
@@ -56,8 +75,7 @@ export function observe(
     let keepsUp = true;
     for (const { type, kv } of events) {
       if (kv === null) continue;
-      if (type === "PUT") candidates.set(kv.key, kv);
-      else candidates.delete(kv.key);
+      setCandidate(kv.key, type === "PUT" ? kv : null);
       keepsUp = sendLeader(header?.revision ?? 0);
     }
     return keepsUp;
@@ -72,9 +90,9 @@ export function observe(
         rights.requireRead(queue);
         const versions: Version[] = [];
         yield* visitInSteps(data, queue, revisions.data, (version) => versions.push(version) > 0);
-        candidates.clear();
+        for (const key of candidates.keys()) setCandidate(key, null);
         for (const version of yield* sortSteps(versions, oldestFirst)) {
-          candidates.set(version.key, toKeyValue(version));
+          setCandidate(version.key, toKeyValue(version));
           if (candidates.size % candidatesPerStep === 0) yield;
         }
         yield* readValues([...candidates.values()].slice(0, readCandidatesMax));

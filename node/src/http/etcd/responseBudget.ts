@@ -3,7 +3,8 @@
  * earlier one has been sent.
  *
  * A client that reads nothing for a while is disconnected if other clients are waiting for memory. The kernel buffers
- * megabytes, so a very slow client cannot be told apart from one that has stalled.
+ * megabytes, so a very slow client cannot be told apart from one that has stalled. A client that trickles is
+ * disconnected too, once it has had its memory for five minutes.
  */
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { measureKeyValues } from "../../stateMachine/etcd/keyValues.ts";
@@ -29,7 +30,9 @@ export type BudgetLimits = {
   readonly stallTimeoutMs: number;
 };
 
-type ConsumerProgress = { progress: number | null; sinceMs: number };
+const turnMsMax = 300_000;
+
+type ConsumerProgress = { progress: number | null; sinceMs: number; readonly begunMs: number };
 type Waiter = {
   readonly consumer: ResponseConsumer;
   readonly bytes: number;
@@ -52,7 +55,7 @@ export function createResponseBudget({
 
   function allocate(consumer: ResponseConsumer, bytes: number): void {
     totalBytes += bytes;
-    consumers.set(consumer, { progress: null, sinceMs: 0 });
+    consumers.set(consumer, { progress: null, sinceMs: 0, begunMs: performance.now() });
     consumer.onFinished(() => {
       if (!consumers.delete(consumer)) return;
       totalBytes -= bytes;
@@ -78,7 +81,8 @@ export function createResponseBudget({
     const nowMs = performance.now();
     for (const [consumer, state] of consumers) {
       const progress = consumer.progress();
-      if (progress === null || progress !== state.progress) {
+      if (waiting.size > 0 && nowMs - state.begunMs >= turnMsMax) consumer.disconnect();
+      else if (progress === null || progress !== state.progress) {
         state.progress = progress;
         state.sinceMs = nowMs;
       } else if (nowMs - state.sinceMs >= stallTimeoutMs) consumer.disconnect();

@@ -20,6 +20,11 @@ export type BacklogEntry = {
 export type SendBacklog = {
   /** @returns whether nothing was held for the client before */
   track(client: object, entry: BacklogEntry): boolean;
+  /**
+   * Like `track`, but it makes room only at the cost of addresses that hold more than the client's would.
+   * @returns false if there is no room, and the client's entry is unchanged
+   */
+  admit(client: object, entry: BacklogEntry): boolean;
   /** Call this when the client has caught up, or has disconnected. */
   release(client: object): void;
 };
@@ -50,10 +55,14 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
     if (addressClients.size === 0) addresses.delete(entry.address);
   }
 
-  function disconnectSlowest(): void {
+  function findLargest() {
     let largest = { bytes: -1, clients: new Set<object>() };
     for (const usage of addresses.values()) if (usage.bytes > largest.bytes) largest = usage;
-    for (const slowest of largest.clients) {
+    return largest;
+  }
+
+  function disconnectSlowest(): void {
+    for (const slowest of findLargest().clients) {
       const entry = entries.get(slowest);
       release(slowest);
       entry?.disconnect();
@@ -61,17 +70,27 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
     }
   }
 
-  return {
-    release,
-    track(client, entry) {
-      const previousEntry = entries.get(client);
-      if (previousEntry !== undefined) add(previousEntry, -1);
-      entries.set(client, entry);
-      add(entry, 1).add(client);
-      while (totalBytes > bytesMax && entries.size > 1) disconnectSlowest();
-      return previousEntry === undefined;
-    },
-  };
+  function track(client: object, entry: BacklogEntry): boolean {
+    const previousEntry = entries.get(client);
+    if (previousEntry !== undefined) add(previousEntry, -1);
+    entries.set(client, entry);
+    add(entry, 1).add(client);
+    while (totalBytes > bytesMax && entries.size > 1) disconnectSlowest();
+    return previousEntry === undefined;
+  }
+
+  function admit(client: object, entry: BacklogEntry): boolean {
+    const addedBytes = entry.bytes - (entries.get(client)?.bytes ?? 0);
+    const ownBytes = (addresses.get(entry.address)?.bytes ?? 0) + addedBytes;
+    while (totalBytes + addedBytes > bytesMax) {
+      if (findLargest().bytes <= ownBytes) return false;
+      disconnectSlowest();
+    }
+    track(client, entry);
+    return true;
+  }
+
+  return { release, track, admit };
 }
 
 export const sendBacklog = createSendBacklog(64 * 1_024 * 1_024);

@@ -26,7 +26,13 @@ import {
   sendLong,
 } from "./grpcReply.ts";
 import type { AdmittedCaller, GrpcOptions } from "./grpcTypes.ts";
-import { createMessageReader, isOneMessage, type Reader } from "./messages.ts";
+import {
+  countedRequestBytesMin,
+  createMessageReader,
+  isOneMessage,
+  openRequests,
+  type Reader,
+} from "./messages.ts";
 import type { Method } from "./method.ts";
 import { sendBacklog } from "./sendBacklog.ts";
 
@@ -94,6 +100,10 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
     const { service } = this.options;
     const call: Call = { service, signal, caller, token, address, consumer: this };
     try {
+      if (message.length >= countedRequestBytesMin) {
+        const entry = { address, bytes: message.length, disconnect: () => this.disconnect() };
+        if (!openRequests.admit(this, entry)) throw new EtcdError("tooManyRequests");
+      }
       const pending =
         method.relay === undefined ? run(method, call, message) : method.relay(call, message);
       pending.then((result) => this.respond(result)).catch((error: unknown) => this.fail(error));
@@ -158,6 +168,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
   private close(): void {
     clearTimeout(this.timer);
     sendBacklog.release(this.channel.stream);
+    openRequests.release(this);
     this.releaseBudget?.();
     this.longMessage?.resume();
     this.countEnd(canceled);

@@ -8,6 +8,7 @@ import {
 import type { Moment, Store } from "../../store/store.ts";
 import type { ChangeFeed, ChangeReader } from "./changeFeed.ts";
 import { type Call, createResponseHeader } from "./context.ts";
+import type { StreamMemory } from "./streamMemory.ts";
 import type { ResponseStream } from "./streamTypes.ts";
 import { areCurrent, findDenialReason, readRights, type WatchRights } from "./watchRights.ts";
 
@@ -22,6 +23,7 @@ export type WatchStream = {
   readonly call: Call;
   readonly responses: ResponseStream<WatchResponse>;
   readonly feed: ChangeFeed;
+  readonly memory: StreamMemory;
   readonly watches: Map<number, Watch>;
   /** The watches that may have events to send, in the order of their turns. */
   readonly pendingWatches: Set<Watch>;
@@ -72,6 +74,11 @@ function cancelForbidden(stream: WatchStream, rights: WatchRights, revisions: Mo
   }
 }
 
+/** The memory of a watch: its objects, its request, and the end of its interval, which may be a copy of the key. */
+export function measureWatch({ key, range_end, filters }: WatchCreateRequest): number {
+  return 1_024 + 2 * key.length + range_end.length + 8 * filters.length;
+}
+
 export function isEnded({ call, hasFailed }: WatchStream): boolean {
   return hasFailed || call.signal.aborted;
 }
@@ -95,7 +102,7 @@ export function cancel(
   reason = "",
   compacted = 0,
 ): void {
-  stream.watches.delete(watch.id);
+  if (stream.watches.delete(watch.id)) stream.memory.free(measureWatch(watch.options));
   stream.pendingWatches.delete(watch);
   stream.feed.remove(watch);
   send(stream, revisions.data, {

@@ -134,6 +134,11 @@ export const errors = {
     "etcdserver: too many requests: timed out waiting behind other large responses; retry, or request fewer keys with a limit",
     codes.resourceExhausted,
   ],
+  /** Not in etcd. */
+  noStreamRoom: [
+    "etcdserver: too many requests: this member has no memory left for watches and other streams; close some, or use another member",
+    codes.resourceExhausted,
+  ],
   noLeader: ["etcdserver: no leader", codes.unavailable],
   timeout: ["etcdserver: request timed out", codes.unavailable],
   /** Not in etcd. */

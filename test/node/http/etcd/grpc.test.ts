@@ -1,17 +1,20 @@
 /** etcd's API over real sockets, as a gRPC client and a load balancer use it. */
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { healthRequest, healthResponse } from "../../../../node/src/http/etcd/health.ts";
-import { frameMessage } from "../../../../node/src/http/etcd/messages.ts";
+import { frameMessage, openRequests } from "../../../../node/src/http/etcd/messages.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
+import { lockRequest } from "../../../../node/src/stateMachine/etcd/concurrencySchema.ts";
 import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { sendRaw } from "../../../fuzz/http/client.ts";
 import { loneStore } from "../../../support/loneStore.ts";
+import { holdTimeouts } from "../../../support/timeouts.ts";
 import { host, start } from "../wire.ts";
+import { patience } from "./client.ts";
 
 async function open(overrides: Partial<NodeApi> = {}) {
   const { server } = await start({ store: loneStore(), ...overrides });
@@ -220,4 +223,36 @@ test("probes and gRPC health checks report whether the node is serving", async (
   health.ok = false;
   await expect.poll(() => watched).toEqual(["SERVING", "NOT_SERVING"]);
   expect([await statusAt("/livez"), await statusAt("/readyz")]).toEqual([200, 503]);
+});
+
+test("a long response that is not read ends, even if no other client waits", async () => {
+  const { session } = await open();
+  for (const key of ["k1", "k2"])
+    await call(session, "etcdserverpb.KV/Put", put(key, "v".repeat(1_000_000)));
+  holdTimeouts();
+  const all = encodeFramed(schema.rangeRequest, { key: toBytes("k"), range_end: toBytes("l") });
+  const stream = openStream(session, "etcdserverpb.KV/Range").pause().end(all);
+  await once(stream, "response");
+  while (!stream.closed) {
+    vi.advanceTimersByTime(10_000);
+    await new Promise(setImmediate);
+  }
+  expect(stream.rstCode).toBe(2);
+});
+
+test("a request that waits for a lock counts towards the limit on open requests until it ends", async () => {
+  const { session, url } = await open();
+  const others = { address: host, bytes: 2 ** 27 - 15_000, disconnect: () => undefined };
+  openRequests.track(others, others);
+  onTestFinished(() => openRequests.release(others));
+  const lock = encodeFramed(lockRequest, { name: toBytes("n".repeat(10_000)) });
+  expect(await call(session, "v3lockpb.Lock/Lock", lock)).toMatchObject({ status: "0" });
+  const waiter = openStream(session, "v3lockpb.Lock/Lock").end(lock);
+  expect(await call(session, "v3lockpb.Lock/Lock", lock)).toMatchObject({ status: "8" });
+  const body = JSON.stringify({ key: btoa("k".repeat(9_000)) });
+  const read = async () => (await fetch(`${url}/v3/kv/range`, { method: "POST", body })).status;
+  expect(await read()).toBe(429);
+  waiter.close(8);
+  await expect.poll(read, patience).toBe(200);
+  expect(await read()).toBe(200);
 });

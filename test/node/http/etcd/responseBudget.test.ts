@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ResponseConsumer } from "../../../../node/src/http/etcd/context.ts";
 import { createResponseBudget } from "../../../../node/src/http/etcd/responseBudget.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
@@ -136,4 +136,18 @@ test("many clients that read large ranges over gRPC all get their responses", as
   };
   const responses = await Promise.all(four.map(read));
   expect(responses).toEqual(four.map(() => ({ status: "0", isWhole: true })));
+});
+
+test("a client that trickles gives way to a waiting response after five minutes", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const budget = createResponseBudget(limits);
+  const { consumer } = stubConsumer(() => performance.now());
+  void budget.acquire(consumer, 10, never);
+  const waits = budget.acquire(stubConsumer().consumer, 10, never);
+  vi.advanceTimersByTime(280_000);
+  expect(consumer.isDisconnected).toBe(false);
+  vi.advanceTimersByTime(20_000);
+  expect(consumer.isDisconnected).toBe(true);
+  await waits;
 });
