@@ -37,15 +37,17 @@ type TryRead = <Value>(
 ) => Value | undefined;
 
 /** Each problem names its variable and file. Generates the wallet's secret if there is none yet. */
-export function readFiles(paths: FilePaths, log: Log): ReadFilesResult {
+export async function readFiles(paths: FilePaths, log: Log): Promise<ReadFilesResult> {
   const problems: string[] = [];
+  function addProblem(variable: string, file: string, error: unknown): undefined {
+    const reason = error instanceof Error ? error.message : String(error);
+    problems.push(`${variable}: ${file} cannot be used: ${reason}`);
+  }
   const tryRead: TryRead = (variable, file, read) => {
     try {
       return read(file);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      problems.push(`${variable}: ${file} cannot be used: ${reason}`);
-      return undefined;
+      return addProblem(variable, file, error);
     }
   };
   const { attestationRoot: root, osMeasurements: images, walletSecret: secret } = paths;
@@ -58,7 +60,9 @@ export function readFiles(paths: FilePaths, log: Log): ReadFilesResult {
   const walletSecret =
     secret === undefined
       ? null
-      : tryRead("WALLET_SECRET", secret, (file) => readWalletSecret(file, log));
+      : await readWalletSecret(secret, log).catch((error) =>
+          addProblem("WALLET_SECRET", secret, error),
+        );
   const savedKeys =
     secret === undefined ? null : tryRead("WALLET_SECRET", savedKeysPath(secret), readSavedKeys);
   const certificate = readCertificate(paths.tls, tryRead);

@@ -38,7 +38,10 @@ async function main(): Promise<void> {
     level: configResult.ok ? configResult.config.logLevel : "info",
     copy,
   });
-  const filesResult = readFiles(configResult.ok ? configResult.config : configResult.files, log);
+  const filesResult = await readFiles(
+    configResult.ok ? configResult.config : configResult.files,
+    log,
+  );
   if (!configResult.ok || !filesResult.ok) {
     const problems = [configResult, filesResult].flatMap((result) =>
       result.ok ? [] : result.problems,

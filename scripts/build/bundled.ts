@@ -6,10 +6,10 @@
  * package are not bundled.
  */
 import { spawnSync } from "node:child_process";
-import { renameSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { rolldown } from "rolldown";
+import { writeDurably } from "../../node/src/durableFile.ts";
 import { makeFolder } from "../../node/src/folder.ts";
 import { bundleName } from "../lib/bundles.ts";
 
@@ -50,7 +50,9 @@ async function bundle(program: string): Promise<void> {
     comments: false,
   });
   await build.close();
-  for (const file of output) if (file.type === "chunk") replaceFile(file.fileName, file.code);
+  // Another test run may be reading these files.
+  const chunks = output.filter((file) => file.type === "chunk");
+  await Promise.all(chunks.map(({ fileName, code }) => writeDurably(join(folder, fileName), code)));
 }
 
 /**
@@ -71,13 +73,6 @@ function rewriteModuleUrls(code: string, path: string): string {
     .replaceAll("import.meta.url", toUrlLiteral(path))
     .replaceAll("import.meta.dirname", JSON.stringify(dirname(path)))
     .replaceAll("import.meta.main", "false");
-}
-
-/** Replaces the file atomically, because another test run may be reading it. */
-function replaceFile(name: string, code: string): void {
-  const temporary = join(folder, `${name}.${process.pid}`);
-  writeFileSync(temporary, code);
-  renameSync(temporary, join(folder, name));
 }
 
 const [command, ...args] = process.argv.slice(2);

@@ -1,7 +1,8 @@
 /** Reads a private key from a key file. */
 
 import { randomBytes } from "node:crypto";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
+import { writeDurably } from "../../node/src/durableFile.ts";
 import { decodeText } from "../../node/src/textFile.ts";
 import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
@@ -23,7 +24,7 @@ export async function loadOrCreateKey(file: string): Promise<string> {
     }
   }
   const key = `0x${randomBytes(32).toString("hex")}`;
-  await writeFile(file, `${key}\n`, { mode: 0o600, flag: "wx" });
+  await writeDurably(file, `${key}\n`, { mode: 0o600, mustBeNew: true });
   printLine(`wrote a new key to ${file}: anyone who has it controls its address`);
   return key;
 }

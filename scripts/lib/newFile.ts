@@ -1,9 +1,6 @@
 /** Writes a file that gets its name only once it is complete and durable, so that nobody takes a part for the whole. */
-import { randomBytes } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
-import { open, rename, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { pipeline } from "node:stream/promises";
+import { choosePartialPath, writeDurably } from "../../node/src/durableFile.ts";
 import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
 
@@ -20,24 +17,24 @@ export async function writeNewFile(
   content: AsyncIterable<string | Uint8Array>,
 ): Promise<void> {
   requireUnused(file);
-  const partial = join(dirname(file), `.${randomBytes(6).toString("hex")}.partial`);
-  const explain = (error: unknown) => describeError(error).replace(partial, file);
-  const handle = await open(partial, "wx", 0o600).catch((error: unknown) => {
-    throw new UsageError(`expected a new file: ${explain(error).replace(/; expected .*/, "")}`);
-  });
+  const partialPath = choosePartialPath(file);
   const removeAndExit = (signal: NodeJS.Signals): void => {
-    rmSync(partial, { force: true });
+    rmSync(partialPath, { force: true });
     process.kill(process.pid, signal);
   };
   for (const signal of stopSignals) process.once(signal, removeAndExit);
   try {
-    await pipeline(content, handle.createWriteStream({ flush: true }));
-    requireUnused(file);
-    await rename(partial, file);
+    await writeDurably(file, content, { mode: 0o600, mustBeNew: true, partialPath });
   } catch (error) {
-    await rm(partial, { force: true });
-    const { syscall } = error as NodeJS.ErrnoException;
-    throw syscall === undefined ? error : new Error(`cannot write ${file}: ${explain(error)}`);
+    const { syscall, path } = error as NodeJS.ErrnoException;
+    if (syscall === "link") requireUnused(file);
+    if (syscall === "open" && path === file)
+      throw new UsageError(
+        `expected a new file: ${describeError(error).replace(/; expected .*/, "")}`,
+      );
+    throw syscall === undefined
+      ? error
+      : new Error(`cannot write ${file}: ${describeError(error)}`);
   } finally {
     for (const signal of stopSignals) process.off(signal, removeAndExit);
   }

@@ -1,7 +1,7 @@
 /** `cluster.json`: describes the cluster in a data directory, and lists its running processes. */
 import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { z } from "zod";
+import { writeDurably } from "../../node/src/durableFile.ts";
 import { StartError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
 import { nodeNumberMax } from "./ports.ts";
@@ -72,9 +72,7 @@ export function readRecord(path: string): ClusterRecord | null {
 
 /** Replaces the file atomically, so that no reader sees a partial file, even after a crash. */
 export async function writeRecord(path: string, record: ClusterRecord): Promise<void> {
-  const temporaryPath = `${path}.next`;
-  await writeFile(temporaryPath, `${JSON.stringify(record, null, 2)}\n`);
-  await rename(temporaryPath, path);
+  await writeDurably(path, `${JSON.stringify(record, null, 2)}\n`);
 }
 
 export function nodeNumbers({ nodes }: Pick<ClusterRecord, "nodes">): readonly number[] {

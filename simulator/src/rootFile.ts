@@ -1,7 +1,7 @@
 /** Writes the development root certificate to a file, for verifiers that are configured to trust it. */
-import { randomUUID } from "node:crypto";
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { writeDurably } from "../../node/src/durableFile.ts";
 import { makeFolder } from "../../node/src/folder.ts";
 
 export function rootFilePath(socketDir: string): string {
@@ -17,11 +17,7 @@ export async function writeRootFile(socketDir: string, pem: string): Promise<voi
   const existingPem = await readFile(path, "utf8").catch(nullIfMissing);
   if (existingPem === pem) return;
   await makeFolder(socketDir);
-  // The name is random instead of containing the process id, because containers that share the folder may all have the
-  // same process id.
-  const temporaryPath = `${path}.${randomUUID()}`;
-  await writeFile(temporaryPath, pem);
-  await rename(temporaryPath, path);
+  await writeDurably(path, pem);
 }
 
 function nullIfMissing(error: NodeJS.ErrnoException): null {

@@ -22,21 +22,21 @@ function writeTempFile(content: string | Uint8Array): string {
   return file;
 }
 
-function loadFiles(paths: Partial<FilePaths>): Files {
-  const read = readFiles({ ...noFiles, ...paths }, recordingLog().log);
+async function loadFiles(paths: Partial<FilePaths>): Promise<Files> {
+  const read = await readFiles({ ...noFiles, ...paths }, recordingLog().log);
   return read.ok ? read.files : expect.fail(read.problems.join("\n"));
 }
 
-function fileProblems(paths: Partial<FilePaths>): readonly string[] {
-  const read = readFiles({ ...noFiles, ...paths }, recordingLog().log);
+async function fileProblems(paths: Partial<FilePaths>): Promise<readonly string[]> {
+  const read = await readFiles({ ...noFiles, ...paths }, recordingLog().log);
   return read.ok ? [] : read.problems;
 }
 
 const toPem = (key: { export(options: { type: "pkcs8"; format: "pem" }): string | Buffer }) =>
   String(key.export({ type: "pkcs8", format: "pem" }));
 
-test("by default, Intel's attestation root is trusted and any OS image is accepted", () => {
-  const { attestationRoot, ...others } = loadFiles({});
+test("by default, Intel's attestation root is trusted and any OS image is accepted", async () => {
+  const { attestationRoot, ...others } = await loadFiles({});
   // The fingerprint that Intel publishes.
   expect(attestationRoot.x509.fingerprint256.replaceAll(":", "")).toBe(
     "44A0196B2B99F889B8E149E95B807A350E7424964399E885A7CBB8CCFAB674D3",
@@ -52,17 +52,17 @@ test("by default, Intel's attestation root is trusted and any OS image is accept
 test("an attestation root certificate is read as PEM and as DER", async () => {
   const { root } = await createTestPki();
   for (const content of [root.pem, root.der]) {
-    const { attestationRoot } = loadFiles({ attestationRoot: writeTempFile(content) });
+    const { attestationRoot } = await loadFiles({ attestationRoot: writeTempFile(content) });
     expect(attestationRoot.x509.subject).toContain("Simulated SGX Root CA");
   }
 });
 
 const registers = { mrTd: "7D".repeat(48), rtmr1: "01".repeat(48), rtmr2: "02".repeat(48) };
 
-test("measurements are read in upper or lower case, and RTMR0 is optional", () => {
+test("measurements are read in upper or lower case, and RTMR0 is optional", async () => {
   const image = { name: "dstack-0.5.8", ...registers };
   const list = JSON.stringify([image, { ...image, rtmr0: "00".repeat(48) }]);
-  expect(loadFiles({ osMeasurements: writeTempFile(list) }).osMeasurements).toEqual([
+  expect((await loadFiles({ osMeasurements: writeTempFile(list) })).osMeasurements).toEqual([
     { ...image, mrTd: "7d".repeat(48) },
     { ...image, mrTd: "7d".repeat(48), rtmr0: "00".repeat(48) },
   ]);
@@ -76,8 +76,8 @@ test.each([
   ["an unknown register", JSON.stringify([{ name: "a", ...registers, rtmr3: "" }]), "rtmr3"],
 ])(
   "a list of measurements with %s is refused, and the error gives the position",
-  (_, content, position) => {
-    expect(fileProblems({ osMeasurements: writeTempFile(content) })).toEqual([
+  async (_, content, position) => {
+    expect(await fileProblems({ osMeasurements: writeTempFile(content) })).toEqual([
       expect.stringContaining(position),
     ]);
   },
@@ -88,20 +88,22 @@ test("a certificate is accepted with its own key, and refused with another key",
   const { privateKey: foreign } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const certificate = writeTempFile(own.certificate);
   const withKey = (key: string) => ({ tls: { kind: "files", certificate, key } as const });
-  expect(loadFiles(withKey(writeTempFile(toPem(own.privateKey)))).certificate).toMatchObject({
+  expect(
+    (await loadFiles(withKey(writeTempFile(toPem(own.privateKey))))).certificate,
+  ).toMatchObject({
     certificate: own.certificate,
     minVersion: "TLSv1.2",
   });
   const key = writeTempFile(toPem(foreign));
-  expect(fileProblems(withKey(key))).toEqual([
+  expect(await fileProblems(withKey(key))).toEqual([
     `TLS_KEY: ${key} cannot be used: it is not the key of the certificate in ${certificate}`,
   ]);
 });
 
-test("all unusable files are reported together, each with its variable and problem", () => {
+test("all unusable files are reported together, each with its variable and problem", async () => {
   const none = join(temporaryFolder(), "none");
   const other = writeTempFile("something else");
-  const problems = fileProblems({
+  const problems = await fileProblems({
     attestationRoot: other,
     osMeasurements: none,
     walletSecret: other,

@@ -27,7 +27,16 @@ const nodeLayers: Layers = [
   ["stateMachine"],
   ["store"],
   ["consensus"],
-  ["blockSearch", "calendar", "errors", "folder", "rangeSize", "textFile", "walletSignature"],
+  [
+    "blockSearch",
+    "calendar",
+    "durableFile",
+    "errors",
+    "folder",
+    "rangeSize",
+    "textFile",
+    "walletSignature",
+  ],
   ["timeZone"],
 ];
 /** The last layer is everything outside the scripts. */

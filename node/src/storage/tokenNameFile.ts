@@ -2,9 +2,10 @@
  * Caches the names of membership tokens in a file. A name never changes, and some RPC endpoints can find it only while
  * the token is new. If the file cannot be read or written, the names are read from the chain.
  */
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
+import { writeDurably } from "../durableFile.ts";
 import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
 import type { Log } from "../runtime/ports.ts";
 
@@ -39,8 +40,7 @@ export function withTokenNameFile(
   async function save(names: ReadonlyMap<string, string>): Promise<void> {
     try {
       const text = JSON.stringify({ chainId, contract, names: Object.fromEntries(names) });
-      await writeFile(`${path}.new`, text);
-      await rename(`${path}.new`, path);
+      await writeDurably(path, text);
     } catch (error) {
       log.debug({ path, reason: String(error) }, "could not save the token names");
     }

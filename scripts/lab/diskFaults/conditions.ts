@@ -1,7 +1,7 @@
 /** Makes the nodes' disks slow or full, through the files that `diskPreload.ts` reads. */
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { writeDurably } from "../../../node/src/durableFile.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import type { Command } from "../../lib/child.ts";
 import { nodeName } from "../../target/addresses.ts";
@@ -28,9 +28,7 @@ export function createDiskConditions(folder: string): DiskConditions {
   async function set(number: number, condition: DiskCondition): Promise<void> {
     await makeFolder(folder);
     // Replace the file atomically, so that a node never reads a partial file.
-    const temporaryPath = `${filePath(number)}.next`;
-    await writeFile(temporaryPath, JSON.stringify(condition));
-    await rename(temporaryPath, filePath(number));
+    await writeDurably(filePath(number), JSON.stringify(condition));
   }
 
   return {

@@ -5,7 +5,7 @@
  * and then cannot start again.
  */
 import { readFileSync, renameSync, statSync } from "node:fs";
-import { open, rename } from "node:fs/promises";
+import { writeDurably } from "../../../node/src/durableFile.ts";
 
 const copyIntervalMs = 5_000;
 
@@ -39,15 +39,7 @@ export async function copyChainState(stateFile: string): Promise<void> {
   if (!exists(stateFile)) return;
   const text = readFileSync(stateFile, "utf8");
   if (!isJson(text)) return;
-  const temporaryPath = `${backupPath(stateFile)}.next`;
-  const file = await open(temporaryPath, "w");
-  try {
-    await file.writeFile(text);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
-  await rename(temporaryPath, backupPath(stateFile));
+  await writeDurably(backupPath(stateFile), text, { partialPath: `${backupPath(stateFile)}.next` });
 }
 
 function backupPath(stateFile: string): string {

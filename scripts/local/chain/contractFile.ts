@@ -3,13 +3,11 @@
  * --env-file`).
  */
 import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
+import { writeDurably } from "../../../node/src/durableFile.ts";
 
 /** Writes the file atomically, so that no reader sees a partial file. */
 export async function writeContractFile(path: string, contract: string): Promise<void> {
-  const temporaryPath = `${path}.next`;
-  await writeFile(temporaryPath, `CONTRACT_ADDRESS=${contract}\n`);
-  await rename(temporaryPath, path);
+  await writeDurably(path, `CONTRACT_ADDRESS=${contract}\n`);
 }
 
 /** @returns `null` if there is no such file */

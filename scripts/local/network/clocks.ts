@@ -1,7 +1,7 @@
 /** Shifts the nodes' wall clocks, through the files that `clockPreload.ts` reads. */
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { writeDurably } from "../../../node/src/durableFile.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
@@ -32,9 +32,7 @@ export function createClocks(folder: string): Clocks {
   async function set(number: number, offsetMs: number): Promise<void> {
     await makeFolder(folder);
     // Replace the file atomically, so that a node never reads a partial number.
-    const temporaryPath = `${filePath(number)}.next`;
-    await writeFile(temporaryPath, String(offsetMs));
-    await rename(temporaryPath, filePath(number));
+    await writeDurably(filePath(number), String(offsetMs));
     offsets.set(number, offsetMs);
   }
 

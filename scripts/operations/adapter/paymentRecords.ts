@@ -5,11 +5,11 @@
  *
  * Several adapters may share the folder. A file is replaced only as a whole, and is never deleted.
  */
-import { randomBytes } from "node:crypto";
-import { access, constants, open, readdir, readFile, rename } from "node:fs/promises";
+import { access, constants, readdir, readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
+import { writeDurably } from "../../../node/src/durableFile.ts";
 import { makePrivateFolder } from "../../../node/src/folder.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readJson } from "../../lib/readJson.ts";
@@ -134,28 +134,6 @@ async function readRecord(file: string): Promise<PaymentRecord> {
 }
 
 async function replaceFile(file: string, text: string): Promise<void> {
-  const folder = dirname(file);
-  const [firstCreated] = await makePrivateFolder(folder);
-  const partial = join(folder, `.${randomBytes(6).toString("hex")}.partial`);
-  await sync(partial, text);
-  await rename(partial, file);
-  // The name of a new file or folder is durable only once the folder that contains it is.
-  const outermost = firstCreated === undefined ? folder : dirname(firstCreated);
-  for (let current = folder; ; current = dirname(current)) {
-    await sync(current);
-    if (current === outermost) return;
-  }
-}
-
-/** @param text the content of a new file; without it, the path is a folder */
-async function sync(path: string, text?: string): Promise<void> {
-  // Windows cannot open a folder.
-  if (text === undefined && process.platform === "win32") return;
-  const handle = await open(path, text === undefined ? "r" : "wx", 0o600);
-  try {
-    if (text !== undefined) await handle.writeFile(text);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  const createdFolders = await makePrivateFolder(dirname(file));
+  await writeDurably(file, text, { mode: 0o600, createdFolders });
 }

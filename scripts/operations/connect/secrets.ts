@@ -3,9 +3,9 @@
  * keeps them through a rotation of the KMS root. The programs read the passwords from files, and need no access to the
  * guest agent.
  */
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
+import { writeDurably } from "../../../node/src/durableFile.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { ticketPath } from "../../../node/src/runtime/secrets/appSecretPaths.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
@@ -28,7 +28,6 @@ export async function writeSecrets(
     await makeFolder(secretsDir);
     // Write atomically: programs of any user wait for the file, and must not read a partly written one.
     const file = join(secretsDir, name);
-    await writeFile(`${file}.new`, secret, { mode: 0o644 });
-    await rename(`${file}.new`, file);
+    await writeDurably(file, secret, { mode: 0o644 });
   }
 }

@@ -3,9 +3,9 @@
  * the user keeps, and holds no secret. Everything else is read from the chain on each run.
  */
 
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
+import { writeDurably } from "../../../node/src/durableFile.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { readTextIfExists } from "../../../node/src/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
@@ -96,8 +96,7 @@ export async function readDeployment(folder: string): Promise<Deployment | null>
 
 /** Replaces the file atomically, so that nobody reads a partly written file. */
 export async function writeDeployment(folder: string, deployment: Deployment): Promise<void> {
-  await makeFolder(folder);
+  const createdFolders = await makeFolder(folder);
   const path = join(folder, fileNames.deployment);
-  await writeFile(`${path}.new`, `${JSON.stringify(deployment, null, 2)}\n`);
-  await rename(`${path}.new`, path);
+  await writeDurably(path, `${JSON.stringify(deployment, null, 2)}\n`, { createdFolders });
 }

@@ -1,8 +1,9 @@
 /** `compose/releases.json`: the image of each released commit. Releases are only ever added. */
 
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
+import { writeDurably } from "../../../node/src/durableFile.ts";
 import { readTextIfExists } from "../../../node/src/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { computeComposeHash } from "./composeHash.ts";
@@ -112,7 +113,5 @@ function formatField(release: Release, field: keyof Release): string {
 
 /** Replaces the file atomically, so that nobody reads a partly written file. */
 export async function writeReleases(file: string, releases: readonly Release[]): Promise<void> {
-  const temporary = `${file}.new`;
-  await writeFile(temporary, `${JSON.stringify(releases, null, 2)}\n`);
-  await rename(temporary, file);
+  await writeDurably(file, `${JSON.stringify(releases, null, 2)}\n`);
 }

@@ -7,7 +7,7 @@
  *
  * @see https://github.com/Dstack-TEE/dstack, docs/app-health-checks.md
  */
-import { rename, writeFile } from "node:fs/promises";
+import { writeDurably } from "../../durableFile.ts";
 import { getErrorMessage } from "../../errors.ts";
 import { trackRepeatedFailures } from "../lib/repeatedFailures.ts";
 import type { Log } from "../ports.ts";
@@ -37,8 +37,9 @@ export async function openHealthFile(
   async function write(status: "healthy" | "unhealthy"): Promise<void> {
     try {
       // The agent must never read half a file.
-      await writeFile(`${path}.new`, `${status}\n${Math.floor(Date.now() / 1_000)}\n`);
-      await rename(`${path}.new`, path);
+      await writeDurably(path, `${status}\n${Math.floor(Date.now() / 1_000)}\n`, {
+        partialPath: `${path}.new`,
+      });
       failures.reset();
     } catch (error) {
       log[failures.chooseLevel("write")](

@@ -1,9 +1,9 @@
 /**
  * One member's files on disk, by CID. Callers must verify what they read, because the host may have changed the files.
  */
-import { randomUUID } from "node:crypto";
-import { open, rename, rm, stat, writeFile } from "node:fs/promises";
+import { open, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { writeDurably } from "../../durableFile.ts";
 import { makeFolder } from "../../folder.ts";
 import { cid as cidSchema } from "./cid.ts";
 import { partBytes } from "./parts.ts";
@@ -41,15 +41,7 @@ export function createDiskFileStore(folder: string): FileStore {
       }
     },
     async write(cid, parts) {
-      await makeFolder(folder);
-      // A temporary name until it is complete, so that no partial file is ever visible.
-      const temporaryPath = join(folder, `.${randomUUID()}`);
-      try {
-        await writeFile(temporaryPath, parts, { flush: true });
-        await rename(temporaryPath, filePath(cid));
-      } finally {
-        await rm(temporaryPath, { force: true });
-      }
+      await writeDurably(filePath(cid), parts, { createdFolders: await makeFolder(folder) });
     },
     delete: async (cid) => rm(filePath(cid), { force: true }),
   };

@@ -6,8 +6,9 @@
  * grace period after that only if no newer collateral is available. A host that cuts off its node can hide a revocation
  * for that long, and no longer. Liveness assumes: the PCCS responds at least once in that time.
  */
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { writeDurably } from "../../durableFile.ts";
 import { makeFolder } from "../../folder.ts";
 import type { Log } from "../../runtime/ports.ts";
 import type { Certificate } from "../quote/certificates.ts";
@@ -185,8 +186,7 @@ function createDisk({ directory, root, log }: CollateralStoreOptions): Disk {
       try {
         const file = getPath(model);
         await makeFolder(directory);
-        await writeFile(`${file}.new`, JSON.stringify(collateral));
-        await rename(`${file}.new`, file);
+        await writeDurably(file, JSON.stringify(collateral));
       } catch (error) {
         log.warn({ reason: describeError(error) }, "collateral could not be saved to disk");
       }

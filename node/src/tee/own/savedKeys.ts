@@ -5,9 +5,8 @@
  * Safety assumes: the file is on the instance's encrypted disk, beside the wallet's secret, and nobody else reads it.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { open, rename, writeFile } from "node:fs/promises";
-import { dirname } from "node:path";
 import { z } from "zod";
+import { writeDurably } from "../../durableFile.ts";
 import { secretsByRootSchema } from "../../runtime/secrets/secretExchange.ts";
 
 const hex = (bytes: number) => z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`));
@@ -44,10 +43,7 @@ export function readSavedKeys(file: string): SavedKeys | null {
 
 /** When this resolves, the file is durable. A crash leaves either the old or the new content. */
 export async function writeSavedKeys(file: string, keys: SavedKeys): Promise<void> {
-  await writeFile(`${file}.new`, JSON.stringify(keys), { mode: 0o600, flush: true });
-  await rename(`${file}.new`, file);
-  const folder = await open(dirname(file), "r");
-  await folder.sync().finally(() => folder.close());
+  await writeDurably(file, JSON.stringify(keys), { mode: 0o600, partialPath: `${file}.new` });
 }
 
 function parseJson(text: string): unknown {

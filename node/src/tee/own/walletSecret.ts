@@ -9,17 +9,9 @@
  */
 
 import { randomBytes } from "node:crypto";
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  linkSync,
-  openSync,
-  readFileSync,
-  unlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { syncFolder, writeDurably } from "../../durableFile.ts";
 import type { Log } from "../../runtime/ports.ts";
 import { decodeText } from "../../textFile.ts";
 
@@ -34,15 +26,15 @@ function parseWalletSecret(bytes: Uint8Array): string {
 }
 
 /**
- * Reads the secret, or creates it if there is no file. When this returns, the file is durable.
+ * Reads the secret, or creates it if there is no file. When this resolves, the file is durable.
  *
  * @param file its folder must exist: if a volume was not mounted, its folder must not be created
  * @returns 32 bytes, lower-case hex
  * @throws Error with the remedy; an existing file is never changed
  */
-export function readWalletSecret(file: string, log: Log): string {
+export async function readWalletSecret(file: string, log: Log): Promise<string> {
   try {
-    if (!existsSync(file) && createSecretFile(file)) {
+    if (!existsSync(file) && (await createSecretFile(file))) {
       log.info(
         { file },
         "there was no wallet secret: a new one was generated, so the wallet is new",
@@ -50,7 +42,7 @@ export function readWalletSecret(file: string, log: Log): string {
     }
     const secret = parseWalletSecret(readFileSync(file));
     // Needed also when another process has only just created the file.
-    syncFolder(dirname(file));
+    await syncFolder(dirname(file));
     return secret;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
@@ -61,26 +53,15 @@ export function readWalletSecret(file: string, log: Log): string {
 }
 
 /** @returns whether this process created the file; another one may have been faster */
-function createSecretFile(file: string): boolean {
-  const temporaryFile = `${file}.${randomBytes(8).toString("hex")}`;
-  const secret = `${randomBytes(32).toString("hex")}\n`;
-  writeFileSync(temporaryFile, secret, { flag: "wx", mode: 0o600, flush: true });
+async function createSecretFile(file: string): Promise<boolean> {
   try {
-    linkSync(temporaryFile, file); // unlike a rename, it replaces nothing
+    await writeDurably(file, `${randomBytes(32).toString("hex")}\n`, {
+      mode: 0o600,
+      mustBeNew: true,
+    });
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;
     throw error;
-  } finally {
-    unlinkSync(temporaryFile);
-  }
-}
-
-function syncFolder(path: string): void {
-  const folder = openSync(path, "r");
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
   }
 }

@@ -4,9 +4,10 @@
  * A stream enters and exits at loopback addresses. So only programs in the node's own network namespace reach these
  * addresses, and no DNS lookup is needed, which matters because a host controls both the network and the DNS.
  */
-import { readFile, rename, rm, writeFile } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import type { MemberId } from "../../consensus/state/ids.ts";
+import { writeDurably } from "../../durableFile.ts";
 import type { Rejections } from "../rejections.ts";
 import { createStreamListeners } from "./streamListeners.ts";
 import type { Streams } from "./streams.ts";
@@ -80,10 +81,9 @@ async function writeSlotFile(
   if (slot === undefined) return await rm(file, { force: true });
   const hosts = await readFile("/etc/hosts", "utf8").catch(() => "");
   const names = ports.map(({ name }) => name);
-  await writeFile(`${file}.new`, formatMemberVariables({ names, network, slot, hosts }), {
+  await writeDurably(file, formatMemberVariables({ names, network, slot, hosts }), {
     mode: 0o644,
   });
-  await rename(`${file}.new`, file);
 }
 
 /**

@@ -3,8 +3,8 @@
  * one file beside its key.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { z } from "zod";
+import { writeDurably } from "../../../../node/src/durableFile.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { readJson } from "../../../lib/readJson.ts";
 
@@ -43,9 +43,7 @@ export function openNotes(file: string, log: (message: string) => void) {
   function save(): Promise<void> {
     saving = saving
       .then(async () => {
-        const partial = `${file}.${process.pid}.partial`;
-        await writeFile(partial, JSON.stringify({ format: 1, jobs, devices }), { flush: true });
-        await rename(partial, file);
+        await writeDurably(file, JSON.stringify({ format: 1, jobs, devices }));
       })
       .catch((error: unknown) => log(`could not write ${file}: ${describeError(error)}`));
     return saving;

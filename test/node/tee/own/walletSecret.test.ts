@@ -21,7 +21,7 @@ afterAll(() => simulator.stop());
 async function boot(file: string | null): Promise<Enclave> {
   const [endpoint] = simulator.sockets;
   const { log } = recordingLog();
-  const walletSecret = file === null ? null : readWalletSecret(file, log);
+  const walletSecret = file === null ? null : await readWalletSecret(file, log);
   return await openEnclave({ endpoint, walletSecret, log });
 }
 
@@ -62,10 +62,10 @@ test("a wallet with a secret passes the same key checks as a wallet without one"
   expect(checks.filter(({ ok }) => !ok)).toEqual([]);
 });
 
-test("the secret's file is readable only by its owner, and the secret is never logged", () => {
+test("the secret's file is readable only by its owner, and the secret is never logged", async () => {
   const folder = temporaryFolder();
   const { log, lines } = recordingLog();
-  const secret = readWalletSecret(join(folder, "wallet"), log);
+  const secret = await readWalletSecret(join(folder, "wallet"), log);
   expect(secret).toMatch(/^[0-9a-f]{64}$/);
   expect(statSync(join(folder, "wallet")).mode & 0o777).toBe(0o600);
   expect(readdirSync(folder)).toEqual(["wallet"]);
@@ -121,12 +121,12 @@ function race(options: Race): Promise<readonly string[]> {
   const module = new URL("../../../../node/src/tee/own/walletSecret.ts", import.meta.url).href;
   const code = `
     const { parentPort, workerData: { folder, racers, rounds, gate } } = require("node:worker_threads");
-    import(${JSON.stringify(module)}).then(({ readWalletSecret }) => {
+    import(${JSON.stringify(module)}).then(async ({ readWalletSecret }) => {
       const found = [];
       for (let round = 1; round <= rounds; round += 1) {
         Atomics.add(gate, 0, 1);
         while (Atomics.load(gate, 0) < round * racers);
-        found.push(readWalletSecret(folder + "/" + round, { info() {} }));
+        found.push(await readWalletSecret(folder + "/" + round, { info() {} }));
       }
       parentPort.postMessage(found);
     });`;
