@@ -158,6 +158,13 @@ groups:
         annotations:
           summary: No member supplies the values that are damaged at {{ $labels.instance }}
           description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys.
+      - alert: ValuesUnchecked
+        expr: dstack_cluster_values_unchecked_bytes > 0 or dstack_cluster_store_check_age_seconds > 86400
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not finish checking its values"
+          description: Its disk is slow, or keeps failing. Do not restart or remove any other member until the check has finished.
       - alert: FilesRunOut
         expr: process_open_fds / process_max_fds > 0.8
         for: 5m

@@ -174,6 +174,18 @@ tests:
             exp_annotations:
               summary: The store at the leader node1 is full, so puts fail
               description: Delete keys, or give the nodes more memory or disk. Puts then work again by themselves.
+  - interval: 1m
+    input_series:
+      - { series: 'dstack_cluster_values_unchecked_bytes{instance="node1"}', values: "9x5 0x15" }
+      - { series: 'dstack_cluster_values_unchecked_bytes{instance="node2"}', values: "9x20" }
+    alert_rule_test:
+      - eval_time: 18m
+        alertname: ValuesUnchecked
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: node2 }
+            exp_annotations:
+              summary: node2 does not finish checking its values
+              description: Its disk is slow, or keeps failing. Do not restart or remove any other member until the check has finished.
   - interval: 15s
     input_series:
       - { series: 'dstack_cluster_store_full{instance="node1"}', values: "1x20" }

@@ -22,6 +22,7 @@ import type { SignedStateProof } from "./proofs/proof.ts";
 import type { Receipt } from "./proofs/receipt.ts";
 import type { DependencyStatus, Outage } from "./report/dependencies.ts";
 import type { ElectionEvent } from "./report/electionLog.ts";
+import type { FilesHealth } from "./report/filesHealth.ts";
 import type { Timings } from "./report/timings.ts";
 
 /**
@@ -329,6 +330,8 @@ export type NodeApi = {
   timeMs(): number;
   /** How the wall clock compares with the chain and the other members; null until the member has started. */
   clock(): ClockStatus | null;
+  /** Damaged and unchecked values on this member's disk; null until the member has started. */
+  filesHealth(): FilesHealth | null;
   /** The external dependencies that the node has used, such as the chain. */
   dependencyStatuses(): Promise<readonly DependencyStatus[]>;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */

@@ -8,6 +8,7 @@ import {
   labels,
 } from "../../target/docker/clusterContainers.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
+import { checkFiles } from "./files.ts";
 import { checkLocalContract } from "./local.ts";
 import { checkClientEndpoint } from "./members.ts";
 import { checkSpeed } from "./speed.ts";
@@ -29,6 +30,7 @@ export async function checkCompose(
     catchAsFailure(contract, "contract", logsHint("chain set-up")),
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, logsHint(node.name))),
     checkSpeed(members, timeoutMs),
+    checkFiles(members, timeoutMs),
   ];
   return [checkContainers(project, containers), ...(await Promise.all(checks)).flat()];
 }

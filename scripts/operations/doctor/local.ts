@@ -8,6 +8,7 @@ import type { ClusterRecord } from "../../target/record.ts";
 import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { openContract } from "../verify/contract.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
+import { checkFiles } from "./files.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint } from "./members.ts";
 import { checkSpeed } from "./speed.ts";
@@ -41,6 +42,7 @@ export async function checkLocalCluster(
       : catchAsFailure(checkLocalContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
     ...members.map((node) => checkClientEndpoint(node, timeoutMs, `see ${layout.log(node.name)}`)),
     checkSpeed(members, timeoutMs),
+    checkFiles(members, timeoutMs),
     dockerSocket === undefined ? [] : checkEngine(dockerSocket),
   ];
   return [checkProcesses(record, layout), ...(await Promise.all(checks)).flat()];

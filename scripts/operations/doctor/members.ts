@@ -25,6 +25,7 @@ import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { checkSharedDevices } from "./devices.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
+import { checkFiles } from "./files.ts";
 import { checkSpeed } from "./speed.ts";
 
 const fundedDaysMin = 30;
@@ -73,13 +74,15 @@ export async function checkMembers(
     ];
     return { diagnoses, reported };
   });
-  const [results, speed] = await Promise.all([
+  const [results, speed, files] = await Promise.all([
     Promise.all(checks),
     checkSpeed(namedMembers, timeoutMs),
+    checkFiles(namedMembers, timeoutMs),
   ]);
   return [
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...speed,
+    ...files,
     ...checkSharedDevices(results.flatMap(({ reported }) => reported)),
   ];
 }

@@ -17,6 +17,7 @@ import { coalesce } from "../lib/coalesce.ts";
 import { createThrottle } from "../lib/throttle.ts";
 import type { Member } from "../memberTypes.ts";
 import type { Attestation, CommandResult, Consistency, NodeApi, Query } from "../nodeApi.ts";
+import { getFilesHealth } from "../report/filesHealth.ts";
 import { getClusterTime, type NodeState, requireMemberServices } from "../nodeState.ts";
 import type { CallFault, Count, PeerFault, PeerRequest, PeerResponse } from "../ports.ts";
 import { createLiveReporter } from "../report/live.ts";
@@ -120,8 +121,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     peers: () => requireReport(nodeState, () => peerStatuses(nodeState)),
     transactions: () => nodeState.chain?.funds.recentTransactions() ?? [],
     live: createLiveReporter({ ...options, wallMs: () => getClusterTime(nodeState) }),
-    timeMs: () => getClusterTime(nodeState),
-    clock: () => nodeState.member?.clock.status() ?? null,
+    ...createMachineReports(nodeState),
     log(from, limit, mayRead) {
       const member = requireCaughtUp(nodeState);
       return member.replicated.readLogPage(member.runner.replica(), { from, limit, mayRead });
@@ -163,6 +163,16 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
     admit: options.admit,
     appSecret: options.appSecret,
     metrics: options.metrics,
+  };
+}
+
+function createMachineReports(
+  nodeState: NodeState,
+): Pick<NodeApi, "timeMs" | "clock" | "filesHealth"> {
+  return {
+    timeMs: () => getClusterTime(nodeState),
+    clock: () => nodeState.member?.clock.status() ?? null,
+    filesHealth: () => nodeState.member && getFilesHealth(nodeState.member.files.integrity()),
   };
 }
 

@@ -1,0 +1,68 @@
+/** Checks the store's files at each member, and whether a member can be restarted now. */
+import { z } from "zod";
+import { listNames } from "../../../node/src/runtime/contract/memberNames.ts";
+import { createNodeClient } from "../verify/node.ts";
+import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
+
+const filesSchema = z.object({
+  ok: z.boolean(),
+  reason: z.string().default(""),
+  missingValues: z.number(),
+  checkedAgoMs: z.number(),
+});
+/** Members of earlier releases lack the field. */
+const healthSchema = z.object({ files: filesSchema.nullish() });
+
+type Files = z.infer<typeof filesSchema>;
+type Report = { readonly name: string; readonly isHealthy: boolean; readonly files: Files | null };
+
+export async function checkFiles(
+  members: readonly { readonly name: string; readonly member: { readonly endpoint: string } }[],
+  timeoutMs: number,
+): Promise<readonly Diagnosis[]> {
+  const reports = await Promise.all(
+    members.map(async ({ name, member: { endpoint } }): Promise<Report> => {
+      const client = createNodeClient(endpoint, timeoutMs);
+      const health = await client.fetchJson(healthSchema, "/health?verbose");
+      if (health.kind === "none") return { name, isHealthy: false, files: null };
+      return { name, isHealthy: true, files: health.value.files ?? null };
+    }),
+  );
+  if (!reports.some(({ isHealthy }) => isHealthy)) return [];
+  return [
+    ...reports.flatMap(({ name, files }) => (files === null ? [] : diagnoseFiles(name, files))),
+    diagnoseRestart(reports),
+  ];
+}
+
+function diagnoseFiles(name: string, files: Files): Diagnosis {
+  const check = `${name}: files`;
+  if (files.ok)
+    return healthy(
+      check,
+      `all values are intact, checked ${Math.round(files.checkedAgoMs / 1_000)} s ago`,
+    );
+  if (files.missingValues === 0) return doubtful(check, files.reason, "wait until it has finished");
+  const remedy =
+    "start all members, and keep their disks; if no copy is left, `dstack-cluster backup` names the lost keys";
+  return failure(check, files.reason, remedy);
+}
+
+function diagnoseRestart(reports: readonly Report[]): Diagnosis {
+  const nameAll = (selected: readonly Report[]) => listNames(selected.map(({ name }) => name));
+  const notReady = reports.filter(({ isHealthy, files }) => !isHealthy || files?.ok === false);
+  if (notReady.length > 0) {
+    const found = `not safe yet, because of ${nameAll(notReady)}`;
+    return doubtful("restart", found, "do not restart or remove any other member");
+  }
+  const unknown = reports.filter(({ files }) => files === null);
+  const notes = [
+    reports.length < 3
+      ? "a restart loses nothing, but writes stop until the member is back"
+      : "it is safe to restart one member",
+    ...(unknown.length === 0
+      ? []
+      : [`the release of ${nameAll(unknown)} does not report its files`]),
+  ];
+  return healthy("restart", notes.join("; "));
+}

@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { getFilesHealth } from "../../../../node/src/runtime/report/filesHealth.ts";
+import { checkFiles } from "../../../../scripts/operations/doctor/files.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { serveHttp } from "../../../support/servers.ts";
+
+const intact = { damagedValues: 0, missingValues: 0, uncheckedBytes: 0, checkedAgoMs: 5_000 };
+const report = (changes: Partial<typeof intact>) => ({
+  files: getFilesHealth({ ...intact, ...changes }),
+});
+const notSafe = "doubtful: not safe yet, because of node3";
+
+test.each([
+  [
+    "is intact",
+    200,
+    report({}),
+    ["well: all values are intact, checked 5 s ago", "well: it is safe to restart one member"],
+  ],
+  [
+    "has unchecked values",
+    200,
+    report({ uncheckedBytes: 1 }),
+    ["doubtful: values that are not checked yet: 1 MB", notSafe],
+  ],
+  [
+    "has missing values",
+    200,
+    report({ damagedValues: 3, missingValues: 1 }),
+    [
+      "ill: damaged values that could not be repaired: 1; damaged values that are being repaired: 2",
+      notSafe,
+    ],
+  ],
+  ["is unhealthy", 503, {}, [notSafe]],
+  [
+    "runs an earlier release",
+    200,
+    {},
+    ["well: it is safe to restart one member; the release of node3 does not report its files"],
+  ],
+])(
+  "doctor says whether a restart is safe when one member %s",
+  async (_, status, body, expected) => {
+    const serve = (code: number, json: object) =>
+      serveHttp((_request, response) => response.writeHead(code).end(JSON.stringify(json)));
+    const others = await serve(200, report({}));
+    const members = [others, others, await serve(status, body)].map((endpoint, position) => ({
+      name: `node${position + 1}`,
+      member: { endpoint },
+    }));
+    const diagnoses = await checkFiles(members, patienceMs);
+    expect(diagnoses.slice(2).map(({ result, found }) => `${result}: ${found}`)).toEqual(expected);
+  },
+);
