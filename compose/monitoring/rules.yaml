@@ -88,6 +88,20 @@ groups:
         annotations:
           summary: The last backup is {{ $value | humanizeDuration }} old
           description: Run `dstack-cluster backup`. If backups are scheduled, `backup.failure` in each member's /status gives the cause.
+      - alert: BackupIncomplete
+        expr: max by (job) (dstack_cluster_backup_incomplete) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The newest backup lacks values or uploaded files
+          description: Start all members, and back up again. `dstack-cluster backup` names what is still missing.
+      - alert: BackupsNotPruned
+        expr: max by (job) (dstack_cluster_backup_pruning_failed) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Old backups could not be deleted
+          description: Look at `backup.pruneFailure` in each member's /status for the cause.
       - alert: NeverBackedUp
         expr: max by (job) (dstack_cluster_last_backup_timestamp_seconds) == 0
         for: 1d

@@ -30,3 +30,29 @@ tests:
               summary: The last backup is 1d 7h 0m 0s old
               description: Run `dstack-cluster backup`. If backups are scheduled, `backup.failure` in each member's /status gives the cause.
       - { eval_time: 57h30m, alertname: BackupOld, exp_alerts: [] }
+  - interval: 5m
+    input_series:
+      - series: 'dstack_cluster_backup_incomplete{job="dstack-cluster",instance="node1"}'
+        values: "1x13 0x12"
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: BackupIncomplete
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dstack-cluster }
+            exp_annotations:
+              summary: The newest backup lacks values or uploaded files
+              description: Start all members, and back up again. `dstack-cluster backup` names what is still missing.
+      - { eval_time: 2h, alertname: BackupIncomplete, exp_alerts: [] }
+  - interval: 5m
+    input_series:
+      - series: 'dstack_cluster_backup_pruning_failed{job="dstack-cluster",instance="node1"}'
+        values: "1x13 0x12"
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: BackupsNotPruned
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dstack-cluster }
+            exp_annotations:
+              summary: Old backups could not be deleted
+              description: Look at `backup.pruneFailure` in each member's /status for the cause.
+      - { eval_time: 2h, alertname: BackupsNotPruned, exp_alerts: [] }

@@ -1,6 +1,7 @@
 /** Stands in for the value files, with values that a test can make unavailable at all members. */
 
 import {
+  noHold,
   StoredVersion,
   unavailable,
   type ValueReader,
@@ -25,7 +26,7 @@ export function createLosableValues() {
       for (const version of versions)
         version.cachePosition = lostKeys.has(version.key) ? unavailable : 0;
     },
-    hold: () => () => undefined,
+    hold: () => noHold,
   };
   const file = { name: "values", reader, isDeleted: false };
   const values: ValueWriter = {

@@ -71,12 +71,17 @@ export function describeBackup({ backup }, nowMs, leaderStatus) {
   const { last, schedule } = backup;
   const failure = backup.failure ?? leaderStatus?.backup?.failure ?? null;
   const plan = schedule === null ? "no schedule" : `schedule ${schedule}`;
-  const outlook = failure === null ? plan : `the last scheduled attempt failed: ${failure}`;
+  const problems = [
+    failure && `the last scheduled attempt failed: ${failure}`,
+    backup.incomplete && "the newest backup is incomplete",
+    backup.pruneFailure,
+  ].filter(Boolean);
+  const outlook = problems.join("; ") || plan;
   if (last === null) return { text: "No backup yet", note: outlook, tone: "warn" };
   const place = last.location === null ? "downloaded" : `at ${last.location}`;
   return {
     text: ago(nowMs - last.time),
     note: `revision ${count(last.revision)}, ${bytes(last.bytes)}, ${place}; ${outlook}`,
-    tone: failure === null ? null : "warn",
+    tone: problems.length === 0 ? null : "warn",
   };
 }

@@ -99,7 +99,12 @@ export type NodeStatus = {
    */
   readonly attestationRoot: "intel" | "other" | null;
   readonly backup: {
+    /** The last complete backup. */
     readonly last: LastBackup | null;
+    /** The newest backup, if it is incomplete. Earlier releases do not report this, nor `pruneFailure`. */
+    readonly incomplete?: LastBackup | null;
+    /** What this member could not delete after the last scheduled backup; null if nothing. */
+    readonly pruneFailure?: string | null;
     /** The cron expression of scheduled backups; null if there are none. */
     readonly schedule: string | null;
     /** Why this member's last scheduled attempt failed; null if it did not. */

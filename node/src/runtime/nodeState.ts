@@ -63,8 +63,12 @@ export type NodeState = {
   attestation: string | null;
   /** The root certificate against which quotes are checked. */
   attestationRoot: "intel" | "other" | null;
-  /** The cron expression of scheduled backups, and why this member's last attempt failed; each null if there is none. */
-  backupSchedule: { readonly schedule: string | null; readonly failure: string | null };
+  /** The cron expression of scheduled backups, and why this member's last attempt or pruning failed. */
+  backupSchedule: {
+    readonly schedule: string | null;
+    readonly failure: string | null;
+    readonly pruneFailure: string | null;
+  };
   stopping: boolean;
 };
 
@@ -105,7 +109,7 @@ export function newNodeState(
     waitingFor: "the guest agent",
     attestation: null,
     attestationRoot: null,
-    backupSchedule: { schedule: null, failure: null },
+    backupSchedule: { schedule: null, failure: null, pruneFailure: null },
     stopping: false,
   };
 }

@@ -9,6 +9,7 @@ import { leads } from "../runtime/calls/currentLeader.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { hasLeader } from "../runtime/report/report.ts";
+import { incompleteBackupService } from "../stateMachine/backup/lastBackup.ts";
 import { isRestoring } from "../stateMachine/backup/progress.ts";
 import {
   type ClaimCommand,
@@ -30,10 +31,10 @@ export async function runBackupSchedule(
   const log = nodeLog.child({ part: "backups" });
   const noteProblem = nodeState.dependencies.add("backup store", "scheduled backups");
   const noteFailure: NoteProblem = (failure) => {
-    nodeState.backupSchedule = { schedule, failure };
+    nodeState.backupSchedule = { ...nodeState.backupSchedule, failure };
     noteProblem(failure);
   };
-  nodeState.backupSchedule = { schedule, failure: null };
+  nodeState.backupSchedule = { ...nodeState.backupSchedule, schedule };
   if (credentials === null) {
     const reason = "BACKUP_S3_CREDENTIALS is not set at this member";
     log.warn({ reason }, "this member cannot write scheduled backups");
@@ -55,6 +56,9 @@ export async function runBackupSchedule(
     contract: config.contractAddress,
     keep,
     noteFailure,
+    notePruneFailure(pruneFailure) {
+      nodeState.backupSchedule = { ...nodeState.backupSchedule, pruneFailure };
+    },
     log,
     signal,
   });
@@ -77,8 +81,9 @@ export async function sendClaimCommand(
   service: Pick<NodeApi, "command">,
   command: ClaimCommand,
 ): Promise<string | null> {
+  const isIncomplete = command.step === "finish" && command.backup.lacks !== undefined;
   const request = {
-    service: scheduleClaimService,
+    service: isIncomplete ? incompleteBackupService : scheduleClaimService,
     command: JSON.stringify(command),
     caller: null,
     idempotencyKey: null,
@@ -88,6 +93,10 @@ export async function sendClaimCommand(
   } catch (error) {
     // A leader that knows the command never refuses it.
     if (!(error instanceof CallError) || error.fault.code !== "command.refused") throw error;
+    if (isIncomplete)
+      throw new Error(
+        "the backup is stored but incomplete, which the leader's earlier release cannot record",
+      );
     throw new Error("the leader runs an earlier release; backups begin once it is upgraded");
   }
 }

@@ -1,9 +1,13 @@
 /** Finds the handler for a command: in etcd's API, or in the services that the node was started with. */
 import type { Steps } from "../store/steps.ts";
 import { restoreService } from "./backup/commands.ts";
-import { recordBackup, recordBackupService } from "./backup/lastBackup.ts";
+import { incompleteBackupService, recordBackup, recordBackupService } from "./backup/lastBackup.ts";
 import { type RestoreOptions, restore } from "./backup/restore.ts";
-import { scheduleClaimService, updateScheduleClaim } from "./backup/scheduleClaim.ts";
+import {
+  recordIncompleteBackup,
+  scheduleClaimService,
+  updateScheduleClaim,
+} from "./backup/scheduleClaim.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
 import type { Handlers, Outcome } from "./handlerTypes.ts";
@@ -16,6 +20,7 @@ const builtInHandlers: Handlers = {
   counter: increment,
   "cluster-version": raiseVersion,
   [recordBackupService]: recordBackup,
+  [incompleteBackupService]: recordIncompleteBackup,
   [scheduleClaimService]: updateScheduleClaim,
   "member-formats": recordFormats,
   ...storeHandlers,

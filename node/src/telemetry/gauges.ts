@@ -64,6 +64,10 @@ export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls
     if (last === null || nodeState.member === null) return null;
     return Math.max(0, nodeState.member.clock.nowMs() - last.time) / 1_000;
   });
+  gauge("backup_incomplete", () =>
+    nodeState.member === null ? null : Number(status().backup.incomplete !== null),
+  );
+  gauge("backup_pruning_failed", () => Number(nodeState.backupSchedule.pruneFailure !== null));
   registerStoreGauges(metrics, nodeState);
   registerCallGauges(metrics, nodeState, calls);
 }

@@ -34,7 +34,10 @@ export function command(): Command {
       ["backup --check today.backup -i key.txt", "checks it against the local cluster's contract"],
       ["backup --check FILE -i key.txt --rpc URL --contract 0x…", "against another contract"],
     ],
-    exitMeanings: ["the file is complete, or valid", "it is not"],
+    exitMeanings: [
+      "the file is complete, and with --check valid",
+      "it is not; an incomplete backup is kept",
+    ],
   })
     .argument("<file>", "a new file; with --check, a backup, or - for standard input")
     .option("--check", "check the file's content and signatures instead of writing it", false)

@@ -1,11 +1,12 @@
 /** Writes a backup to a new file, or checks a backup. */
+import { isComplete } from "../../../node/src/runtime/backup/format.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { requireUnused } from "../../lib/newFile.ts";
 import { createProgressReporter, formatSize } from "../../lib/progress.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
-import { downloadBackup, recordBackup } from "../../operations/backup/download.ts";
-import { describeGaps } from "../../operations/backup/gaps.ts";
+import { type Downloaded, downloadBackup, recordBackup } from "../../operations/backup/download.ts";
+import { describeGaps, encodeKeys } from "../../operations/backup/gaps.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
 import { ok } from "../../operations/receipts/certificate.ts";
@@ -16,6 +17,9 @@ import { checkBackupSigners } from "../shared/backupSigners.ts";
 import { withStore } from "../shared/openStore.ts";
 import { type BackupOptions, parseBackupOptions } from "./cli.ts";
 
+const incompleteAdvice =
+  "The backup is INCOMPLETE. `restore` accepts it, but keep your last complete backup too.";
+
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseBackupOptions(args);
   if (options.check) return await withSource(options, (source) => check(source, options));
@@ -24,30 +28,47 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 async function backUp(etcd: Etcd, file: string): Promise<Result> {
-  const report = createProgressReporter();
-  const summary = await downloadBackup(etcd, file, (bytes) =>
-    report(`${formatSize(bytes)} written`),
+  const summary = await downloadBackup(etcd, file, createBytesReporter());
+  // The member has recorded an incomplete backup by itself.
+  if (!isComplete(summary)) return describeDownload(file, summary, []);
+  const notes = await recordBackup(etcd, summary).then(
+    () => [],
+    (error: unknown) => [
+      `The file is complete, but the cluster has not recorded it as its last backup: ${describeError(error)}`,
+    ],
   );
-  const { revision, keys, files, bytes, recipients, missingFiles } = summary;
-  const recordProblem = await recordBackup(etcd, summary).then(() => null, describeError);
-  const notes = [
-    ...describeGaps({ missingFiles, lostKeys: [] }),
-    ...(recordProblem === null
-      ? []
-      : [
-          `The file is complete, but the cluster has not recorded it as its last backup: ${recordProblem}`,
-        ]),
-  ];
+  return describeDownload(file, summary, notes);
+}
+
+function createBytesReporter(): (bytes: number) => void {
+  const report = createProgressReporter();
+  return (bytes) => report(`${formatSize(bytes)} written`);
+}
+
+function describeDownload(
+  file: string,
+  summary: Downloaded,
+  otherNotes: readonly string[],
+): Result {
+  const { revision, keys, files, bytes, recipients, lostKeys } = summary;
+  const notes = [...describeGaps(summary), ...otherNotes];
   const lines = [
     `${file} has the state of revision ${revision}: ${formatCounts({ keys, files })}, ${formatSize(bytes)}.`,
+    ...(isComplete(summary) ? [] : [incompleteAdvice]),
     recipients.length === 0
       ? "It is not encrypted, because the members have no BACKUP_RECIPIENTS."
       : `It is encrypted to ${recipients.join(", ")}.`,
     ...notes,
   ];
   return {
-    exitCode: exitCodes.success,
-    document: { file, ...summary, notes },
+    exitCode: isComplete(summary) ? exitCodes.success : exitCodes.failure,
+    document: {
+      file,
+      ...summary,
+      isComplete: isComplete(summary),
+      lostKeys: encodeKeys(lostKeys),
+      notes,
+    },
     text: lines.join("\n"),
   };
 }
@@ -62,7 +83,8 @@ async function check(
       `${options.file} is ${description}. It is undamaged, and \`restore\` accepts it, but it has no signatures to check: expected a file from \`dstack-cluster backup\``,
     );
   }
-  const { header, missingFiles } = source;
+  const { header, missingFiles, lostKeys } = source;
+  const hasGaps = missingFiles.length + lostKeys.length > 0;
   const { holds, roster, ...verdict } = await checkBackupSigners(header, options);
   if (holds && options.saveRoster !== undefined) await writeRoster(options.saveRoster, roster);
   const { stateHash } = header.certified.checkpoint;
@@ -72,12 +94,27 @@ async function check(
   ];
   const failures = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
   const conclusion = holds
-    ? `This is ${description}, and it is valid.`
+    ? `This is ${description}, and ${hasGaps ? "its signatures are" : "it is"} valid.`
     : `The backup is undamaged, but its signatures are not confirmed: ${failures.join(", ")}. If its contract is another one, name that with --rpc and --contract, or pass --roster.`;
   const { time, revision } = header;
   return {
-    exitCode: holds ? exitCodes.success : exitCodes.failure,
-    document: { holds, time, revision, ...counts, missingFiles, steps },
-    text: [...formatSteps(steps), "", conclusion, ...notes].join("\n"),
+    exitCode: holds && !hasGaps ? exitCodes.success : exitCodes.failure,
+    document: {
+      holds,
+      isComplete: !hasGaps,
+      time,
+      revision,
+      ...counts,
+      missingFiles,
+      lostKeys: encodeKeys(lostKeys),
+      steps,
+    },
+    text: [
+      ...formatSteps(steps),
+      "",
+      conclusion,
+      ...(hasGaps ? [incompleteAdvice] : []),
+      ...notes,
+    ].join("\n"),
   };
 }

@@ -25,6 +25,11 @@ export function describeGaps({ missingFiles, lostKeys }: Gaps): readonly string[
   return notes;
 }
 
+/** For JSON, in base64 as in etcd's API. */
+export function encodeKeys(keys: readonly string[]): readonly string[] {
+  return keys.map((key) => Buffer.from(key, "latin1").toString("base64"));
+}
+
 function formatList(names: readonly string[], format: (name: string) => string): string {
   const list = names.slice(0, namedMax).map(format).join(", ");
   return names.length > namedMax ? `${list} and ${names.length - namedMax} more` : list;

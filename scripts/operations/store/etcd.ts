@@ -57,6 +57,7 @@ export type Etcd = {
   stream<Result>(
     path: string,
     read: (body: AsyncIterable<Uint8Array>, url: string) => Promise<Result>,
+    body?: object,
   ): Promise<Result>;
   close(): void;
 };
@@ -162,8 +163,8 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       });
     },
     call: (path, options) => sendAuthenticated({ ...options, path, isRepeatable: true }),
-    async stream(path, read) {
-      const { result } = await sendAuthenticated({ path, body: {}, read, isRepeatable: true });
+    async stream(path, read, body = {}) {
+      const { result } = await sendAuthenticated({ path, body, read, isRepeatable: true });
       return result as Awaited<ReturnType<typeof read>>;
     },
     close() {

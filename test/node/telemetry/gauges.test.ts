@@ -35,6 +35,7 @@ test("a node that waits for the guest agent reports that it is not the leader an
     "members",
     "last_backup_timestamp_seconds",
     "last_backup_age_seconds",
+    "backup_incomplete",
   ]) {
     expect(text).not.toMatch(new RegExp(`\ndstack_cluster_${unknown} \\d`));
   }

@@ -7,7 +7,9 @@ import {
   downloadFrameKinds,
   downloadType,
   encodeFrame,
+  isComplete,
   summarySchema,
+  toLastBackup,
 } from "../../runtime/backup/format.ts";
 import { type Restorer, restoreRequestSchema } from "../../runtime/backup/restores.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
@@ -21,6 +23,9 @@ import { type AppOptions, type Endpoint, getCredentials, getQueryString } from "
 
 /** A client that reads nothing for this long loses its download, which would otherwise keep old values on the disk. */
 const stalledMsMax = 60_000;
+const progressEveryMs = 10_000;
+const lostKeysAtOnce = 32;
+const downloadHeaders = { "content-type": downloadType, "x-accel-buffering": "no" };
 /** The largest file that can be uploaded. */
 const fileBytesMax = 64 * 1_048_576;
 const ticketHeader = "restore-ticket";
@@ -31,6 +36,7 @@ export const backupRoutes: readonly Endpoint[] = [
     method: "POST",
     path: "/@cluster/backup",
     about: "for `dstack-cluster backup`: streams a backup of the whole state; needs root",
+    query: { lost: "`skip` leaves out the keys whose values no member has, instead of failing" },
     type: downloadType,
     handle: download,
   },
@@ -84,20 +90,42 @@ export const backupRoutes: readonly Endpoint[] = [
 
 async function download(options: AppOptions, context: Context): Promise<Response> {
   await requireRoot(options, context);
-  const backup = await requireBackups(options).backups.open();
-  const headers = { "content-type": downloadType, "x-accel-buffering": "no" };
-  return new Response(streamDownload(backup), { headers });
+  const { backups } = requireBackups(options);
+  const backup = await backups.open({ acceptsLostValues: context.req.query("lost") === "skip" });
+
+  async function* readFrames(): AsyncGenerator<Uint8Array, void> {
+    yield* readParts(backup);
+    for (let start = 0; start < backup.lostKeys.length; start += lostKeysAtOnce) {
+      const keys = backup.lostKeys.slice(start, start + lostKeysAtOnce);
+      yield Buffer.concat(
+        keys.map((key) => encodeFrame(downloadFrameKinds, "lostKey", Buffer.from(key, "latin1"))),
+      );
+    }
+    const summary = backup.summarize();
+    // The operator needs the file even if the cluster cannot record it.
+    if (!isComplete(summary)) await backups.record(toLastBackup(summary, null)).catch(() => null);
+  }
+
+  return new Response(streamDownload(backup, readFrames()), { headers: downloadHeaders });
+}
+
+async function* readParts({ chunks }: OpenBackup): AsyncGenerator<Uint8Array, void> {
+  for await (const chunk of chunks) yield encodeFrame(downloadFrameKinds, "part", chunk);
 }
 
 /** The last frame tells a complete download from a cut one, and gives the reason for a failure after the first byte. */
-function streamDownload(backup: OpenBackup): ReadableStream<Uint8Array> {
-  const chunks = backup.chunks[Symbol.asyncIterator]();
+function streamDownload(
+  backup: OpenBackup,
+  frames: AsyncIterator<Uint8Array>,
+): ReadableStream<Uint8Array> {
   let stallTimer: NodeJS.Timeout | undefined;
+  let progressTimer: NodeJS.Timeout | undefined;
 
   function close(): void {
+    clearInterval(progressTimer);
     clearTimeout(stallTimer);
     backup.close();
-    chunks.return?.().catch(() => undefined);
+    frames.return?.().catch(() => undefined);
   }
 
   function watchReader(controller: ReadableStreamDefaultController): void {
@@ -107,11 +135,20 @@ function streamDownload(backup: OpenBackup): ReadableStream<Uint8Array> {
     }, stalledMsMax).unref();
   }
 
+  /** A long run of lost values adds nothing to the file, and the client would take the silence for a failure. */
+  function reportProgress(controller: ReadableStreamDefaultController): void {
+    let lostCount = backup.lostKeys.length;
+    progressTimer = setInterval(() => {
+      if (backup.lostKeys.length > lostCount)
+        controller.enqueue(encodeFrame(downloadFrameKinds, "part", ""));
+      lostCount = backup.lostKeys.length;
+    }, progressEveryMs).unref();
+  }
+
   async function readFrame(): Promise<{ readonly frame: Uint8Array; readonly isLast: boolean }> {
     try {
-      const { done, value } = await chunks.next();
-      if (done !== true)
-        return { frame: encodeFrame(downloadFrameKinds, "part", value), isLast: false };
+      const { done, value } = await frames.next();
+      if (done !== true) return { frame: value, isLast: false };
       const summary = JSON.stringify(backup.summarize());
       return { frame: encodeFrame(downloadFrameKinds, "summary", summary), isLast: true };
     } catch (error) {
@@ -126,7 +163,9 @@ function streamDownload(backup: OpenBackup): ReadableStream<Uint8Array> {
     start: watchReader,
     async pull(controller) {
       clearTimeout(stallTimer);
+      reportProgress(controller);
       const { frame, isLast } = await readFrame();
+      clearInterval(progressTimer);
       controller.enqueue(frame);
       if (!isLast) return watchReader(controller);
       close();

@@ -31,44 +31,75 @@ export type PruneOptions = {
   readonly signal: AbortSignal;
 };
 
-const namePattern = /^\d{4}-\d\d-\d\dT\d{6}Z-r\d+\.backup\.age$/;
+const namePattern = /^\d{4}-\d\d-\d\dT\d{6}Z-r\d+(?:\.incomplete)?\.backup\.age$/;
+/** Members of earlier releases neither count nor delete such objects. */
+const incompleteSuffix = ".incomplete.backup.age";
+/** A store that fails every deletion slowly must not keep this member from the next run. */
+const pruneMsMax = 600_000;
 
 /** Keys in one folder sort by time. */
 export function formatBackupKey(
   folder: string,
   { time, revision }: { readonly time: number; readonly revision: number },
+  isComplete = true,
 ): string {
   const date = new Date(time).toISOString().replaceAll(/:|\.\d+/g, "");
-  return `${folder}${date}-r${revision}.backup.age`;
+  return `${folder}${date}-r${revision}${isComplete ? ".backup.age" : incompleteSuffix}`;
 }
 
-/** Never rejects: the credentials may lack the right to list or delete on purpose, and the backup is good anyway. */
-export async function pruneBackups(options: PruneOptions): Promise<void> {
-  const { store, folder, newestKey, keep, log, signal } = options;
+/**
+ * Never rejects, because the new backup is good anyway.
+ * @returns what could not be deleted, in words that anyone may read; null if nothing, or if all backups are kept
+ */
+export async function pruneBackups(options: PruneOptions): Promise<string | null> {
+  const { store, folder, newestKey, keep, log } = options;
+  const signal = AbortSignal.any([options.signal, AbortSignal.timeout(pruneMsMax)]);
   // Later keys belong to the next run, which another member may have begun.
   const isOlderBackup = (key: string) =>
     key.startsWith(folder) && namePattern.test(key.slice(folder.length)) && key < newestKey;
-  const warn = (message: string) => (error: unknown) =>
-    log.warn({ reason: getErrorMessage(error) }, message);
+  const failures: string[] = [];
 
-  async function deleteOldBackups(): Promise<void> {
-    if (keep === null) return;
-    const older = (await store.list(folder, signal)).filter(isOlderBackup).sort().reverse();
-    // The oldest goes first, because a bucket may lock objects until they reach some age.
-    for (const key of older.slice(keep - 1).reverse()) {
-      await store.delete(key, signal);
-      log.info({ location: store.locate(key) }, "deleted an old backup");
+  async function deleteAll<Item extends { readonly key: string }>(
+    kind: "old" | "unfinished",
+    list: () => Promise<readonly Item[]>,
+    deleteOne: (item: Item) => Promise<void>,
+  ): Promise<void> {
+    const errors: unknown[] = [];
+    const noteError = (error: unknown) => void errors.push(error);
+    const items = await list().catch(noteError);
+    for (const item of items ?? []) {
+      const location = store.locate(item.key);
+      await deleteOne(item).then(
+        () => log.info({ location }, `deleted an ${kind} backup`),
+        noteError,
+      );
     }
+    if (errors.length === 0) return;
+    const [message, reason] = [`${kind} backups could not be deleted`, getErrorMessage(errors[0])];
+    log.warn({ reason }, message);
+    failures.push(
+      `${items === undefined ? "" : `${errors.length} of ${items.length} `}${message}: ${reason}`,
+    );
   }
 
-  async function abortOldUploads(): Promise<void> {
-    for (const upload of await store.listUploads(folder, signal)) {
-      if (!isOlderBackup(upload.key)) continue;
-      await store.abortUpload(upload, signal);
-      log.info({ location: store.locate(upload.key) }, "deleted an unfinished backup");
-    }
+  async function listExpired() {
+    if (keep === null) return [];
+    const older = (await store.list(folder, signal)).filter(isOlderBackup).sort();
+    return selectExpired([...older, newestKey], keep).map((key) => ({ key }));
   }
 
-  await deleteOldBackups().catch(warn("old backups could not be deleted"));
-  await abortOldUploads().catch(warn("unfinished backups could not be deleted"));
+  await deleteAll("old", listExpired, ({ key }) => store.delete(key, signal));
+  await deleteAll(
+    "unfinished",
+    async () => (await store.listUploads(folder, signal)).filter(({ key }) => isOlderBackup(key)),
+    (upload) => store.abortUpload(upload, signal),
+  );
+  // With all backups kept, the credentials may lack the right to list or delete on purpose.
+  return keep === null || failures.length === 0 ? null : failures.join("; ");
+}
+
+/** The newest backups stay, and so do the newest complete ones. @param keys oldest first */
+function selectExpired(keys: readonly string[], keep: number): readonly string[] {
+  const complete = new Set(keys.filter((key) => !key.endsWith(incompleteSuffix)).slice(-keep));
+  return keys.slice(0, -keep).filter((key) => !complete.has(key));
 }

@@ -5,6 +5,7 @@ import type { AnyService } from "../../framework/anyService.ts";
 import { bindReadOnlyTables } from "../../framework/readOnlyTables.ts";
 import {
   encodeLastBackup,
+  incompleteBackupService,
   type LastBackup,
   recordBackupService,
 } from "../../stateMachine/backup/lastBackup.ts";
@@ -94,7 +95,8 @@ export function createBackups(options: BackupsOptions): Backups {
     },
     async record(backup) {
       const command = encodeLastBackup(backup);
-      await service.command({ ...internal, service: recordBackupService, command }, true);
+      const name = backup.lacks === undefined ? recordBackupService : incompleteBackupService;
+      await service.command({ ...internal, service: name, command }, true);
     },
   };
 }

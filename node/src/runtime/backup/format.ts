@@ -13,7 +13,9 @@
  * The members' signatures cover all records through the state's hash, and all files through their names, which are
  * hashes too. They do not cover the rest of the header.
  */
+
 import { z } from "zod";
+import type { LastBackup } from "../../stateMachine/backup/lastBackup.ts";
 import { secretKey } from "../../stateMachine/etcd/rights.ts";
 import { certifiedShape, hashSchema } from "../proofs/certified.ts";
 
@@ -85,6 +87,18 @@ export const summarySchema = z.object({
   sha256: z.string(),
 });
 export type BackupSummary = Readonly<z.output<typeof summarySchema>>;
+
+export function isComplete({ lostValues, missingFiles }: BackupSummary): boolean {
+  return lostValues === 0 && missingFiles.length === 0;
+}
+
+export function toLastBackup(summary: BackupSummary, location: string | null): LastBackup {
+  const { time, revision, bytes, lostValues, missingFiles } = summary;
+  const backup = { time, revision, bytes, location };
+  return isComplete(summary)
+    ? backup
+    : { ...backup, lacks: { values: lostValues, files: missingFiles.length } };
+}
 
 export function encodeFrame<Kind extends string>(
   kinds: readonly Kind[],

@@ -17,7 +17,8 @@ import {
 } from "../../stateMachine/backup/scheduleClaim.ts";
 import type { Log } from "../ports.ts";
 import { type BackupStore, formatBackupKey, pruneBackups } from "./backupStore.ts";
-import type { Backups } from "./backups.ts";
+import type { Backups, OpenBackup } from "./backups.ts";
+import { isComplete, toLastBackup } from "./format.ts";
 
 export type ScheduleOptions = {
   /** null unless this member serves: it has a leader and is caught up, and no restore is in progress. */
@@ -40,6 +41,8 @@ export type ScheduleOptions = {
   readonly keep: number | null;
   /** Receives why this member's attempt failed, and null once any member has succeeded. The reason is public. */
   readonly noteFailure: NoteProblem;
+  /** Receives what this member could not delete after its backup, and null once another run has pruned. */
+  readonly notePruneFailure: NoteProblem;
   readonly log: Log;
   readonly signal: AbortSignal;
 };
@@ -56,6 +59,8 @@ const finishAttemptsMax = 10;
 export function createSchedule(options: ScheduleOptions): () => Promise<void> {
   const { readState, findDueMs, nowMs, noteFailure, log, signal } = options;
   let run = createRun(null);
+  /** The time of the last backup that this member wrote. */
+  let writtenMs = 0;
 
   function createRun(doneMs: number | null) {
     const dueMs = doneMs === null ? 0 : findDueMs(doneMs);
@@ -68,6 +73,7 @@ export function createSchedule(options: ScheduleOptions): () => Promise<void> {
     const { doneMs = null, untilMs = 0 } = state.claim ?? {};
     if (doneMs !== run.doneMs) {
       if (run.failures > 0) noteFailure(null);
+      if (doneMs === null || doneMs > writtenMs) options.notePruneFailure(null);
       run = createRun(doneMs);
     }
     if (nowMs() < Math.max(run.dueMs, untilMs, run.retryAtMs)) {
@@ -81,7 +87,7 @@ export function createSchedule(options: ScheduleOptions): () => Promise<void> {
   return async function check() {
     try {
       const dueMs = findRunToClaim();
-      if (dueMs !== null) await attemptBackup(options, dueMs);
+      if (dueMs !== null) writtenMs = (await attemptBackup(options, dueMs)) ?? writtenMs;
     } catch (error) {
       if (signal.aborted) return;
       const reason = getErrorMessage(error);
@@ -94,11 +100,12 @@ export function createSchedule(options: ScheduleOptions): () => Promise<void> {
   };
 }
 
-async function attemptBackup(options: ScheduleOptions, dueMs: number): Promise<void> {
+/** @returns the backup's time; null if another member has the run */
+async function attemptBackup(options: ScheduleOptions, dueMs: number): Promise<number | null> {
   const { send, store, contract, keep, log, signal } = options;
   const attempt = randomBytes(6).toString("hex");
   const series = await send({ step: "claim", attempt, dueMs });
-  if (series === null) return;
+  if (series === null) return null;
   const folder = `${contract}-${series}/`;
   const lost = new AbortController();
 
@@ -109,13 +116,13 @@ async function attemptBackup(options: ScheduleOptions, dueMs: number): Promise<v
   }
 
   const timer = setInterval(renew, renewEveryMs).unref();
-  let key: string;
+  let uploaded: Uploaded;
   try {
-    const uploaded = await upload(options, folder, AbortSignal.any([signal, lost.signal]));
+    uploaded = await upload(options, folder, AbortSignal.any([signal, lost.signal]));
     await finish(options, attempt, uploaded.backup);
-    const { location, revision, bytes } = uploaded.backup;
-    log.info({ location, revision, bytes }, "wrote a scheduled backup");
-    key = uploaded.key;
+    const { location, revision, bytes, lacks } = uploaded.backup;
+    if (lacks === undefined) log.info({ location, revision, bytes }, "wrote a scheduled backup");
+    else log.warn({ location, revision, bytes, lacks }, "wrote an incomplete scheduled backup");
   } catch (error) {
     await send({ step: "release", attempt }).catch(() => null);
     throw lost.signal.aborted ? lost.signal.reason : error;
@@ -123,28 +130,56 @@ async function attemptBackup(options: ScheduleOptions, dueMs: number): Promise<v
     clearInterval(timer);
   }
   options.noteFailure(null);
-  await pruneBackups({ store, folder, newestKey: key, keep, log, signal });
+  const newestKey = uploaded.key;
+  options.notePruneFailure(await pruneBackups({ store, folder, newestKey, keep, log, signal }));
+  return uploaded.backup.time;
 }
 
+type Uploaded = { readonly key: string; readonly backup: LastBackup };
+
+class WrongNameError extends Error {}
+
+/**
+ * An object's name says whether it is complete, because pruning cannot read it. The name is needed before the first
+ * byte, so the upload starts again under the other name as soon as something is missing.
+ */
 async function upload(
   { backups, store, estimateBytes, log }: ScheduleOptions,
   folder: string,
   signal: AbortSignal,
-): Promise<{ readonly key: string; readonly backup: LastBackup }> {
-  const opened = await backups.open();
-  try {
-    const key = formatBackupKey(folder, opened.header);
-    log.info({ location: store.locate(key) }, "writing a scheduled backup");
-    await store.upload(key, opened.chunks, { expectedBytes: estimateBytes(), signal });
-    const { time, revision, bytes, missingFiles } = opened.summarize();
-    if (missingFiles.length > 0) {
-      const fields = { count: missingFiles.length };
-      log.warn(fields, "the backup lacks uploaded files that no member could supply");
+): Promise<Uploaded> {
+  async function uploadAs(isNamedComplete: boolean): Promise<Uploaded> {
+    const opened = await backups.open({ acceptsLostValues: true });
+    try {
+      const key = formatBackupKey(folder, opened.header, isNamedComplete);
+      log.info({ location: store.locate(key) }, "writing a scheduled backup");
+      const chunks = requireRightName(opened, isNamedComplete);
+      await store.upload(key, chunks, { expectedBytes: estimateBytes(), signal });
+      return { key, backup: toLastBackup(opened.summarize(), store.locate(key)) };
+    } finally {
+      opened.close();
     }
-    return { key, backup: { time, revision, bytes, location: store.locate(key) } };
-  } finally {
-    opened.close();
   }
+
+  return await uploadAs(true).catch((error: unknown) => {
+    if (error instanceof WrongNameError) return uploadAs(false);
+    throw error;
+  });
+}
+
+/** @throws WrongNameError before the stream ends, so that no object appears */
+async function* requireRightName(
+  backup: OpenBackup,
+  isNamedComplete: boolean,
+): AsyncGenerator<Uint8Array, void> {
+  for await (const chunk of backup.chunks) {
+    if (isNamedComplete && !isComplete(backup.summarize())) break;
+    yield chunk;
+  }
+  if (isComplete(backup.summarize()) !== isNamedComplete)
+    throw new WrongNameError(
+      "values or files were unavailable for a moment; the backup will be repeated",
+    );
 }
 
 /** Tries for a while, because the whole backup would have to be written again. */

@@ -1,4 +1,4 @@
-/** The record of the last complete backup. It is part of the state, so that every member can report it. */
+/** The records of the last complete and incomplete backups. They are in the state, so that every member reports them. */
 import { toBytes } from "../../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
 import type { Lookup } from "../etcd/rights.ts";
@@ -12,13 +12,27 @@ export type LastBackup = {
   readonly bytes: number;
   /** An s3:// URL; null if an operator downloaded the backup. */
   readonly location: string | null;
+  /** Only for an incomplete backup. It has no names, because anyone may read it. */
+  readonly lacks?: { readonly values: number; readonly files: number };
 };
 
 export const recordBackupService = "record-backup";
+/** A leader of an earlier release refuses this service, where it would record the backup as complete. */
+export const incompleteBackupService = "@incomplete-backup";
 const lastBackupKey = toBytes("backup/last");
+const incompleteBackupKey = toBytes("backup/incomplete");
 
 export function readLastBackup(lookup: Lookup): LastBackup | null {
-  const stored = lookup(lastBackupKey);
+  return parseBackup(lookup(lastBackupKey));
+}
+
+/** @returns null unless the newest backup is incomplete */
+export function readIncompleteBackup(lookup: Lookup): LastBackup | null {
+  const backup = parseBackup(lookup(incompleteBackupKey));
+  return backup !== null && backup.time > (readLastBackup(lookup)?.time ?? 0) ? backup : null;
+}
+
+function parseBackup(stored: string | null): LastBackup | null {
   return stored === null ? null : (JSON.parse(fromUtf8(stored) ?? "") as LastBackup);
 }
 
@@ -31,8 +45,15 @@ export function recordBackup(transaction: Transaction, command: string): Outcome
   const backup = JSON.parse(fromUtf8(command) ?? "") as LastBackup;
   // A time in the future would silence the alert, and hide all later backups.
   const time = Math.min(backup.time, transaction.position.timeMs);
-  if (time >= (readLastBackup(transaction.lookup)?.time ?? 0)) {
-    transaction.put("system", lastBackupKey, toBytes(encodeLastBackup({ ...backup, time })));
+  const incomplete = parseBackup(transaction.lookup(incompleteBackupKey));
+  // Earlier commands report a download as stored even if it lacks uploaded files.
+  const isMistaken =
+    backup.lacks === undefined &&
+    backup.revision === incomplete?.revision &&
+    backup.bytes === incomplete.bytes;
+  const key = backup.lacks === undefined ? lastBackupKey : incompleteBackupKey;
+  if (!isMistaken && time >= (parseBackup(transaction.lookup(key))?.time ?? 0)) {
+    transaction.put("system", key, toBytes(encodeLastBackup({ ...backup, time })));
   }
   return { kind: "applied", result: "" };
 }

@@ -54,6 +54,12 @@ export function updateScheduleClaim(transaction: Transaction, text: string): Out
   return { kind: "applied", result: next.series };
 }
 
+/** @param text the last step of a scheduled backup, or the record of a download */
+export function recordIncompleteBackup(transaction: Transaction, text: string): Outcome {
+  const isScheduled = "step" in (JSON.parse(text) as ClaimCommand | LastBackup);
+  return isScheduled ? updateScheduleClaim(transaction, text) : recordBackup(transaction, text);
+}
+
 function advance(
   claim: ScheduleClaim | null,
   command: ClaimCommand,

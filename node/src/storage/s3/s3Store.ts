@@ -35,6 +35,18 @@ export function createS3Store(options: S3Options & { readonly prefix: string }):
     return key.startsWith(prefix) ? key.slice(prefix.length) : "";
   }
 
+  async function list(folder: string, signal: AbortSignal) {
+    const query = { "list-type": "2", prefix: prefix + folder };
+    const pages = listPages(
+      { operation: "ListObjectsV2", query, expectedElement: "ListBucketResult", signal },
+      (xml) => ({ "continuation-token": readText(xml, "NextContinuationToken") }),
+    );
+    const keys = new Set<string>();
+    for await (const xml of pages)
+      for (const entry of listElements(xml, "Contents")) keys.add(readKey(entry));
+    return [...keys];
+  }
+
   async function listUploads(filter: Query, signal: AbortSignal) {
     const query = { uploads: "", ...filter };
     const expectedElement = "ListMultipartUploadsResult";
@@ -56,18 +68,15 @@ export function createS3Store(options: S3Options & { readonly prefix: string }):
   return {
     locate: (key) => `s3://${bucket}/${prefix}${key}`,
     upload: (key, chunks, { expectedBytes, signal }) =>
-      uploadObject({ send, key: prefix + key, chunks, expectedBytes, signal }),
-    async list(folder, signal) {
-      const query = { "list-type": "2", prefix: prefix + folder };
-      const pages = listPages(
-        { operation: "ListObjectsV2", query, expectedElement: "ListBucketResult", signal },
-        (xml) => ({ "continuation-token": readText(xml, "NextContinuationToken") }),
-      );
-      const keys = new Set<string>();
-      for await (const xml of pages)
-        for (const entry of listElements(xml, "Contents")) keys.add(readKey(entry));
-      return [...keys];
-    },
+      uploadObject({
+        send,
+        key: prefix + key,
+        chunks,
+        expectedBytes,
+        isStored: async () => (await list(key, signal)).includes(key),
+        signal,
+      }),
+    list,
     async delete(key, signal) {
       await send({ operation: "DeleteObject", method: "DELETE", key: prefix + key, signal });
     },

@@ -12,6 +12,8 @@ export type UploadOptions = {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** Determines the size of the parts. The stream may be much longer or shorter. */
   readonly expectedBytes: number;
+  /** Whether the store lists the object. No earlier object may have had its key. */
+  readonly isStored: () => Promise<boolean>;
   readonly signal: AbortSignal;
 };
 
@@ -53,7 +55,7 @@ export async function abortUpload(
 }
 
 async function uploadInParts(
-  { send, key, signal: callerSignal }: UploadOptions,
+  { send, key, isStored, signal: callerSignal }: UploadOptions,
   first: Part,
   parts: AsyncIterator<Part, undefined>,
 ): Promise<void> {
@@ -95,6 +97,9 @@ async function uploadInParts(
       expectedElement: "CompleteMultipartUploadResult",
       isSlow: true,
       signal,
+    }).catch(async (error: unknown) => {
+      // If only the response was lost, some stores refuse the retry with NoSuchUpload.
+      if (!(await isStored().catch(() => false))) throw error;
     });
   } catch (error) {
     ended.abort();

@@ -1,8 +1,16 @@
+import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { expect, test } from "vitest";
+import {
+  readIncompleteBackup,
+  readLastBackup,
+} from "../../../../node/src/stateMachine/backup/lastBackup.ts";
 import type { BackupSource } from "../../../../scripts/operations/backup/backupFile.ts";
+import { downloadBackup, recordBackup } from "../../../../scripts/operations/backup/download.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
+import type { Etcd } from "../../../../scripts/operations/store/etcd.ts";
 import { createBackupCluster } from "../../../support/backupCluster.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { createLosableValues } from "../../../support/losableValues.ts";
 import { base64 } from "../../http/etcd/client.ts";
 
@@ -57,4 +65,19 @@ test("a value whose file was deleted under a slow backup does not count as lost"
 test("a backup that lists a row of a service as lost is refused", async () => {
   const { cluster } = await setUp(["dstack-cluster/flags/a"], ["dstack-cluster/flags/a"]);
   await expect(check(await cluster.backUp())).rejects.toThrow("a record is invalid");
+});
+
+test("a download names the lost keys, and never becomes the last complete backup", async () => {
+  const { cluster } = await setUp(["a", "b"], ["b"]);
+  const stream: Etcd["stream"] = async (path, read) =>
+    read((await cluster.app.request(path, { method: "POST" })).body ?? expect.fail(), "url");
+  const etcd = { ...cluster.connect(), stream } as Etcd;
+  const summary = await downloadBackup(etcd, join(temporaryFolder(), "backup"));
+  expect(summary).toMatchObject({ keys: 1, lostValues: 1, lostKeys: ["b"] });
+  // Earlier commands do this after every download.
+  await recordBackup(etcd, summary);
+  cluster.read((_store, _moment, lookup) => {
+    expect(readLastBackup(lookup)).toBe(null);
+    expect(readIncompleteBackup(lookup)?.lacks).toEqual({ values: 1, files: 0 });
+  });
 });

@@ -8,7 +8,10 @@ import {
   createSchedule,
   type ScheduleOptions,
 } from "../../../../node/src/runtime/backup/schedule.ts";
-import { readLastBackup } from "../../../../node/src/stateMachine/backup/lastBackup.ts";
+import {
+  readIncompleteBackup,
+  readLastBackup,
+} from "../../../../node/src/stateMachine/backup/lastBackup.ts";
 import {
   claimMs,
   readScheduleClaim,
@@ -28,10 +31,15 @@ function createCluster(objects = new Set<string>()) {
   const keys = new Map<string, Bytes>();
   const lookup = (key: string) => keys.get(key) ?? null;
   const clock = { nowMs: 1_000 * hourMs + 5 };
+  /** The number of lost values in each of the next backups that are opened. */
+  const losses: number[] = [];
   const uploads = new Set<string>();
   const store: BackupStore = {
     locate: (key) => `s3://bucket/${key}`,
-    upload: async (key) => void objects.add(key),
+    upload: async (key, chunks) => {
+      for await (const _ of chunks);
+      objects.add(key);
+    },
     list: async () => [...objects],
     delete: async (key) => void objects.delete(key),
     listUploads: async () => [...uploads].map((key) => ({ key, uploadId: "1" })),
@@ -50,13 +58,19 @@ function createCluster(objects = new Set<string>()) {
 
   async function open(): Promise<OpenBackup> {
     const header = { time: clock.nowMs, revision: 7 };
-    const summarize = () => ({ ...header, bytes: 9, missingFiles: [] });
-    return { header, summarize, close: () => undefined } as unknown as OpenBackup;
+    const lostValues = losses.shift() ?? 0;
+    const summarize = () => ({ ...header, bytes: 9 - lostValues, lostValues, missingFiles: [] });
+    return {
+      header,
+      chunks: [Buffer.of(1)],
+      summarize,
+      close: () => undefined,
+    } as unknown as OpenBackup;
   }
 
   function addMember(change: Partial<ScheduleOptions> & { readonly isLeader?: boolean } = {}) {
     const { log, lines } = recordingLog();
-    const noteFailure = vi.fn();
+    const [noteFailure, notePruneFailure] = [vi.fn(), vi.fn()];
     const check = createSchedule({
       readState: () => ({ claim: readScheduleClaim(lookup), isLeader: change.isLeader ?? false }),
       send,
@@ -68,14 +82,15 @@ function createCluster(objects = new Set<string>()) {
       contract: "0xc0",
       keep: 3,
       noteFailure,
+      notePruneFailure,
       log,
       signal: new AbortController().signal,
       ...change,
     });
-    return { check, lines, noteFailure };
+    return { check, lines, noteFailure, notePruneFailure };
   }
 
-  return { lookup, clock, objects, uploads, store, send, addMember };
+  return { lookup, losses, clock, objects, uploads, store, send, addMember };
 }
 
 const refuse = (reason: string) => () => Promise.reject(new Error(reason));
@@ -208,6 +223,46 @@ describe("pruning", () => {
     const before = [...old.objects];
     await writeBackups(createCluster(old.objects), 5);
     expect([...old.objects].slice(0, -3)).toEqual(before);
+  });
+
+  test("incomplete backups are named and recorded as such, and displace no complete one", async () => {
+    const cluster = createCluster();
+    const { objects, lookup, losses } = cluster;
+    await writeBackups(cluster, 3);
+    const [complete, last] = [[...objects], readLastBackup(lookup)];
+    losses.push(...Array<number>(10).fill(2));
+    await writeBackups(cluster, 5);
+    const incomplete = expect.stringMatching(/\.incomplete\.backup\.age$/);
+    expect([...objects]).toEqual([...complete, incomplete, incomplete, incomplete]);
+    expect(readLastBackup(lookup)).toEqual(last);
+    expect(readIncompleteBackup(lookup)?.lacks).toEqual({ values: 2, files: 0 });
+    await writeBackups(cluster, 3);
+    expect([objects.size, readIncompleteBackup(lookup)]).toEqual([3, null]);
+  });
+
+  test("a complete backup never gets the name of an incomplete one", async () => {
+    const cluster = createCluster();
+    cluster.losses.push(1);
+    await writeBackups(cluster, 2);
+    expect([...cluster.objects]).toEqual([expect.stringMatching(/-r7\.backup\.age$/)]);
+  });
+
+  test("a backup that cannot be deleted is reported, and the others are deleted", async () => {
+    const cluster = createCluster();
+    const { objects, store } = cluster;
+    await writeBackups(cluster, 1);
+    const [[locked], deleteObject] = [objects, store.delete];
+    store.delete = (key, signal) =>
+      key === locked ? refuse("locked")() : deleteObject(key, signal);
+    const { check, notePruneFailure } = await writeBackups(cluster, 6);
+    await check();
+    expect(objects.size).toBe(4);
+    expect(notePruneFailure).toHaveBeenLastCalledWith(
+      "1 of 2 old backups could not be deleted: locked",
+    );
+    await writeBackups(cluster, 1);
+    await check();
+    expect(notePruneFailure).toHaveBeenLastCalledWith(null);
   });
 
   test("a failed backup deletes nothing", async () => {

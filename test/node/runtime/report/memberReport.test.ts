@@ -107,7 +107,7 @@ function createNodeState(known: NodeState["verdicts"]): NodeState {
     waitingFor: null,
     attestation: null,
     attestationRoot: "intel",
-    backupSchedule: { schedule: null, failure: null },
+    backupSchedule: { schedule: null, failure: null, pruneFailure: null },
     stopping: false,
     memberServices: null,
     failingDaemons: new Set(),

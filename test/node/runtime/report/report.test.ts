@@ -107,7 +107,7 @@ function createNodeState(
     waitingFor: null,
     attestation: null,
     attestationRoot: "intel",
-    backupSchedule: { schedule: null, failure: null },
+    backupSchedule: { schedule: null, failure: null, pruneFailure: null },
     stopping: false,
   };
 }

@@ -91,6 +91,21 @@ test("an upload fails and is aborted if its completion has status 200 but an err
   expect(requests.at(-1)).toBe(abort);
 });
 
+test("an upload succeeds if only the response to its completion is lost", async () => {
+  const faults = [
+    (response: ServerResponse) => response.destroy(),
+    (response: ServerResponse) => response.writeHead(404).end(errorXml("NoSuchUpload")),
+    (response: ServerResponse) =>
+      response.end("<ListBucketResult><Contents><Key>prefix/key</Key></Contents>"),
+  ];
+  const { store, requests } = await createStore(
+    (request, response) =>
+      (request === complete || request.startsWith("GET")) && faults.shift()?.(response),
+  );
+  await store.upload("key", inChunks(content), options);
+  expect(requests.at(-1)).toBe("GET /bucket?list-type=2&prefix=prefix%2Fkey");
+});
+
 test.each<readonly [string, Fault, RegExp]>([
   ["is silent", () => true, /^PutObject failed: the store was silent for 0.05 s$/],
   ["is not S3", (_, response) => response.end("Welcome"), /no ETag; check BACKUP_S3_ENDPOINT$/],
