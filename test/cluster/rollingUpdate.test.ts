@@ -2,11 +2,12 @@
  * Updates a cluster of earlier releases, one node after the other, while clients write. The older release's own launcher
  * starts it, so its contracts, guest agents and data are the released ones too. The sources come from git's history.
  *
- * The cluster goes from 0.1.0 to 0.2.0, and then to the current sources. New features are tried after each step.
+ * The cluster goes from 0.1.0 to 0.2.0, and then to the current sources. New features are tried after each step. A
+ * second cluster begins with the release after 0.2.0.
  */
 
 import { hash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, truncateSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -41,7 +42,9 @@ import { type Build, send, tryNewFeatures } from "./newFeatures.ts";
 /** The versions that the releases report, by their commits. */
 const releases = { e48c7c7e: "0.1.0", "4838b3b4": "0.2.0" } as const;
 const [olderRelease, lastRelease] = ["e48c7c7e", "4838b3b4"] as const;
-const hasHistory = [olderRelease, lastRelease].every(hasCommit);
+/** The first release that keeps values in files. It sends them to other members unchecked. */
+const filesRelease = "90b2704d";
+const hasHistory = [olderRelease, lastRelease, filesRelease].every(hasCommit);
 /** Members of both versions compare their states at each checkpoint, and a restarted one needs a snapshot. */
 const nodeEnvironment = { CHECKPOINT_EVERY: "50", SNAPSHOT_EVERY: "100" };
 
@@ -155,6 +158,74 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   await expectAllWrites();
   await expect.poll(findVersions).toEqual(builds.map(() => newestVersion));
 }, 600_000);
+
+test("a cluster with value files is upgraded under load, although its leader's files are damaged", async (context) => {
+  context.skip(!hasHistory, "needs the releases' commits, which a clone with all history has");
+  const folder = temporaryFolder();
+  const released = await unpackRelease(filesRelease, folder);
+  const roots = [released, released, released];
+  const cluster = await startCluster({
+    dataDir: join(folder, "cluster"),
+    nodeCount: 3,
+    basePort: await findBasePort(3),
+    nodeEnvironment: { SNAPSHOT_EVERY: "500" },
+    adaptNode: (number, command) => ({
+      ...command,
+      args: command.args.with(-1, resolve(roots[number - 1] ?? "", "node/src/main.ts")),
+    }),
+  });
+  onTestFinished(() => cluster.stop());
+  const urls = cluster.nodes.map(({ url }) => url);
+  const getDataDir = (position: number) => cluster.nodes[position]?.dataDir ?? "";
+  const [increments, largePuts] = [startLoad(urls, 3), startLargePuts(urls)];
+  /** The member stays down until the leader's log has moved past it, so that it needs a snapshot. */
+  async function replace(position: number, root: string): Promise<void> {
+    roots[position] = root;
+    await cluster.kill(position, "SIGTERM");
+    const others = urls.toSpliced(position, 1);
+    await Promise.all(others.map(outgrowLog));
+    await cluster.restart(position);
+    await cluster.waitUntilServing(120_000);
+    const metrics = await (await fetch(`${urls[position]}/metrics`)).text();
+    expect(metrics).toMatch(/^dstack_cluster_snapshot_fetched_bytes_total [1-9]/m);
+    await expectLargeValues(urls[position] ?? "", largePuts.acknowledged());
+  }
+
+  await expect.poll(largePuts.acknowledged).toBeGreaterThan(20);
+  const leader = await findLeader(cluster);
+  const [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
+  await expect.poll(() => readManifest(getDataDir(leader))?.values.length).toBeGreaterThan(0);
+  for (const { name } of readManifest(getDataDir(leader))?.values ?? [])
+    truncateSync(join(getDataDir(leader), name), 0);
+  await replace(second, ".");
+  await replace(third, ".");
+  // An old member gets the snapshot of a new leader, whose files lack what it had no need to fetch.
+  await replace(leader, released);
+  await replace(leader, ".");
+
+  const [putCount, { acknowledged }] = await Promise.all([largePuts.stop(), increments.stop()]);
+  for (const url of urls) {
+    await expect
+      .poll(() => getJson(`${url}/health?verbose`))
+      .toMatchObject({ files: { ok: true } });
+    await expect
+      .poll(async () => (await fetch(`${url}/metrics`)).text())
+      .toContain(`dstack_cluster_version ${newestVersion}`);
+    await expectLargeValues(url, putCount);
+    expect((await getJson<Counter>(`${url}/counter`)).value).toBe(acknowledged.length);
+  }
+}, 600_000);
+
+/** Writes until the member's log begins after its present end. */
+async function outgrowLog(url: string): Promise<void> {
+  const { lastIndex } = await getJson<{ readonly lastIndex: number }>(`${url}/status`);
+  const readLog = () => getJson<{ readonly firstIndex: number }>(`${url}/log?limit=1`);
+  const body = JSON.stringify({ key: btoa("filler") });
+  const put = async () => (await fetch(`${url}/v3/kv/put`, { method: "POST", body })).text();
+  // The stopped member may have been a little ahead of this one.
+  while ((await readLog()).firstIndex < lastIndex + 100)
+    await Promise.all(Array.from({ length: 100 }, put));
+}
 
 /** Starts each node from the sources of the build that it has at that time. */
 function createNodeAdapter(roots: Record<Build, string>, builds: readonly Build[]): AdaptNode {
