@@ -52,6 +52,7 @@ services:
       SNAPSHOT_EVERY: "20000"
       STORE_MEMORY_QUOTA: ""
       STORE_DISK_QUOTA: ""
+      STORE_ANONYMOUS_QUOTA: ""
       # The public keys of age to which backups are encrypted. Without one, the cluster cannot be backed up.
       BACKUP_RECIPIENTS: ""
       # "s3://bucket/prefix": the members write backups there by a schedule. See docs/scheduled-backups.md.

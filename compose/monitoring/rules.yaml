@@ -153,6 +153,13 @@ groups:
         annotations:
           summary: The store at {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its quota
           description: Above the quota, writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
+      - alert: AnonymousShareFull
+        expr: dstack_cluster_store_anonymous_bytes / dstack_cluster_store_anonymous_quota_bytes > 0.7 and etcd_server_is_leader == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Callers without a login have nearly used up their share of the store
+          description: New workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
       - alert: StoreFull
         expr: (etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes or dstack_cluster_store_full == 1) and etcd_server_is_leader == 1
         labels: { severity: critical }

@@ -38,6 +38,7 @@ import { openJournal } from "./storage/journal.ts";
 import { isIntelRoot } from "./tee/quote/intelRoot.ts";
 import { withCountLogging } from "./telemetry/debugLog.ts";
 import { registerNodeGauges } from "./telemetry/gauges.ts";
+import { registerUploadsGauge } from "./telemetry/uploadsGauge.ts";
 import { withMemberNames } from "./telemetry/withMemberNames.ts";
 import { createBootIdentity } from "./transport/identity.ts";
 
@@ -111,6 +112,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const clients = await serveClients(context, certificates);
   const { http } = clients;
   registerNodeGauges(metrics, nodeState, http.calls);
+  registerUploadsGauge(metrics, config.dataDir);
   monitorTimings(context);
   const joining = join(context, clients).catch((error: unknown) => {
     const { exitCode, why } = describeStartFailure(error);

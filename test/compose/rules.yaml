@@ -186,6 +186,20 @@ tests:
             exp_annotations:
               summary: node2 does not finish checking its values
               description: Its disk is slow, or keeps failing. Do not restart or remove any other member until the check has finished.
+  - interval: 1m
+    input_series:
+      - { series: 'dstack_cluster_store_anonymous_bytes{instance="node1"}', values: "60x9 75x9" }
+      - { series: 'dstack_cluster_store_anonymous_quota_bytes{instance="node1"}', values: "100x19" }
+      - { series: 'etcd_server_is_leader{instance="node1"}', values: "1x19" }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: AnonymousShareFull, exp_alerts: [] }
+      - eval_time: 17m
+        alertname: AnonymousShareFull
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: node1 }
+            exp_annotations:
+              summary: Callers without a login have nearly used up their share of the store
+              description: New workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
   - interval: 15s
     input_series:
       - { series: 'dstack_cluster_store_full{instance="node1"}', values: "1x20" }

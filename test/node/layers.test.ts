@@ -32,6 +32,7 @@ const nodeLayers: Layers = [
     "calendar",
     "durableFile",
     "errors",
+    "folderSize",
     "folder",
     "rangeSize",
     "textFile",

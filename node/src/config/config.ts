@@ -105,6 +105,7 @@ export type Config = {
   readonly storeMemoryQuotaBytes: number | null;
   /** Maximum size of the live values in files; null for a share of the disk. */
   readonly storeDiskQuotaBytes: number | null;
+  readonly storeAnonymousQuotaBytes: number | null;
   /**
    * The hash of the store's root password. If it is empty, access control is enabled and no password is accepted. null
    * disables access control.
@@ -287,6 +288,7 @@ function toConfig(variables: Variables): Config {
     snapshotEvery: variables.SNAPSHOT_EVERY,
     storeMemoryQuotaBytes: variables.STORE_MEMORY_QUOTA ?? null,
     storeDiskQuotaBytes: variables.STORE_DISK_QUOTA ?? null,
+    storeAnonymousQuotaBytes: variables.STORE_ANONYMOUS_QUOTA ?? null,
     backupRecipients: variables.BACKUP_RECIPIENTS,
     backupSchedule: toBackupSchedule(variables),
     coldStart: variables.COLD_START,

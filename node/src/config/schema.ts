@@ -147,6 +147,7 @@ export const schema = z.object({
   SNAPSHOT_EVERY: wholeNumber(100, 10_000_000).default(20_000),
   STORE_MEMORY_QUOTA: size(mebibyte).optional(),
   STORE_DISK_QUOTA: size(mebibyte).optional(),
+  STORE_ANONYMOUS_QUOTA: size(mebibyte).optional(),
   BACKUP_RECIPIENTS: secret(
     "public keys of age, such as age1…, separated by commas",
     readRecipients,

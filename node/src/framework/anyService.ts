@@ -4,7 +4,7 @@
  */
 import type { z } from "zod";
 import type { EffectContext } from "./atMember.ts";
-import type { CallOptions, ServiceOptions } from "./declarations.ts";
+import type { CallOptions, ReclaimOptions, ServiceOptions } from "./declarations.ts";
 import type { Fields } from "./tables.ts";
 
 /** The argument of a service's handler. Its actual type follows from the schemas that are declared with the handler. */
@@ -24,6 +24,11 @@ export type AnyService = {
   readonly reports: ReadonlyMap<
     string,
     { readonly schema: z.ZodType; run(context: AnyContext): void }
+  >;
+  /** The `reclaim` hooks, by the name of their table. */
+  readonly reclaimers: ReadonlyMap<
+    string,
+    (context: AnyContext, id: string, options: ReclaimOptions) => void
   >;
   readonly daemons: ReadonlyMap<string, (memberContext: AnyContext) => Promise<void>>;
   /** Holds the function that the service has declared with `restored`, if any. */

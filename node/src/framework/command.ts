@@ -4,18 +4,22 @@
  * A command is JSON: `["call", route, params, query, body]`, `["timer", id]`, `["effect", id, result]`, `["report",
  * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation]` for a
  * transaction that an effect is about to send. At the end of a restore, the leader itself runs `["restored", input]`.
+ * Members send `["reclaim", round]` to free space.
  *
  * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
  * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
- * Only the refusal of a feature that some members lack is not stored, because a retry succeeds after their upgrade.
+ * Only a `TemporaryRefusal` is not stored, such as that of a feature which some members lack until their upgrade.
  */
+
 import { z } from "zod";
+import { isCharged, writeCharges } from "../stateMachine/anonymousShare.ts";
 import type { AdaptInput, AdaptResult } from "../stateMachine/backup/progress.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import type { Handler, Handlers, Outcome } from "../stateMachine/handlerTypes.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
+import { requireMemory } from "../stateMachine/quota.ts";
 import type { Request } from "../stateMachine/request.ts";
-import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
+import { isAnonymous, readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Interval, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import {
@@ -25,18 +29,22 @@ import {
   parseInputAllowingSnakeCase,
 } from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
+import { chargeWrites } from "./charging.ts";
 import { createCommandContext } from "./context.ts";
-import type { Cluster } from "./declarations.ts";
-import { createDraft, type Draft } from "./draft.ts";
-import { type Duty, findDraftDuty } from "./duties.ts";
-import {
-  type CheckedRequest,
-  MembersBehindRefusal,
-  type OtherMember,
-  requireReadable,
-} from "./formatCheck.ts";
+import type { Budget, Cluster } from "./declarations.ts";
+import { createDraft, type Draft, type DraftWrite } from "./draft.ts";
+import { type Duty, dutyKey, findDraftDuty } from "./duties.ts";
+import { type CheckedRequest, type OtherMember, requireReadable } from "./formatCheck.ts";
 import { bindReplacedTables } from "./readOnlyTables.ts";
-import { createRefuse, formatProblem, isRefusal, type Refusal, refuse } from "./refusal.ts";
+import { type ReclaimRound, runReclaimRound } from "./reclaim.ts";
+import {
+  createRefuse,
+  formatProblem,
+  isRefusal,
+  type Refusal,
+  refuse,
+  TemporaryRefusal,
+} from "./refusal.ts";
 import { requireCallPermission } from "./rights.ts";
 import { fillRouteParams } from "./route.ts";
 import {
@@ -58,6 +66,7 @@ export type Command =
   | readonly ["call", route: string, params: CallInputs["params"], query: unknown, body?: unknown]
   | readonly ["timer", id: string]
   | readonly ["restored", input: AdaptInput]
+  | readonly ["reclaim", round: ReclaimRound]
   | readonly ["report", name: string, input: unknown]
   | readonly [
       "sent",
@@ -175,15 +184,20 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
     }
     const description = command[0] === "call" ? command[1] : `a ${command[0]}`;
     const startMs = host.nowMs();
-    const { draft, writes, write, end } = createDraft(transaction, service.name);
+    const buffer = createDraft(transaction, service.name);
+    const { draft, writes, end } = buffer;
+    let chosenBudget: Budget | null = null;
+    const chargeTo = (budget: Budget): void => {
+      chosenBudget = budget;
+    };
     const context = createCommandContext(
       service,
-      { draft, position: transaction.position, sequence: readSequence(transaction) },
+      { draft, position: transaction.position, sequence: readSequence(transaction), chargeTo },
       host,
     );
     try {
       const response = host.runInServiceScope(service, () =>
-        executeCommand(service, findCommand, { transaction, draft, context }, command),
+        executeCommand(service, findCommand, { transaction, draft, writes, context }, command),
       );
       const others = host.listOtherMembers?.() ?? [];
       if (others.length > 0) {
@@ -193,7 +207,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
           readStored: (key) => transaction.get("data", key)?.value ?? null,
         });
       }
-      write();
+      applyWithinQuota(transaction, command, buffer, chosenBudget);
       const result = toUtf8(response);
       if (result.length > entryBytesMax) throw new EtcdError("responseTooLarge");
       return { kind: "applied", result };
@@ -206,6 +220,37 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       host.onDuration(service.name, description, host.nowMs() - startMs);
     }
   };
+}
+
+/** @throws TemporaryRefusal anonymous.full; EtcdError noSpace */
+function applyWithinQuota(
+  transaction: Transaction,
+  command: Command,
+  { writes, write, writeBeyondQuota }: ReturnType<typeof createDraft>,
+  chosenBudget: Budget | null,
+): void {
+  const [kind] = command;
+  const defaultBudget = kind === "call" ? "share" : "reserve";
+  const budget = hasAnonymousCause(transaction, command)
+    ? (chosenBudget ?? defaultBudget)
+    : "store";
+  // An effect has already happened. If its result were refused, it would happen again.
+  const charges = chargeWrites(transaction, writes, { budget, mayRefuse: kind !== "effect" });
+  if (kind === "reclaim") writeBeyondQuota();
+  else write();
+  // Rows are checked as they are put, but timers and effects are internal keys.
+  if (kind === "call" && writes.some(({ space, value }) => space === "system" && value !== null)) {
+    const deletesRows = writes.some(({ space, value }) => space === "data" && value === null);
+    if (!deletesRows) requireMemory(transaction);
+  }
+  writeCharges(transaction, charges);
+}
+
+/** A timer or an effect is charged like the command that has started it. */
+function hasAnonymousCause(transaction: Transaction, [kind, id]: Command): boolean {
+  if (kind === "call") return isAnonymous(transaction);
+  if (kind !== "timer" && kind !== "effect") return false;
+  return isCharged(transaction, { space: "system", key: dutyKey(kind, id) });
 }
 
 function toCheckedRequest(
@@ -222,7 +267,7 @@ function toCheckedRequest(
 
 function toRefusalOutcome(refusal: Refusal, [kind]: Command): Outcome {
   const result = toUtf8(`${refusal.status}${formatProblem(refusal)}`);
-  if (!(refusal instanceof MembersBehindRefusal)) return { kind: "applied", result };
+  if (!(refusal instanceof TemporaryRefusal)) return { kind: "applied", result };
   // The leader retries a timer or an effect only if its command fails.
   if (kind === "timer" || kind === "effect")
     return { kind: "refused", reason: String(refusal.message) };
@@ -264,13 +309,14 @@ type ExecutionContext = {
   /** Nothing is written to the transaction before the service's code has ended. */
   readonly transaction: Pick<Transaction, "rights" | "caller">;
   readonly draft: Draft;
+  readonly writes: readonly DraftWrite[];
   readonly context: object;
 };
 
 function executeCommand(
   service: AnyService,
   findCommand: FindCommand,
-  { transaction, draft, context }: ExecutionContext,
+  { transaction, draft, writes, context }: ExecutionContext,
   command: Command,
 ): string {
   if (command[0] === "call") {
@@ -300,6 +346,12 @@ function executeCommand(
   }
   if (command[0] === "restored") {
     return encodeResult(runRestored(service, context, command[1]), service.name);
+  }
+  if (command[0] === "reclaim") {
+    const [, round] = command;
+    if (round.options.isForced) transaction.rights.requireRoot();
+    const lastId = runReclaimRound(service, round, { context, countWrites: () => writes.length });
+    return encodeResult(lastId, service.name);
   }
   const [kind, id] = command;
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);

@@ -5,7 +5,7 @@
 import type { EntryPosition } from "../stateMachine/transaction.ts";
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
-import type { Cluster } from "./declarations.ts";
+import type { Budget, Cluster } from "./declarations.ts";
 import type { Draft } from "./draft.ts";
 import { createDuty, type Duty, findDraftDuty } from "./duties.ts";
 import type { Effect, Timer } from "./service.ts";
@@ -27,7 +27,13 @@ export function createCommandContext(
     draft,
     position,
     sequence,
-  }: { readonly draft: Draft; readonly position: EntryPosition; readonly sequence: number },
+    chargeTo,
+  }: {
+    readonly draft: Draft;
+    readonly position: EntryPosition;
+    readonly sequence: number;
+    readonly chargeTo: (budget: Budget) => void;
+  },
   host: Host,
 ): object {
   let dutyCount = 0;
@@ -62,6 +68,7 @@ export function createCommandContext(
         input: schema.parse(input),
         dueMs: timeMs,
       }),
+    chargeTo,
     attempt: <Result>(operation: () => Result) => draft.attempt(operation),
     cancel(id: string) {
       const duty = findDraftDuty(draft, "timer", id);

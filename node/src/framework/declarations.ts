@@ -104,3 +104,16 @@ export type Cluster = {
 export type Chain = Pick<Cluster, "chainId" | "contract">;
 
 export type Report<Input> = { readonly report: string; readonly schema: z.ZodType<Input> };
+
+/**
+ * What the writes of a caller without a login count against. `share`: the first three quarters of such callers' share
+ * of the store. `reserve`: all of that share. `store`: only the store's quota, like a user's writes.
+ */
+export type Budget = "share" | "reserve" | "store";
+
+export type ReclaimOptions = {
+  /** Root has asked for space, so recent rows should go too. */
+  readonly isForced: boolean;
+  /** Root accepts that addresses with a nonce far in the future can never sign a call again. */
+  readonly blockSigners: boolean;
+};

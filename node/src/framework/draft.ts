@@ -33,7 +33,13 @@ export type Draft = {
 export function createDraft(
   transaction: Transaction,
   owner: string,
-): { readonly draft: Draft; readonly writes: readonly DraftWrite[]; write(): void; end(): void } {
+): {
+  readonly draft: Draft;
+  readonly writes: readonly DraftWrite[];
+  write(): void;
+  writeBeyondQuota(): void;
+  end(): void;
+} {
   const overlay = { data: emptyRuns<DraftEntry>(), system: emptyRuns<DraftEntry>() };
   const writes: DraftWrite[] = [];
   let [bytes, hasEnded] = [0, false];
@@ -104,10 +110,22 @@ export function createDraft(
         else transaction.put(space, key, value);
       }
     },
+    writeBeyondQuota() {
+      requireWithinSizeLimit();
+      // Each write would take memory until it is compacted, so only the last one of each key is applied.
+      for (const { space, key, value } of listFinalWrites(writes)) {
+        if (value === null) transaction.delete(space, singleKey(key));
+        else transaction.putBeyondQuota(space, key, value);
+      }
+    },
     end() {
       hasEnded = true;
     },
   };
+}
+
+export function listFinalWrites(writes: readonly DraftWrite[]): Iterable<DraftWrite> {
+  return new Map(writes.map((write) => [`${write.space} ${write.key}`, write])).values();
 }
 
 /** Visits stored keys and newly written keys, merged in key order. A new write hides the stored value. */

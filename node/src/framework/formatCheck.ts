@@ -12,11 +12,11 @@ import { z } from "zod";
 import { quoted } from "../errors.ts";
 import type { Bytes } from "../store/bytes.ts";
 import { fromUtf8 } from "../store/utf8.ts";
-import type { DraftWrite } from "./draft.ts";
+import { type DraftWrite, listFinalWrites } from "./draft.ts";
 import { readDutyWrite } from "./duties.ts";
 import { type Format, toRouteName } from "./formats.ts";
 import { describeMembersBehind } from "./membersBehind.ts";
-import { Refusal } from "./refusal.ts";
+import { TemporaryRefusal } from "./refusal.ts";
 import { tryParseJson } from "./tables.ts";
 
 export type CheckedRequest = {
@@ -40,10 +40,9 @@ export type FormatCheck = (command: CheckedCommand) => string | null;
 
 export type OtherMember = { readonly name: string; readonly check: FormatCheck };
 
-export class MembersBehindRefusal extends Refusal {
+export class MembersBehindRefusal extends TemporaryRefusal {
   constructor(detail: string, members: readonly string[]) {
     super(409, "members.behind", { detail, members });
-    this.message = detail;
   }
 }
 
@@ -83,10 +82,6 @@ export function createFormatCheck(own: readonly Format[], other: readonly Format
     }
     return null;
   };
-}
-
-function listFinalWrites(writes: readonly DraftWrite[]): Iterable<DraftWrite> {
-  return new Map(writes.map((write) => [`${write.space} ${write.key}`, write])).values();
 }
 
 const formatId = ({ service, kind, name }: Omit<Format, "schema">) => `${service} ${kind} ${name}`;

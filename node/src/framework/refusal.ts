@@ -15,6 +15,14 @@ export class Refusal extends Error {
   }
 }
 
+/** A refusal that a retry may not get, so it is not stored under the idempotency key. */
+export class TemporaryRefusal extends Refusal {
+  constructor(status: number, code: string, more: Refusal["more"] & { readonly detail: string }) {
+    super(status, code, more);
+    this.message = more.detail;
+  }
+}
+
 /** Safe to call with any thrown value, including objects that throw when they are inspected. */
 export function isRefusal(error: unknown): error is Refusal {
   try {

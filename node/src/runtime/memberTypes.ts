@@ -77,6 +77,8 @@ export type MemberOptions = {
   readonly quotaBytes: number;
   /** Maximum size of the live values in files. */
   readonly diskQuotaBytes: number;
+  /** Overrides the part of `quotaBytes` for callers without a login. */
+  readonly anonymousQuotaBytes?: number | undefined;
   readonly snapshotEvery: number;
   readonly callMsMax: number;
   readonly waitingMax: number;

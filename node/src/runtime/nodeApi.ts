@@ -9,6 +9,7 @@ import type { LastBackup } from "../stateMachine/backup/lastBackup.ts";
 import type { Lookup } from "../stateMachine/etcd/rights.ts";
 import type { Usage } from "../stateMachine/quota.ts";
 import type { Request } from "../stateMachine/request.ts";
+import type { Shares } from "../stateMachine/shares.ts";
 import type { Bytes } from "../store/bytes.ts";
 import type { Listing } from "../store/snapshot.ts";
 import type { Moment, Store } from "../store/store.ts";
@@ -265,6 +266,7 @@ export type StoreAccess = {
 export type StoreSize = Usage & {
   readonly memory: Usage;
   readonly disk: Usage;
+  readonly shares: Shares;
   readonly isFull: boolean;
   /** The number of clients' keys. */
   readonly keyCount: number;

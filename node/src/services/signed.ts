@@ -18,6 +18,7 @@ import * as TypedData from "ox/TypedData";
 import { type Sent, table, z } from "../framework/service.ts";
 import type { WritableRows } from "../framework/tables.ts";
 import { keySignatureShape, recoverHashSigner } from "../walletSignature.ts";
+import { type NonceRow, readLastNonce } from "./forgottenNonces.ts";
 import { type Domain, typedCall } from "./typedCall.ts";
 
 /** 0x and 40 hex digits, converted to lower case. */
@@ -39,8 +40,11 @@ export type SignatureFields = {
   readonly signature: string;
 };
 
-/** The last nonce of each address, shared by all services. */
-export const nonces = table(z.int(), { key: "dstack-cluster/nonces", guarded: true });
+/** The last nonce of each address, shared by all services. Its other rows belong to forgottenNonces.ts. */
+export const nonces = table(z.union([z.int(), z.string()]), {
+  key: "dstack-cluster/nonces",
+  guarded: true,
+});
 
 type Signed = {
   readonly sent: Sent;
@@ -48,15 +52,19 @@ type Signed = {
   readonly cluster: Domain;
   refuse(status: number, code: string, more?: Readonly<Record<string, unknown>>): never;
 };
-type SignedCallContext = Signed & { readonly nonces: WritableRows<number> };
+type SignedCallContext = Signed & { readonly nonces: WritableRows<NonceRow> };
 
 /** Refuses the call unless its signature is valid and its nonce is new. @returns the address that signed it */
 export function authenticateCall(context: SignedCallContext): string {
   const by = requireSignature(context);
   const { nonces: lastNonces, refuse } = context;
   const { nonce } = context.body;
-  const lastNonce = lastNonces.get(by) ?? -1;
-  const detail = `expected a nonce above ${lastNonce}, the last one of ${by}; got ${nonce}`;
+  const lastNonce = readLastNonce(lastNonces, by);
+  if (lastNonce === null) {
+    const detail = `${by} is blocked, because the operator has deleted nonces that lay far in the future: sign with another key`;
+    return refuse(403, "signer.blocked", { detail });
+  }
+  const detail = `expected a nonce above ${lastNonce}, the last one that ${by} may have used; got ${nonce}`;
   if (nonce <= lastNonce) refuse(409, "nonce.used", { detail, last: lastNonce });
   lastNonces.set(by, nonce);
   return by;

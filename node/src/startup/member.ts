@@ -79,6 +79,7 @@ export async function createMember(
       chain.openSharedWallet(createWallet(Buffer.from(key, "hex")), rpcUrls),
     quotaBytes: context.quotas.memoryBytes,
     diskQuotaBytes: context.quotas.diskBytes,
+    anonymousQuotaBytes: config.storeAnonymousQuotaBytes ?? undefined,
     snapshotEvery: config.snapshotEvery,
     callMsMax: config.callMsMax,
     waitingMax: 4_096,

@@ -20,6 +20,8 @@ export const newestVersion = 6;
 export const authorsVersion = 2;
 /** From this version on, two callers may use the same idempotency key. */
 export const perCallerKeysVersion = 2;
+/** From this version on, anonymous callers' idempotency keys are stored apart, and signed calls' nonces may be deleted. */
+export const sharesVersion = 6;
 /**
  * From this version on, checkpoints in the log are known to use the current state hash. Earlier, a different hash was
  * used for a while, and the two cannot be told apart.

@@ -49,7 +49,7 @@ export function* executeRequest(
   const { idempotencyKey: key } = request;
   if (key === null) return yield* runHandler(transaction, request, options);
   const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
-  const earlier = findOutcome(transaction, key);
+  const earlier = findOutcome(transaction, key, fingerprint);
   if (earlier !== null) {
     // Return the earlier outcome only to a caller who may still make this request.
     if (transaction.rights !== allRights) {

@@ -1,4 +1,5 @@
 /** Finds the handler for a command: in etcd's API, or in the services that the node was started with. */
+
 import type { Steps } from "../store/steps.ts";
 import { restoreService } from "./backup/commands.ts";
 import { incompleteBackupService, recordBackup, recordBackupService } from "./backup/lastBackup.ts";
@@ -14,6 +15,7 @@ import type { Handlers, Outcome } from "./handlerTypes.ts";
 import { increment } from "./legacyCounter.ts";
 import { recordFormats } from "./memberFormats.ts";
 import { raiseVersion } from "./raiseVersion.ts";
+import { shareHandlers } from "./shares.ts";
 import type { Transaction } from "./transaction.ts";
 
 const builtInHandlers: Handlers = {
@@ -23,6 +25,7 @@ const builtInHandlers: Handlers = {
   [incompleteBackupService]: recordIncompleteBackup,
   [scheduleClaimService]: updateScheduleClaim,
   "member-formats": recordFormats,
+  ...shareHandlers,
   ...storeHandlers,
   ...authHandlers,
 };

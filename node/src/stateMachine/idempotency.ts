@@ -4,15 +4,24 @@
  *
  * The outcomes are stored next to the clients' keys. There is one record under each idempotency key, and another under
  * its entry's index, which is used to find the oldest keys.
+ *
+ * There are two such tables, each with its own share of the memory quota. So callers without a login evict only each
+ * other's keys.
  */
+
 import { type Bytes, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
+import { isDeletion, memorySize, versionBytes } from "../store/keyspace.ts";
+import { type Meter, readMeter } from "../store/meters.ts";
+import { findRun } from "../store/sortedRuns.ts";
+import type { Store } from "../store/store.ts";
 import { toUtf8 } from "../store/utf8.ts";
-import { perCallerKeysVersion, readClusterVersion } from "./clusterVersion.ts";
+import { perCallerKeysVersion, readClusterVersion, sharesVersion } from "./clusterVersion.ts";
 import type { Outcome } from "./outcome.ts";
-import type { Transaction } from "./transaction.ts";
+import { isExceeded, measureMemory, type Quota, type ShareUsage } from "./quota.ts";
+import { isAnonymous, type Transaction } from "./transaction.ts";
 
 /**
- * Number of idempotency keys that are remembered. The limit does not count log entries, because other clients' writes
+ * Maximum number of idempotency keys in a table. The limit does not count log entries, because other clients' writes
  * would then evict a key before its client retries. It is not a duration either, because hosts control the clocks.
  */
 export const keysMax = 250_000;
@@ -25,16 +34,29 @@ export type KeyRecord = {
   readonly outcome: Outcome;
 };
 
-const orderPrefix = toBytes("idempotency/order/");
-const orderInterval = prefixInterval(orderPrefix);
-/**
- * Maximum number of keys evicted per command. It is more than the one key that is added, so that an oversized table
- * shrinks.
- */
-const evictedPerCommandMax = 4;
+type Table = {
+  readonly recordPrefix: string;
+  readonly orderPrefix: Bytes;
+  readonly meter: Meter;
+  readonly shareOfQuota: number;
+};
 
-export function idempotencyRecordKey(name: string): Bytes {
-  return toBytes(`idempotency/key/${name}`);
+const usersTable = defineTable("idempotency/", 0.25);
+const anonymousTable = defineTable("idempotency/anonymous/", 0.05);
+const tables = [usersTable, anonymousTable];
+/** In a full store, a table grows only to this size. Refusals are outcomes too, so it would grow without any write. */
+const fullStoreBytesMax = 262_144;
+/** How much of an oversized table one entry deletes, which takes a few milliseconds. */
+const trimmedBytesMax = 524_288;
+
+function defineTable(prefix: string, shareOfQuota: number): Table {
+  const [recordPrefix, orderPrefix] = [toBytes(`${prefix}key/`), toBytes(`${prefix}order/`)];
+  const interval = { from: recordPrefix, to: prefixInterval(orderPrefix).to };
+  return { recordPrefix, orderPrefix, meter: { interval, weigh: memorySize }, shareOfQuota };
+}
+
+export function idempotencyRecordKey(name: string, table = usersTable): Bytes {
+  return toBytes(table.recordPrefix + name);
 }
 
 /**
@@ -49,48 +71,132 @@ function storedName({ caller, store }: Transaction, idempotencyKey: string): str
 }
 
 /** The record of a key; null when it is new or forgotten. */
-export function findOutcome(transaction: Transaction, idempotencyKey: string): KeyRecord | null {
+export function findOutcome(
+  transaction: Transaction,
+  idempotencyKey: string,
+  fingerprint: string,
+): KeyRecord | null {
   // For records written without a caller, the owner is unknown, so they apply to every caller.
-  for (const name of [storedName(transaction, idempotencyKey), idempotencyKey]) {
-    const stored = transaction.get("system", idempotencyRecordKey(name))?.value ?? null;
-    if (stored !== null) return readRecord(stored);
+  const names = new Set([storedName(transaction, idempotencyKey), idempotencyKey]);
+  for (const table of tables) {
+    for (const name of names) {
+      const stored = transaction.get("system", idempotencyRecordKey(name, table))?.value ?? null;
+      if (stored === null) continue;
+      const record = readRecord(stored);
+      // A client may sign in between two attempts. But a stranger's other command must not take a user's key.
+      if (table === usersTable || record.fingerprint === fingerprint || isAnonymous(transaction))
+        return record;
+    }
   }
   return null;
 }
 
+/** Evicts the oldest keys to make room. The new key is stored even if it alone exceeds the share. */
 export function rememberOutcome(
   transaction: Transaction,
   idempotencyKey: string,
   record: KeyRecord,
   countMax = keysMax,
 ): void {
-  const surplus = transaction.count("system", orderInterval) + 1 - countMax;
-  if (surplus > 0) forgetOutcomes(transaction, Math.min(surplus, evictedPerCommandMax));
+  const { store, quota } = transaction;
+  // A leader of an earlier release would not look into the second table.
+  const isApart = isAnonymous(transaction) && readClusterVersion(store) >= sharesVersion;
+  const table = isApart ? anonymousTable : usersTable;
   const name = storedName(transaction, idempotencyKey);
-  transaction.put("system", idempotencyRecordKey(name), writeRecord(record));
-  transaction.put("system", orderKey(record.index), toBytes(name));
+  const [key, value] = [idempotencyRecordKey(name, table), writeRecord(record)];
+  const order = orderKey(table, record.index);
+  const addedBytes = 2 * versionBytes + key.length + value.length + order.length + name.length;
+  const { liveBytes, quotaBytes } = measureTable(store, quota, table);
+  const isStoreFull = isExceeded(measureMemory(store, quota));
+  const bytesMax = isStoreFull ? Math.min(quotaBytes, fullStoreBytesMax) : quotaBytes;
+  // A command makes room only for itself. `trimOutcomes` deletes any further surplus.
+  const surplusBytes = Math.min(addedBytes, liveBytes + addedBytes - bytesMax);
+  if (surplusBytes > 0) evict(transaction, table, surplusBytes);
+  else if (countOutcomes(store, table) >= countMax) evict(transaction, table, 1);
+  transaction.put("system", key, value);
+  transaction.put("system", order, toBytes(name));
 }
 
-/** Forgets up to `countMax` of the oldest keys whose entries come before `index`. */
-export function forgetOutcomes(
+export function measureOutcomes(store: Store, quota: Quota) {
+  return {
+    idempotency: measureTable(store, quota, usersTable),
+    anonymousIdempotency: measureTable(store, quota, anonymousTable),
+  };
+}
+
+/** Whether a table exceeds its share, because it was filled by an earlier release or under a larger quota. */
+export function hasSurplusOutcomes(store: Store, quota: Quota): boolean {
+  return tables.some((table) => measureSurplus(store, quota, table) > 0);
+}
+
+/** Deletes a part of that surplus. */
+export function trimOutcomes(transaction: Transaction): void {
+  for (const table of tables) {
+    const surplusBytes = measureSurplus(transaction.store, transaction.quota, table);
+    if (surplusBytes > 0) evict(transaction, table, Math.min(surplusBytes, trimmedBytesMax));
+  }
+}
+
+/** Forgets the keys whose entries come before `index`. */
+export function forgetOutcomes(transaction: Transaction, index: number): void {
+  evict(transaction, usersTable, Number.POSITIVE_INFINITY, index);
+}
+
+/** Deletes the oldest keys before `endIndex`, until `bytesMin` are free. */
+function evict(
   transaction: Transaction,
-  countMax: number,
-  index = Number.MAX_SAFE_INTEGER,
+  table: Table,
+  bytesMin: number,
+  endIndex = Number.MAX_SAFE_INTEGER,
 ): void {
-  const end = orderKey(index);
-  const orderKeys: Bytes[] = [];
-  const recordKeys: Bytes[] = [];
-  transaction.visit("system", orderInterval, ({ key: order, value }) => {
-    if (order >= end || orderKeys.length >= countMax) return false;
-    orderKeys.push(order);
-    recordKeys.push(idempotencyRecordKey(value ?? ""));
-    return true;
+  const keys: Bytes[] = [];
+  let freedBytes = 0;
+  const interval = { from: skipEvicted(transaction.store, table), to: orderKey(table, endIndex) };
+  transaction.visit("system", interval, (order) => {
+    const recordKey = idempotencyRecordKey(order.value ?? "", table);
+    const record = transaction.get("system", recordKey);
+    keys.push(order.key, recordKey);
+    freedBytes += memorySize(order) + (record === null ? 0 : memorySize(record));
+    return freedBytes < bytesMin;
   });
-  for (const key of [...orderKeys, ...recordKeys]) transaction.delete("system", singleKey(key));
+  for (const key of keys) transaction.delete("system", singleKey(key));
+}
+
+/**
+ * While a snapshot is written, evicted keys remain as deletions in front of the oldest key. Visiting them all for each
+ * command would take quadratic time, so this skips whole runs of them.
+ */
+function skipEvicted({ system }: Store, { orderPrefix }: Table): Bytes {
+  const { runs, bounds } = system.newest;
+  let from = orderPrefix;
+  for (let index = findRun(bounds, orderPrefix); index < runs.length; index += 1) {
+    const last = runs[index]?.at(-1);
+    if (last === undefined || last.key < orderPrefix) continue;
+    if (!isDeletion(last) || !last.key.startsWith(orderPrefix)) break;
+    from = last.key;
+  }
+  return from;
+}
+
+function measureTable({ system }: Store, quota: Quota, table: Table): ShareUsage {
+  const { quotaBytes = Number.POSITIVE_INFINITY } = quota;
+  return {
+    liveBytes: readMeter(system, table.meter).bytes,
+    quotaBytes: Math.floor(quotaBytes * table.shareOfQuota),
+  };
+}
+
+function measureSurplus(store: Store, quota: Quota, table: Table): number {
+  const { liveBytes, quotaBytes } = measureTable(store, quota, table);
+  return countOutcomes(store, table) > 1 ? liveBytes - quotaBytes : 0;
+}
+
+function countOutcomes({ system }: Store, table: Table): number {
+  return readMeter(system, table.meter).keyCount / 2;
 }
 
 /** The index has a fixed number of digits, so that the keys are in the order of the log. */
-function orderKey(index: number): Bytes {
+function orderKey({ orderPrefix }: Table, index: number): Bytes {
   return toBytes(orderPrefix + Math.max(0, index).toString(16).padStart(14, "0"));
 }
 

@@ -51,7 +51,7 @@ export function applyLegacyEntry(
   const request = decodeRequest(payload);
   const outcome =
     request === null ? null : finish(executeRequest(transaction, request, { sha256 }));
-  forgetOutcomes(transaction, Number.POSITIVE_INFINITY, position.index - windowEntries + 1);
+  forgetOutcomes(transaction, position.index - windowEntries + 1);
   return outcome;
 }
 
@@ -108,7 +108,7 @@ export function decodeLegacySnapshot(
   for (const { key, command, ...record } of state.keys) {
     rememberOutcome(transaction, key, { ...record, fingerprint: sha256(encodeLatin1(command)) });
   }
-  forgetOutcomes(transaction, Number.POSITIVE_INFINITY, index - windowEntries + 1);
+  forgetOutcomes(transaction, index - windowEntries + 1);
   return store;
 }
 
@@ -143,6 +143,8 @@ function createLegacyTransaction(
       }
     },
     restore: notInLegacyLogs,
+    putBeyondQuota: notInLegacyLogs,
+    quota: {},
     deleteInSteps: notInLegacyLogs,
     visitInSteps: notInLegacyLogs,
     compact: () => undefined,

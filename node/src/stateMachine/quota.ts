@@ -2,10 +2,12 @@
  * The store has two quotas. The memory quota covers keys, hashes and short values, and the disk quota covers values in
  * files. Only live keys count. History may use more space, and is compacted when space runs low.
  */
+
 import { firstRevision } from "../store/keyspace.ts";
 import { isCompactionDone, memoryUsage, type Store } from "../store/store.ts";
 import { isRestoring } from "./backup/progress.ts";
 import { manifestsVersion, readClusterVersion } from "./clusterVersion.ts";
+import { EtcdError } from "./etcd/errors.ts";
 import { createLookup } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
 
@@ -14,6 +16,8 @@ export type Quota = {
   readonly quotaBytes?: number;
   /** Maximum size of the values in files; unlimited if not given. */
   readonly diskQuotaBytes?: number;
+  /** The part of `quotaBytes` for callers without a login. The default is in anonymousShare.ts. */
+  readonly anonymousQuotaBytes?: number | undefined;
   /** Whether too few members have free disk space, for whatever reason. */
   readonly areDisksFull?: () => boolean;
 };
@@ -24,6 +28,9 @@ export type Usage = {
   readonly liveBytes: number;
   readonly quotaBytes: number;
 };
+
+/** The use of a part of the memory quota. */
+export type ShareUsage = Omit<Usage, "totalBytes">;
 
 /** Minimum number of old revisions that can be read, and from which a watch can start. */
 const historyRevisions = 100_000;
@@ -64,7 +71,22 @@ export function isFull(store: Store, quota: Quota): boolean {
   return isExceeded(measureMemory(store, quota)) || isExceeded(measureDisk(store, quota));
 }
 
-function isExceeded({ liveBytes, quotaBytes }: Usage): boolean {
+/**
+ * Internal keys can be written in a full store, because the cluster depends on some. So commands with which a client
+ * adds such keys call this first.
+ *
+ * @param excessBytes by how much the memory quota may be exceeded
+ * @throws EtcdError noSpace
+ */
+export function requireMemory(
+  { store, quota }: { readonly store: Store; readonly quota: Quota },
+  excessBytes = 0,
+): void {
+  const { liveBytes, quotaBytes } = measureMemory(store, quota);
+  if (liveBytes > quotaBytes + excessBytes) throw new EtcdError("noSpace");
+}
+
+export function isExceeded({ liveBytes, quotaBytes }: Usage): boolean {
   return liveBytes > quotaBytes;
 }
 

@@ -28,8 +28,10 @@ import { EtcdError } from "./etcd/errors.ts";
 import {
   createLookup,
   type ExternalAuth,
+  isEnabled,
   type Lookup,
   type Rights,
+  readRoles,
   resolveRights,
   withExternalAuth,
 } from "./etcd/rights.ts";
@@ -64,6 +66,9 @@ export type Transaction = {
   /** The number of keys, including deleted keys until they are compacted. Takes about 1 µs per 100,000 keys. */
   count(space: SpaceName, interval: Interval): number;
   put(space: SpaceName, key: Bytes, value: Bytes, lease?: Bytes): void;
+  /** Like `put`, but also in a full store. It is for commands that have to write in order to free space. */
+  putBeyondQuota(space: SpaceName, key: Bytes, value: Bytes): void;
+  readonly quota: Quota;
   /** Puts a client's key with the revisions that it has in a backup. No other change of clients' keys may follow. */
   restore(key: Bytes, value: Bytes, lease: Bytes, revisions: KeyRevisions): void;
   /** Deletes an interval that holds only a few keys. */
@@ -146,6 +151,11 @@ export function readSequence({
   return position.index + readIndexOffset(lookup);
 }
 
+/** Whether permissions are on, and the caller is not a user. A certificate may outlive its user. */
+export function isAnonymous({ lookup, caller }: Pick<Transaction, "lookup" | "caller">): boolean {
+  return isEnabled(lookup) && (caller === null || readRoles(lookup, caller) === null);
+}
+
 export function beginTransaction(
   store: Store,
   position: EntryPosition,
@@ -170,6 +180,12 @@ export function beginTransaction(
     requireAllowed(written);
     if (applyWrite(store, written, startMoment).length > 0 || written.kind === "compact")
       record(written);
+  }
+
+  function putBeyondQuota(space: SpaceName, key: Bytes, value: Bytes, lease = noBytes): void {
+    const salt = makeSalt();
+    const valueHash = hashValue({ salt, value }, sha256);
+    write({ kind: "put", space, key, value, lease, salt, valueHash });
   }
 
   function* deleteInSteps(
@@ -231,12 +247,12 @@ export function beginTransaction(
     visitInSteps: (space, interval, visit) =>
       visitInSteps(store[space], interval, newestRevision, visit),
     count: (space, interval) => countWithin(store[space].newest, interval),
-    put(space, key, value, lease = noBytes) {
+    put(space, key, value, lease) {
       if (space === "data" && isFull(store, quota)) throw new EtcdError("noSpace");
-      const salt = makeSalt();
-      const valueHash = hashValue({ salt, value }, sha256);
-      write({ kind: "put", space, key, value, lease, salt, valueHash });
+      putBeyondQuota(space, key, value, lease);
     },
+    putBeyondQuota,
+    quota,
     restore(key, value, lease, restored) {
       if (isFull(store, quota)) throw new EtcdError("noSpace");
       const salt = makeSalt();

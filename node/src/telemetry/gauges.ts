@@ -87,6 +87,18 @@ function registerStoreGauges({ gauge }: Metrics, nodeState: NodeState): void {
   gauge("etcd_debugging_mvcc_db_total_size_in_bytes", () => size()?.totalBytes ?? null);
   gauge("store_memory_bytes", () => size()?.memory.liveBytes ?? null);
   gauge("store_memory_quota_bytes", () => size()?.memory.quotaBytes ?? null);
+  gauge("store_idempotency_bytes", () => size()?.shares.idempotency.liveBytes ?? null);
+  gauge("store_idempotency_quota_bytes", () => size()?.shares.idempotency.quotaBytes ?? null);
+  gauge(
+    "store_anonymous_idempotency_bytes",
+    () => size()?.shares.anonymousIdempotency.liveBytes ?? null,
+  );
+  gauge(
+    "store_anonymous_idempotency_quota_bytes",
+    () => size()?.shares.anonymousIdempotency.quotaBytes ?? null,
+  );
+  gauge("store_anonymous_bytes", () => size()?.shares.anonymous.liveBytes ?? null);
+  gauge("store_anonymous_quota_bytes", () => size()?.shares.anonymous.quotaBytes ?? null);
   gauge("store_disk_bytes", () => size()?.disk.liveBytes ?? null);
   gauge("store_disk_quota_bytes", () => size()?.disk.quotaBytes ?? null);
   gauge("version", () => nodeState.member?.replicated.read(readClusterVersion) ?? null);

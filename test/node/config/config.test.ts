@@ -65,6 +65,7 @@ test("only the required variables are needed, and the others have defaults", () 
     snapshotEvery: 20_000,
     storeMemoryQuotaBytes: null,
     storeDiskQuotaBytes: null,
+    storeAnonymousQuotaBytes: null,
     backupRecipients: [],
     backupSchedule: null,
     coldStart: "all",

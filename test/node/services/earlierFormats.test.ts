@@ -156,6 +156,8 @@ test("everything that is new since 0.2.0 is refused while a member lacks it, exc
     "dstack-cluster/jobs/book-versions/",
     // Only a restore writes it, which needs all members to be upgraded.
     "dstack-cluster/jobs/jobs/ .former",
+    // An old table that the service `content` now reads too.
+    "dstack-cluster/workers/workers/",
   ]);
 });
 

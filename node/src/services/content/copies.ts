@@ -1,12 +1,15 @@
 /** Replicates files between members, and keeps enough intact copies of each file. */
+
 import { setImmediate as others, setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../errors.ts";
 import { z } from "../../framework/service.ts";
 import { cid } from "./cid.ts";
 import { type ReadPart, verifyFile } from "./parts.ts";
+import { createStrayCollector } from "./strays.ts";
 import type { FileRow, MemberContext } from "./table.ts";
 
 const repairIntervalMs = 10_000;
+const roundsPerStrayCheck = 60;
 
 /**
  * `part` requests the bytes of that file from the offset `at`. `take` asks the receiver to fetch a copy of that file
@@ -89,6 +92,7 @@ export async function readFromAnyHolder<Result>(
 }
 
 export async function runRepairLoop(context: MemberContext): Promise<never> {
+  const collectStrays = createStrayCollector(context);
   for (let round = 0; ; round += 1) {
     const allFiles = context
       .read((tables) => [...tables.files.entries()])
@@ -100,6 +104,11 @@ export async function runRepairLoop(context: MemberContext): Promise<never> {
         await fetchCopy(name, context).catch(() => reportHolding(name, false, context));
     }
     for (const [name, file] of allFiles) await repairFile(name, file, context);
+    if ((round + 1) % roundsPerStrayCheck === 0) {
+      await collectStrays(performance.now()).catch((error: unknown) =>
+        context.warn({ reason: getErrorMessage(error) }, "unlisted files could not be deleted"),
+      );
+    }
     await pause(repairIntervalMs, undefined, { signal: context.signal });
   }
 }

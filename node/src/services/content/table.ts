@@ -17,6 +17,8 @@ export const quotaExceeded = {
  * quota is reserved for users with write permission.
  */
 export const signedUploadQuotaBytes = quotaBytes / 2;
+/** The last part of that limit is kept for the results of workers that are verified, or have completed a job. */
+export const provenWorkersBytes = signedUploadQuotaBytes / 4;
 
 const file = z.object({
   bytes: z.int().min(0),
@@ -53,15 +55,22 @@ export type MemberContext = At<typeof fields> & {
 /** Small files count as a full chunk, because each file needs a row in every member's memory. */
 const quotaCost = (bytes: number): number => Math.max(bytes, chunkSize);
 
-/** Whether the file fits in the quota. A file that is already stored needs no additional space. */
+/**
+ * Whether the file fits in the quota. A file that is already stored needs no additional space.
+ * @param reservedBytes the part of `signedUploadQuotaBytes` that this uploader must leave free
+ */
 export function hasRoom(
   context: Record<"taken" | "takenByStrangers", Single<number>> & { readonly files: Rows<FileRow> },
   { cid, bytes, isStrangers }: Pick<FileRow, "bytes" | "isStrangers"> & { readonly cid: string },
+  reservedBytes = 0,
 ): boolean {
   if (context.files.has(cid)) return true;
   const cost = quotaCost(bytes);
   if ((context.taken.get() ?? 0) + cost > quotaBytes) return false;
-  return !isStrangers || (context.takenByStrangers.get() ?? 0) + cost <= signedUploadQuotaBytes;
+  return (
+    !isStrangers ||
+    (context.takenByStrangers.get() ?? 0) + cost <= signedUploadQuotaBytes - reservedBytes
+  );
 }
 
 type UsageTotals = Record<"taken" | "takenByStrangers", WritableSingle<number>>;

@@ -9,8 +9,8 @@ import { jobTables } from "../jobs/tables.ts";
 import { address, recoverSigner, type Signer, signCall } from "../signed.ts";
 import { type Domain, typedCall } from "../typedCall.ts";
 
-/** The jobs service's index of jobs, which is only read here. */
-export const jobLookupFields = { jobsBy: jobTables.lookup };
+/** The jobs service's index of jobs, and the workers. Both are only read here. */
+export const jobLookupFields = { jobsBy: jobTables.lookup, workers: jobTables.workers };
 
 /** The stored key prefixes under which the index lists jobs. */
 const byWorkerPrefix = "held";

@@ -38,6 +38,9 @@ export function createJob(
   });
 }
 
+/** A job's gas does not depend on its description, so longer ones count against the anonymous share. */
+const unchargedDescriptionBytesMax = 16_384;
+
 /**
  * Anyone may submit the description, because its hash is on the chain.
  * @param sent the body exactly as the client sent it, without defaults
@@ -45,7 +48,9 @@ export function createJob(
 export function describeJob(context: JobTables & JobCall, sent: unknown, description: Order): Job {
   const job = findJob(context);
   const expected = job.chain?.descriptionHash;
-  const hash = Hash.keccak256(Hex.fromString(sortedJson(unsigned(sent))));
+  const encoded = Hex.fromString(sortedJson(unsigned(sent)));
+  if (Hex.size(encoded) > unchargedDescriptionBytesMax) context.chargeTo("share");
+  const hash = Hash.keccak256(encoded);
   if (hash !== expected) {
     const detail = `expected a description with the hash ${expected ?? "of a job on the chain"}`;
     context.refuse(409, "description.wrong", { detail, hash });

@@ -24,6 +24,8 @@ export function findJob(context: JobTables & JobCall): Job {
   const job =
     context.jobs.get(context.params.id) ??
     context.refuse(404, "job.unknown", { id: context.params.id });
+  // A user has posted the job, or somebody has paid for it on the chain. What it can store is bounded.
+  context.chargeTo("store");
   return applyOverdueEvents(context, job);
 }
 

@@ -44,6 +44,8 @@ import {
 import { claim, heartbeat, requireClaim, submit } from "./workerCalls.ts";
 
 const open = true;
+/** Each failure adds a row to its worker's history, and new workers may fail a job any number of times. */
+const unchargedAttemptsMax = 10;
 const fence = z.int().min(0);
 const quality = z.number().min(0).max(100);
 const signedBody = <Shape extends z.ZodRawShape>(shape: Shape) =>
@@ -55,6 +57,8 @@ const base = service("jobs", jobTables);
 // fails.
 const placeTimer = base.timer("place", z.null(), (context) => offerOpenJobs(context));
 base.timer(planningTimer.timer, planningTimer.schema, (context) => {
+  // The round serves all jobs, whoever has caused it.
+  context.chargeTo("store");
   if (runPlanningRound(context, context.input)) context.at(context.now, placeTimer, null);
 });
 
@@ -319,6 +323,7 @@ export const jobs = withSchedules(base)
         event,
         by,
       );
+      if (job.attempt > unchargedAttemptsMax && !job.isProven) context.chargeTo("share");
       return toJobView(context, job);
     },
   )

@@ -59,6 +59,7 @@ const noLease = { leaseEndsMs: null, leaseTerm: null };
 export const attemptsMax = 3;
 /** Limits the length of `failedBy`, because anyone can create worker keys for free. */
 const failedByMax = 100;
+const passedByMax = attemptsMax * failedByMax;
 /**
  * An arbiter has half a day to decide. Contracts of earlier releases wait one day for a proof, after which anybody can
  * trigger a refund to the creator. So this must stay below one day, however late the dispute began.
@@ -197,7 +198,7 @@ function changesForEvent(job: Job, event: Event, moment: Moment): Partial<Job> {
   const currentWorkers = job.worker === null ? [] : [job.worker];
   const [failed, passed] = [
     [...job.failedBy, ...currentWorkers].slice(-failedByMax),
-    [...job.passedBy, ...currentWorkers],
+    [...job.passedBy, ...currentWorkers].slice(-passedByMax),
   ];
   const failures = job.failures + (job.isProven ? 1 : 0);
   switch (event.kind) {

@@ -148,6 +148,12 @@ function recordClaimLatency(
   workers.set(worker.address, { ...worker, latencyMs });
 }
 
+/**
+ * Anyone can claim and return a job again and again. So its history keeps only the first and the last rows, and errors
+ * are shortened after the first rows.
+ */
+export const historyKept = { firstRows: 20, lastRows: 100, errorLength: 200 };
+
 /** Writes a job, and appends a row to its history. */
 export function writeWithHistory(
   context: JobTables,
@@ -163,12 +169,17 @@ export function writeWithHistory(
     // The worker that had the job when this happened.
     worker: before?.worker ?? job.worker,
     attempt: job.attempt,
-    error: job.lastError,
+    error:
+      job.events < historyKept.firstRows
+        ? job.lastError
+        : (job.lastError?.slice(0, historyKept.errorLength).toWellFormed() ?? null),
     ...(reason !== undefined && { reason }),
     atMs: context.now,
   };
   const written = { ...job, events: job.events + 1 };
   context.history.set(`${job.id}/${padDigits(written.events, 6)}`, row);
+  const dropped = written.events - historyKept.lastRows;
+  if (dropped > historyKept.firstRows) context.history.delete(`${job.id}/${padDigits(dropped, 6)}`);
   context.totals.set(addToTotals(context.totals.get() ?? noTotals, row, written));
   updateAmounts(context, row, written);
   emitClusterEvent(context, row, written);

@@ -85,6 +85,8 @@ export function withDevices<Calls>(
       },
       (context) => {
         const device = requireOwnDevice(context, authenticateCall(context));
+        // This adds no row, so a full share need not prevent it.
+        context.chargeTo("store");
         // The device's lease is left to expire.
         context.workers.set(device.address, { ...device, whenIdle: false, free: false });
         return { address: device.address };

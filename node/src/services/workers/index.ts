@@ -10,14 +10,27 @@ import { recordCapacityUsage } from "../jobs/capacity.ts";
 import { schedulePlanning } from "../jobs/planning.ts";
 import { changesOnly, historyQuery, paginate } from "../jobs/views.ts";
 import { updateReputation } from "../market/reputation.ts";
-import { amount, capabilities, onChainRegistration, type Worker } from "../market/workers.ts";
+import {
+  amount,
+  capabilities,
+  isProven,
+  onChainRegistration,
+  type Worker,
+} from "../market/workers.ts";
 import { areTimersLost, rowsPerRoundMax } from "../restored.ts";
 import { address, authenticateCall, signatureFields } from "../signed.ts";
+import {
+  declareReclaimers,
+  deleteAfterMs,
+  deleteWorker,
+  hasJobs,
+  isSilent,
+  isUnused,
+} from "./cleanup.ts";
 import { type HandleHeartbeat, heartbeatBody, withDevices } from "./devices.ts";
 import { count, page, type WorkerTables, workerTables } from "./tables.ts";
 import { isOnline, leaseMs, toWorkerView, type WorkerView } from "./view.ts";
 
-const deleteAfterMs = 600_000;
 /**
  * How long a worker that registered on the chain is kept without a first heartbeat. It is limited because registering
  * costs almost nothing.
@@ -28,6 +41,7 @@ const operator = "operator";
 const vramMb = count.default(0).describe("of the GPU's memory, in MB: 8192 for 8 GB");
 
 const base = service("workers", workerTables);
+declareReclaimers(base);
 
 /**
  * Updates whether a worker is verified. An operator's verification is permanent, but verification by a quote lasts only
@@ -50,6 +64,7 @@ function updateVerification(
 const leaseTimer = base.timer("leave", z.object({ address }), (context) => {
   const worker = context.workers.get(context.input.address);
   if (worker === undefined) return;
+  chooseBudget(context, worker);
   const endsMs = worker.lastSeenMs + leaseMs;
   if (context.now < endsMs) context.at(endsMs, leaseTimer, context.input);
   else {
@@ -76,18 +91,14 @@ base.restored((context) => {
 /** Creating keys costs nothing, so workers that never did anything must not fill the store. */
 const deleteTimer = base.timer("forget", z.object({ address }), (context) => {
   const worker = context.workers.get(context.input.address);
-  const wasSeenRecently = worker !== undefined && context.now < worker.lastSeenMs + deleteAfterMs;
-  if (worker === undefined || wasSeenRecently || !isUnused(context, worker)) return;
-  for (const rows of [context.given, context.reputation]) {
-    for (const [id] of rows.entries(`${worker.address}/`)) rows.delete(id);
-  }
-  context.workers.delete(worker.address);
-  // The worker's nonce is kept, so that nobody can replay its signed calls to any service.
+  if (worker !== undefined && isSilent(context, worker) && isUnused(context, worker))
+    deleteWorker(context, worker.address);
 });
 
-/** Whether the worker was never verified, and never had a job. */
-function isUnused({ lookup }: WorkerTables, { address, verifiedBy }: Worker): boolean {
-  return verifiedBy === null && lookup.entries(`worker/${address}/`).next().done === true;
+/** Lets a registered worker go on while new ones are refused. One that has done or holds a job is never refused. */
+function chooseBudget(context: WorkerTables, worker: Worker): void {
+  const isWorking = isProven(worker) || hasJobs(context, `held/${worker.address}/`);
+  context.chargeTo(isWorking ? "store" : "reserve");
 }
 
 function markActive(context: WorkerTables, worker: Worker): Worker {
@@ -161,6 +172,7 @@ const handleHeartbeat: HandleHeartbeat = (context, workerAddress, free) => {
   const existing =
     context.workers.get(workerAddress) ??
     context.refuse(404, "worker.unknown", { worker: workerAddress, detail });
+  chooseBudget(context, existing);
   if (free && !existing.free) schedulePlanning(context);
   markActive(context, updateVerification(context, { ...existing, free }));
   return { leaseMs };
@@ -182,10 +194,11 @@ export const workers = withDevices(base, handleHeartbeat)
     },
     (context) => {
       const { capabilities, contact = null, whenIdle, minReward } = context.body;
-      const worker = applyRegistration(context, authenticateCall(context), {
-        capabilities,
-        contact,
-      });
+      const by = authenticateCall(context);
+      const existing = context.workers.get(by);
+      if (existing !== undefined) chooseBudget(context, existing);
+      else if (context.cluster.members.includes(by)) context.chargeTo("store");
+      const worker = applyRegistration(context, by, { capabilities, contact });
       return markActive(
         context,
         updateVerification(context, { ...worker, whenIdle, free: !whenIdle, minReward }),

@@ -1,6 +1,8 @@
 /** Users, roles and permissions, as etcd manages them. */
+
 import { type Bytes, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
 import type { Handler } from "../handlerTypes.ts";
+import { requireMemory } from "../quota.ts";
 import { readSequence, type Transaction } from "../transaction.ts";
 import { EtcdError } from "./errors.ts";
 import type { Message } from "./message.ts";
@@ -23,6 +25,8 @@ import * as schema from "./schema.ts";
 import { handler } from "./storeHandlers.ts";
 
 const rootUser = "root";
+/** Users and roles may exceed the memory quota by this much, so that an operator can still secure a full store. */
+const excessBytesMax = 4 * 1_048_576;
 
 function requireUser(transaction: Transaction, name: string): User {
   const user = readUser(transaction.lookup, name);
@@ -42,7 +46,10 @@ function writeRecord(
   name: string,
   value: User | Role,
 ): void {
-  transaction.put("system", authRecordKey(prefix, name), encodeRecord(value));
+  const [key, record] = [authRecordKey(prefix, name), encodeRecord(value)];
+  const isGrowing = record.length > (transaction.lookup(key)?.length ?? 0);
+  if (isGrowing) requireMemory(transaction, excessBytesMax);
+  transaction.put("system", key, record);
 }
 
 /** While permissions are enabled, a root user must remain, so that somebody can change them. */

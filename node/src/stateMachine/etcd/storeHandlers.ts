@@ -5,6 +5,7 @@ import { decodeLatin1, encodeLatin1 } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Handler, Outcome } from "../handlerTypes.ts";
 import { entryBytesMax } from "../limits.ts";
+import { requireMemory } from "../quota.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm, setAlarm } from "./alarms.ts";
 import { compact } from "./compaction.ts";
@@ -90,6 +91,7 @@ export const storeHandlers = {
     if (TTL > ttlMax) throw new EtcdError("leaseTtlTooLarge");
     const lease = encodeLeaseId(ID);
     if (leaseExists(transaction, lease)) throw new EtcdError("leaseExists");
+    requireMemory(transaction);
     const ttl = Math.max(ttlMin, TTL);
     grant(transaction, lease, ttl);
     return { ID, TTL: ttl };

@@ -34,3 +34,14 @@ test("a forged or re-encoded nonce is refused", () => {
   }
   expect(nonces.consume(nonce)).toBe(true);
 });
+
+test("a nonce that was forgotten for lack of room stays used", () => {
+  let nowMs = 0;
+  const nonces = createNonces(1_000, () => nowMs, 2);
+  const [unused = "", ...issued] = [1, 2, 3, 4, 5].map((timeMs) => {
+    nowMs = timeMs;
+    return nonces.issue();
+  });
+  expect(issued.map(nonces.consume)).toEqual([true, true, true, true]);
+  expect([unused, ...issued].filter(nonces.consume)).toEqual([]);
+});

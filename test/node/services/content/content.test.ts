@@ -9,7 +9,8 @@ import { computeCid } from "../../../../node/src/services/content/cid.ts";
 import { createDiskFileStore } from "../../../../node/src/services/content/files.ts";
 import { content } from "../../../../node/src/services/content/index.ts";
 import { signUpload } from "../../../../node/src/services/content/uploaders.ts";
-import { signerAddress } from "../../../../node/src/services/signed.ts";
+import { signCall, signerAddress } from "../../../../node/src/services/signed.ts";
+import { workers } from "../../../../node/src/services/workers/index.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../../http/fixture.ts";
@@ -30,7 +31,7 @@ const smuggler = service("smuggler", {
   .command("POST /found", { body: z.string() }, ({ lookup, body }) =>
     lookup.set(`${body}/000000000001`, "j1"),
   );
-const cluster = inMemory([content, smuggler]);
+const cluster = inMemory([content, smuggler, workers]);
 const [a = "", b = "", c = ""] = cluster.cluster.members;
 const at = (member: string) => cluster.at(content, member, () => expect.unreachable("no chain"));
 const findRoute = (route: string) =>
@@ -155,6 +156,15 @@ test("workers upload results with a signature, and anyone can read by CID, while
   cluster.call("POST /found", { body: `asks/${signerAddress(creator)}` });
   expect(await upload(signUpload(creator, cluster.cluster, cid))).toBe(200);
   expect(await upload(`${signed}&days=31`)).toBe(400);
+  // The last quarter of the space for signed uploads is kept for proven workers.
+  cluster.call("POST /strangers", { body: 1.5 * 1_024 ** 3 });
+  const late = signUpload(key, cluster.cluster, await computeCid(Buffer.from("late")));
+  expect(await upload(late, "late")).toBe(413);
+  const route = "POST /api/v1/workers/register";
+  const body = { capabilities: { cpu: 1, memoryMb: 64, docker: false, wasm: true } };
+  cluster.call(route, { body: signCall(key, cluster.cluster, { route, body }) });
+  cluster.call("POST /api/v1/workers/:address/verify", { params: { address: signerAddress(key) } });
+  expect(await upload(late, "late")).toBe(200);
   // Half of the space is reserved for callers with the permission.
   cluster.call("POST /strangers", { body: 2 * 1_024 ** 3 });
   const more = "one more result";

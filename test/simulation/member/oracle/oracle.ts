@@ -161,7 +161,8 @@ export class Oracle {
     const { request, expected } = call;
     if (call.isDeclined) throw tookEffect(call);
     if (call.hasTakenEffect) throw new Violation("a call is executed once", describeCall(call));
-    if (!changesKeys && this.#wouldPut(request)) {
+    const wouldGrant = request.kind === "grant" && !model.leases.has(request.lease);
+    if ((!changesKeys && this.#wouldPut(request)) || (!hasWrites && wouldGrant)) {
       this.#requireFull(call);
       expected.push({ refused: refusals.noSpace });
       return;

@@ -1,0 +1,135 @@
+/**
+ * The share of the memory quota for the rows, timers and effects that callers without a login cause.
+ *
+ * Such a caller's command is charged for the bytes by which it makes each key grow. The charge is an internal key of
+ * its own, which is deleted with the key that it names. The share's use is the sum of all charges, including the memory
+ * that they take themselves.
+ *
+ * A charge outlives its key if that is deleted through etcd's API, or by a leader of an earlier release.
+ * `reviewCharges` finds these.
+ */
+import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
+import { versionBytes } from "../store/keyspace.ts";
+import { type Meter, readMeter } from "../store/meters.ts";
+import type { Store } from "../store/store.ts";
+import { valueSize } from "../store/storedValues.ts";
+import type { Version } from "../store/version.ts";
+import type { SpaceName } from "../store/writes.ts";
+import type { Quota, ShareUsage } from "./quota.ts";
+import type { Transaction } from "./transaction.ts";
+
+const defaultShareOfQuota = 0.1;
+/** Charges reviewed per log entry. */
+const reviewedMax = { count: 1_000, keyBytes: 1_048_576 };
+
+/** It is followed by the name of a keyspace, a slash, and the key. */
+const chargePrefix = toBytes("service/charge/");
+const meter: Meter = {
+  interval: prefixInterval(chargePrefix),
+  weigh: ({ key, value }) => weighCharge(key, Number(value)),
+};
+
+type Location = { readonly space: SpaceName; readonly key: Bytes };
+/** `value` is null for a deletion. */
+type PlannedWrite = Location & { readonly value: Bytes | null };
+
+export type Charges = {
+  /** The new amount of each charge that changes, by its key. */
+  readonly amounts: ReadonlyMap<Bytes, number>;
+  /** By how much the share's use grows. It may be negative. */
+  readonly addedBytes: number;
+};
+
+export function measureAnonymousShare({ system }: Store, quota: Quota): ShareUsage {
+  const { quotaBytes = Number.POSITIVE_INFINITY, anonymousQuotaBytes } = quota;
+  return {
+    liveBytes: readMeter(system, meter).bytes,
+    quotaBytes: anonymousQuotaBytes ?? Math.floor(quotaBytes * defaultShareOfQuota),
+  };
+}
+
+export function isCharged({ get }: Transaction, location: Location): boolean {
+  return get("system", toChargeKey(location)) !== null;
+}
+
+/**
+ * Call this before the writes are applied.
+ * @param isAnonymous if not, charges can only shrink
+ */
+export function computeCharges(
+  transaction: Transaction,
+  writes: readonly PlannedWrite[],
+  isAnonymous: boolean,
+): Charges {
+  const amounts = new Map<Bytes, number>();
+  let addedBytes = 0;
+  if (!isAnonymous && readMeter(transaction.store.system, meter).keyCount === 0)
+    return { amounts, addedBytes };
+  const lastWrites = new Map(writes.map((write) => [toChargeKey(write), write]));
+  for (const [chargeKey, write] of lastWrites) {
+    const before = Number(transaction.get("system", chargeKey)?.value ?? 0);
+    const size = write.value === null ? 0 : versionBytes + write.key.length + write.value.length;
+    const growth = isAnonymous ? size - measureKey(transaction, write) : 0;
+    const amount = Math.max(0, Math.min(before + growth, size));
+    if (amount === before) continue;
+    amounts.set(chargeKey, amount);
+    addedBytes += weighCharge(chargeKey, amount) - weighCharge(chargeKey, before);
+  }
+  return { amounts, addedBytes };
+}
+
+export function writeCharges(transaction: Transaction, amounts: Charges["amounts"]): void {
+  for (const [key, amount] of amounts) {
+    if (amount === 0) transaction.delete("system", singleKey(key));
+    else transaction.put("system", key, toBytes(String(amount)));
+  }
+}
+
+export type ChargeReview = {
+  /** The result of the previous review; null to begin. */
+  readonly after: string | null;
+  /** Deletes the charges whose keys still exist too. These keys then count like those of a user. */
+  readonly keepRest: boolean;
+};
+
+/**
+ * Lowers some charges to the sizes that their keys have now.
+ * @returns where to go on; null after the last charge
+ */
+export function reviewCharges(
+  transaction: Transaction,
+  { after, keepRest }: ChargeReview,
+): string | null {
+  const from = after === null ? chargePrefix : keyAfter(toBytes(after));
+  const page: Version[] = [];
+  let keyBytes = 0;
+  transaction.visit("system", { ...meter.interval, from }, (charge) => {
+    keyBytes += charge.key.length;
+    return page.push(charge) < reviewedMax.count && keyBytes < reviewedMax.keyBytes;
+  });
+  const amounts = new Map<Bytes, number>();
+  for (const { key, value } of page) {
+    const size = keepRest ? 0 : measureKey(transaction, parseChargeKey(key));
+    if (size < Number(value)) amounts.set(key, size);
+  }
+  writeCharges(transaction, amounts);
+  return page.at(-1)?.key ?? null;
+}
+
+function measureKey({ get }: Transaction, { space, key }: Location): number {
+  const version = get(space, key);
+  return version === null ? 0 : versionBytes + key.length + valueSize(version);
+}
+
+function weighCharge(chargeKey: Bytes, amount: number): number {
+  return amount === 0 ? 0 : amount + versionBytes + chargeKey.length + String(amount).length;
+}
+
+function toChargeKey({ space, key }: Location): Bytes {
+  return toBytes(`${chargePrefix}${space}/${key}`);
+}
+
+function parseChargeKey(chargeKey: Bytes): Location {
+  const space = chargeKey.startsWith("data/", chargePrefix.length) ? "data" : "system";
+  return { space, key: toBytes(chargeKey.slice(chargePrefix.length + space.length + 1)) };
+}

@@ -1,0 +1,30 @@
+/** The parts of the memory quota that have limits of their own, and the commands with which members free them. */
+import type { Store } from "../store/store.ts";
+import { type ChargeReview, measureAnonymousShare, reviewCharges } from "./anonymousShare.ts";
+import type { Handlers } from "./handlerTypes.ts";
+import { measureOutcomes, trimOutcomes } from "./idempotency.ts";
+import type { Quota, ShareUsage } from "./quota.ts";
+
+export type Shares = Readonly<
+  Record<"anonymous" | "idempotency" | "anonymousIdempotency", ShareUsage>
+>;
+
+export function measureShares(store: Store, quota: Quota): Shares {
+  return { anonymous: measureAnonymousShare(store, quota), ...measureOutcomes(store, quota) };
+}
+
+export const trimOutcomesService = "trim-idempotency-keys";
+export const reviewChargesService = "review-charges";
+
+/** Clients cannot request these commands. */
+export const shareHandlers: Handlers = {
+  [trimOutcomesService](transaction) {
+    trimOutcomes(transaction);
+    return { kind: "applied", result: "" };
+  },
+  [reviewChargesService](transaction, command) {
+    const review = JSON.parse(command) as ChargeReview;
+    if (review.keepRest) transaction.rights.requireRoot();
+    return { kind: "applied", result: JSON.stringify(reviewCharges(transaction, review)) };
+  },
+};
