@@ -3,6 +3,7 @@ import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readArgumentFile } from "../../lib/givenFile.ts";
 import type { Input } from "../store/input.ts";
+import { decryptAge } from "./ageStream.ts";
 import { DamageError } from "./frames.ts";
 
 /**
@@ -15,7 +16,7 @@ export async function decryptInput(input: Input, identityFile: string): Promise<
     close: input.close,
     async *read() {
       try {
-        yield* await decrypter.decrypt(ReadableStream.from(input.read()));
+        yield* decryptAge(input.read(), decrypter);
       } catch (error) {
         if (error instanceof DamageError || (error as NodeJS.ErrnoException).syscall) throw error;
         if (!describeError(error).includes("no identity matched"))

@@ -30,7 +30,9 @@ export function createByteReader(chunks: AsyncIterable<Uint8Array>): ByteReader 
         rest = rest.subarray(piece.length);
         missing -= piece.length;
       }
-      return Buffer.concat(pieces);
+      const [first] = pieces;
+      if (first === undefined || pieces.length > 1) return Buffer.concat(pieces);
+      return Buffer.from(first.buffer, first.byteOffset, first.length);
     },
     close: async () => await iterator.return?.(),
   };
