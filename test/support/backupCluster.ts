@@ -23,7 +23,7 @@ import { createLeaseClock } from "../../node/src/runtime/state/leaseClock.ts";
 import { createMarks } from "../../node/src/runtime/state/marks.ts";
 import { measureStoreSize } from "../../node/src/runtime/state/replicated.ts";
 import { holdState } from "../../node/src/runtime/state/stateHold.ts";
-import { encodeRaiseVersion, restoreVersion } from "../../node/src/stateMachine/clusterVersion.ts";
+import { encodeRaiseVersion, newestVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import {
   createLookup,
   type ExternalAuth,
@@ -31,12 +31,16 @@ import {
 } from "../../node/src/stateMachine/etcd/rights.ts";
 import type { Quota } from "../../node/src/stateMachine/quota.ts";
 import type { RequestOrBytes } from "../../node/src/stateMachine/request.ts";
-import { type CommandEntry, createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
+import {
+  type CommandEntry,
+  createStateMachine,
+  type StateMachine,
+} from "../../node/src/stateMachine/stateMachine.ts";
 import { recordsAt } from "../../node/src/store/snapshot.ts";
 import type { ValueWriter } from "../../node/src/store/storedValues.ts";
 import { withSource } from "../../scripts/operations/backup/openSource.ts";
 import { type RestoreOptions, restoreSource } from "../../scripts/operations/backup/restore.ts";
-import type { Etcd } from "../../scripts/operations/store/etcd.ts";
+import { type Etcd, RefusalError } from "../../scripts/operations/store/etcd.ts";
 import { a } from "../node/consensus/boots.ts";
 import { client } from "../node/http/etcd/client.ts";
 import { fixture } from "../node/http/fixture.ts";
@@ -52,6 +56,7 @@ import {
   rosterForSlots,
   signCertificate,
 } from "./signedCheckpoints.ts";
+import { createStagedMembers } from "./stagedMembers.ts";
 import { storeOptions } from "./storeCommands.ts";
 
 export type BackupClusterOptions = ExternalAuth &
@@ -59,6 +64,8 @@ export type BackupClusterOptions = ExternalAuth &
     readonly services?: readonly AnyService[];
     /** Stores the leader's large values. */
     readonly values?: ValueWriter;
+    /** The cluster version. */
+    readonly version?: number;
     readonly allowsRestore?: boolean;
     readonly recipients?: readonly string[];
     /** The contract's first beginning, as hex. */
@@ -91,6 +98,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
   const backups = createBackups({ ...shared, recipients });
   const restores = createRestores({
     ...shared,
+    clock: members.stagedMembers.clock,
     hasGenesis: async () => false,
     isAllowed: options.allowsRestore ?? false,
   });
@@ -105,8 +113,12 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
           headers: { ...headers, ...(token && { authorization: token }) },
           body: body instanceof Uint8Array ? Buffer.from(body) : JSON.stringify(body),
         });
-        const document = (await response.json()) as { readonly detail?: string };
-        if (!response.ok) throw new Error(`${response.status} ${document.detail}`);
+        const document = (await response.json()) as {
+          readonly detail?: string;
+          readonly code?: string;
+        };
+        if (!response.ok)
+          throw new RefusalError(`${response.status} ${document.detail}`, document.code);
         return document;
       },
     };
@@ -132,7 +144,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
       file: string,
       more: Partial<RestoreOptions> & { identity?: string; etcd?: Pick<Etcd, "call"> } = {},
     ) =>
-      withSource({ file, identity: more.identity }, (source) =>
+      withSource({ file, identity: more.identity, defersStateHash: true }, (source) =>
         restoreSource(more.etcd ?? connect(), source, { bump: 1_000, startsOver: false, ...more }),
       ),
     /** All committed keys of a keyspace, without their salts. */
@@ -168,7 +180,11 @@ function createMembers(options: BackupClusterOptions) {
     nowMs: () => clock.nowMs,
     propose: (request) => void dueRequests.push(request),
   });
-  const leader = createStateMachine({
+  const stagedMembers = createStagedMembers();
+  const leaderDisk = stagedMembers.open(0, () => leader);
+  const followerDisk = stagedMembers.open(1, () => follower);
+  const leader: StateMachine = createStateMachine({
+    staged: leaderDisk.files.staged,
     ...storeOptions,
     ...options,
     leaseTimes,
@@ -176,7 +192,10 @@ function createMembers(options: BackupClusterOptions) {
     guarded: listKeysWithOption("guarded", services),
     automaticKeys: listKeysWithOption("automatic", services),
   });
-  const follower = createStateMachine(storeOptions);
+  const follower: StateMachine = createStateMachine({
+    ...storeOptions,
+    staged: followerDisk.files.staged,
+  });
   let losesNextEntry = false;
 
   function commit(request: RequestOrBytes) {
@@ -195,10 +214,13 @@ function createMembers(options: BackupClusterOptions) {
     throw new CallError(outcome.fault, "refused");
   }
 
-  commit(encodeRaiseVersion(restoreVersion));
+  commit(encodeRaiseVersion(options.version ?? newestVersion));
   return {
     leader,
     follower,
+    stagedMembers,
+    leaderDisk,
+    followerDisk,
     log,
     read,
     commit,
@@ -219,7 +241,10 @@ function createMembers(options: BackupClusterOptions) {
 }
 
 /** Two of three members sign the state whenever a backup asks for a certificate. */
-function createNodeState({ leader, read, log }: ReturnType<typeof createMembers>, first: string) {
+function createNodeState(
+  { leader, leaderDisk, read, log }: ReturnType<typeof createMembers>,
+  first: string,
+) {
   const marks = createMarks(leader);
   const [entries, roster] = [createEntries(1), rosterForSlots([0, 1, 2])];
   const replica = createTestReplica({ entries, roster, certificate: null });
@@ -243,6 +268,7 @@ function createNodeState({ leader, read, log }: ReturnType<typeof createMembers>
   };
   const timing = { msMax: 1, nowMs: () => 0, pause: async () => undefined };
   const member = {
+    ...leaderDisk,
     replicated,
     runner: { replica: () => replica },
     signing: { replicated, certificates: { newest, format }, ...timing },

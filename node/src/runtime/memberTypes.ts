@@ -39,6 +39,7 @@ import type { SharedSecrets } from "./secrets/sharedSecrets.ts";
 import type { Execute } from "./state/leaseCalls.ts";
 import type { LeaseClock } from "./state/leaseClock.ts";
 import type { Replicated, ReplicatedOptions } from "./state/replicated.ts";
+import type { StagedCopies } from "./state/stagedCopies.ts";
 import type { SealKeys, StoreFiles } from "./state/storeFiles.ts";
 
 export type MemberOptions = {
@@ -101,6 +102,7 @@ export type Member = {
   readonly forwardedWrites: ForwardedWrites;
   readonly replicated: Replicated;
   readonly files: StoreFiles;
+  readonly stagedCopies: StagedCopies;
   readonly leaseEndMs: LeaseClock["endMs"];
   readonly execute: Execute;
   readonly receipts: Receipts;

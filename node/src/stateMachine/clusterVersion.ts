@@ -35,6 +35,8 @@ export const unrecordedLeadersVersion = 4;
 export const forwardedWritesVersion = 4;
 /** From this version on, every member can apply the entries of a restore, and refuses its clients meanwhile. */
 export const restoreVersion = 5;
+/** From this version on, every member can copy the files of a restore, and switch to them. */
+export const stagedRestoreVersion = 6;
 
 export const versionKey = toBytes("clusterVersion");
 

@@ -19,7 +19,7 @@ export type Outcome =
 
 export type Applied = Extract<Outcome, { readonly kind: "applied" }>;
 
-/** Why a request gets no log entry. `leader.unknown`: it was forwarded for another term. */
+/** Why a request gets no log entry. `leader.unknown`: it was forwarded for another term, or a restore is switching. */
 export type UnloggedFault = CommandFault | { readonly code: "leader.unknown" };
 
 export type CommandFault =

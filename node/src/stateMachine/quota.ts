@@ -86,6 +86,24 @@ export function requireMemory(
   if (liveBytes > quotaBytes + excessBytes) throw new EtcdError("noSpace");
 }
 
+/**
+ * The largest backup that a quota admits. A full store is above its quota, because the last write may cross it, and
+ * because internal keys are still written afterwards.
+ */
+export function addRestoreMargin(quotaBytes: number): number {
+  return quotaBytes + Math.max(entryBytesMax, quotaBytes / 8);
+}
+
+/** The quota for the commands of a restore. It leaves services room to adapt the tables of the largest backup. */
+export function widenForRestore(quota: Quota): Quota {
+  const { quotaBytes = unlimited, diskQuotaBytes = unlimited } = quota;
+  return {
+    ...quota,
+    quotaBytes: addRestoreMargin(quotaBytes) + entryBytesMax,
+    diskQuotaBytes: addRestoreMargin(diskQuotaBytes) + entryBytesMax,
+  };
+}
+
 export function isExceeded({ liveBytes, quotaBytes }: Usage): boolean {
   return liveBytes > quotaBytes;
 }

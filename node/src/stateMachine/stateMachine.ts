@@ -29,6 +29,8 @@ import {
 import type { ValueWriter } from "../store/storedValues.ts";
 import { toUtf8 } from "../store/utf8.ts";
 import { decodeWrites, encodeWrites, isWriteSet, type Write } from "../store/writes.ts";
+import { restoreService } from "./backup/commands.ts";
+import { isSwitchDue, type StagedValues, switchToStaged } from "./backup/switchToStaged.ts";
 import {
   authorsVersion,
   readClusterVersion,
@@ -43,7 +45,7 @@ import { createResponseWrite, withFirstSalt } from "./forwardedWrites.ts";
 import { mayWriteGuardedKeys } from "./handlers.ts";
 import { applyLegacyEntry, decodeLegacySnapshot } from "./legacyState.ts";
 import type { CommandFault, Outcome, UnloggedFault } from "./outcome.ts";
-import { findCompaction, type Quota } from "./quota.ts";
+import { findCompaction, type Quota, widenForRestore } from "./quota.ts";
 import { decodeRequest, type RequestOrBytes } from "./request.ts";
 import {
   beginTransaction,
@@ -156,6 +158,8 @@ export type StateMachineOptions = ExecuteOptions &
     readonly guarded?: readonly Interval[];
     /** Stores the clients' large values. Without it they stay in memory. */
     readonly values?: ValueWriter | undefined;
+    /** The files of a restore. */
+    readonly staged?: StagedValues | undefined;
     /** The newest cluster version that this program supports; `newestVersion` if not given. */
     readonly clusterVersionMax?: number;
     /** Called for each committed command that another member has executed. */
@@ -252,6 +256,8 @@ function* propose(
   }
   if (machine.uncommittedTerm !== position.term) discardUncommitted(machine);
   if (machine.consistentMoment !== null) yield* rollBackTo(store, machine.consistentMoment);
+  // The switch changes the store only when it is committed, so nothing may be executed on top of it before that.
+  if (isSwitchDue(store)) return { payload: null, fault: { code: "leader.unknown" } };
   machine.uncommittedTerm = position.term;
   machine.consistentMoment = currentMoment(store);
   leaseTimes.enterTerm(position.term);
@@ -265,7 +271,7 @@ function* propose(
     formerTerm: last === position.term ? before : last,
     caller,
     externalAuth: machine,
-    quota: machine,
+    quota: decoded?.service === restoreService ? widenForRestore(machine) : machine,
     sha256,
     guardedIntervals:
       decoded !== null && mayWriteGuardedKeys(decoded) ? [] : (machine.guarded ?? []),
@@ -339,8 +345,14 @@ function prove({ store, hasher, committed }: MachineState, key: Bytes): Proven |
 /** Changes passed to the hasher per step, which takes about 0.1 ms. */
 const notedAtOnce = 1_000;
 
-function* commit(machine: MachineState, moment: Moment): Steps<void> {
+/** @param written the moment after the entry's writes */
+function* commit(machine: MachineState, written: Moment): Steps<void> {
   const { store, hasher, committed, clusterVersionMax } = machine;
+  let moment = written;
+  if (written.system > committed.system && isSwitchDue(store, written.system)) {
+    yield* switchToStaged(store, machine.staged);
+    moment = currentMoment(store);
+  }
   let count = 0;
   for (const space of ["data", "system"] as const) {
     for (const version of changesAfter(store[space], committed[space])) {

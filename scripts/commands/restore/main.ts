@@ -1,5 +1,5 @@
 /** Checks a backup, and writes it into an empty cluster. */
-import { replacedReason } from "../../../node/src/stateMachine/backup/commands.ts";
+import { damagedReason, replacedReason } from "../../../node/src/stateMachine/backup/commands.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createProgressReporter } from "../../lib/progress.ts";
@@ -19,7 +19,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   // Connect first, so that a wrong password shows before gigabytes are checked.
   return await withStore(options, (etcd) => {
     printProgress("Checking the file.");
-    return withSource(options, async (source) => {
+    return withSource({ ...options, defersStateHash: true }, async (source) => {
       const signerNotes = await checkOrigin(source, options);
       return describeResult(source, await restore(etcd, source, options), signerNotes);
     });
@@ -60,7 +60,10 @@ async function restore(
   }
   return await restoreSource(etcd, source, { bump, startsOver, onPosition }).catch(
     (cause: unknown) => {
-      if (written === null || describeError(cause).includes(replacedReason)) throw cause;
+      const isFinal = [replacedReason, damagedReason].some((reason) =>
+        describeError(cause).includes(reason),
+      );
+      if (written === null || isFinal) throw cause;
       throw new Error(
         `${describeError(cause)}; ${written} of ${itemCount} items are written, and the same command goes on from there`,
         { cause },

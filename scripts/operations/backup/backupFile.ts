@@ -24,7 +24,7 @@ import type { Input } from "../store/input.ts";
 import { servicesPrefix } from "../store/leftOut.ts";
 import { createByteReader, DamageError, readFrame } from "./frames.ts";
 import { describeGaps } from "./gaps.ts";
-import { createItemCounter, type Item, type RestoreSource } from "./source.ts";
+import { createItemCounter, type HashedRecord, type Item, type RestoreSource } from "./source.ts";
 
 export type BackupSource = RestoreSource & {
   readonly header: BackupHeader;
@@ -44,12 +44,19 @@ const fileRowPrefix = `${servicesPrefix}content/files/`;
 
 setNativeTextCodec(longTexts);
 
+/** Each check costs a pass of SHA-256 over the whole file. */
+export type HashChecks = { readonly checksum: boolean; readonly stateHash: boolean };
+
 /** It does not check who signed the checkpoint: see signers.ts. @throws DamageError */
-export async function checkBackupFile(input: Input): Promise<BackupSource> {
+export async function checkBackupFile(
+  input: Input,
+  checks: HashChecks = { checksum: true, stateHash: true },
+): Promise<BackupSource> {
   const [hasher, counter] = [createKeyListHasher(sha256Bytes), createItemCounter()];
   const fileRows = new Map<string, string>();
   const authKeys = new Set<string>([enabledKey, rootKey]);
   const lostKeys: string[] = [];
+  const hashedRecords: HashedRecord[] = [];
   let [header, ticket]: [BackupHeader | null, string] = [null, ""];
 
   async function checkItem(item: Item): Promise<void> {
@@ -63,7 +70,7 @@ export async function checkBackupFile(input: Input): Promise<BackupSource> {
     const { key, salt, value } = record;
     // Otherwise bytes could move between salt and value without changing the hash.
     if (value === null || salt.length !== saltBytes) throw new DamageError("a record is invalid");
-    hasher.add(space, record, hashValue({ salt, value }, sha256Bytes));
+    if (checks.stateHash) hasher.add(space, record, hashValue({ salt, value }, sha256Bytes));
     if (space === "system") authKeys.delete(key);
     else if (key.startsWith(fileRowPrefix)) fileRows.set(key.slice(fileRowPrefix.length), value);
   }
@@ -71,24 +78,19 @@ export async function checkBackupFile(input: Input): Promise<BackupSource> {
   function addHashes(kind: "withheld" | "lost", records: readonly Version[]): void {
     for (const record of records) {
       hasher.add(kind === "lost" ? "data" : "system", record, record.value ?? noBytes);
+      hashedRecords.push({ kind, record });
       if (kind === "lost") lostKeys.push(record.key);
     }
   }
 
-  for await (const section of readSections(input)) {
+  for await (const section of readSections(input, checks.checksum)) {
     if (section.kind === "header") header = section.header;
     else if (section.kind === "end") ticket = section.sha256;
     else if (section.kind === "items") for (const item of section.items) await checkItem(item);
     else addHashes(section.kind, section.records);
   }
   if (header === null) throw new DamageError("it has no header");
-  const stateHash = hasher.hash({ data: header.revision, compacted: header.compacted });
-  if (
-    `0x${Buffer.from(stateHash, "latin1").toString("hex")}` !==
-    header.certified.checkpoint.stateHash
-  )
-    throw new DamageError("its keys are not those that the members signed");
-  if (hasher.hasDuplicates()) throw new DamageError("it has a key twice");
+  if (checks.stateHash) requireSignedHash(hasher, header);
   const { time } = header;
   const missingFiles = [...fileRows]
     .filter(([, row]) => readExpiryMs(row) > time)
@@ -101,13 +103,29 @@ export async function checkBackupFile(input: Input): Promise<BackupSource> {
     ticket,
     description: `the backup of revision ${header.revision}, taken at ${new Date(time).toISOString()}`,
     request: { ...describeOrigin(header), ...counter.sizes, permissions },
+    signed: { stateHash: header.certified.checkpoint.stateHash, compacted: header.compacted },
+    hashedRecords,
     counts: counter.counts,
     notes: describeGaps({ missingFiles, lostKeys }),
+    ...(!checks.stateHash && { checkStateHash: () => checkBackupFile(input) }),
     async *readItems() {
-      for await (const section of readSections(input))
+      for await (const section of readSections(input, false))
         if (section.kind === "items") yield section.items;
     },
   };
+}
+
+function requireSignedHash(
+  hasher: ReturnType<typeof createKeyListHasher>,
+  header: BackupHeader,
+): void {
+  const stateHash = hasher.hash({ data: header.revision, compacted: header.compacted });
+  if (
+    `0x${Buffer.from(stateHash, "latin1").toString("hex")}` !==
+    header.certified.checkpoint.stateHash
+  )
+    throw new DamageError("its keys are not those that the members signed");
+  if (hasher.hasDuplicates()) throw new DamageError("it has a key twice");
 }
 
 function describeOrigin({
@@ -126,10 +144,11 @@ function readExpiryMs(row: string): number {
   return Number(/"expiresMs":(\d+)/.exec(row)?.[1] ?? 0);
 }
 
-async function* readSections(input: Input): AsyncGenerator<Section, void> {
+async function* readSections(input: Input, checksChecksum: boolean): AsyncGenerator<Section, void> {
   const bytes = createByteReader(input.read());
   try {
-    const hash = createHash("sha256").update(await bytes.read(magic.length));
+    const start = await bytes.read(magic.length);
+    const hash = checksChecksum ? createHash("sha256").update(start) : null;
     let file: { readonly name: string; readonly parts: Buffer[]; bytes: number } | null = null;
     for (;;) {
       const { kind, head, content } = await readFrame(bytes, frameKinds);
@@ -139,12 +158,13 @@ async function* readSections(input: Input): AsyncGenerator<Section, void> {
         file = null;
       }
       if (kind === "end") {
-        if (!hash.digest().equals(content)) throw new DamageError("its checksum is wrong");
+        if (hash?.digest().equals(content) === false)
+          throw new DamageError("its checksum is wrong");
         if ((await bytes.read(1)).length > 0) throw new DamageError("it has bytes after its end");
         yield { kind, sha256: content.toString("hex") };
         return;
       }
-      hash.update(head).update(content);
+      hash?.update(head).update(content);
       if (kind === "file") file = { name: content.toString(), parts: [], bytes: 0 };
       else if (kind !== "part") yield parseSection(kind, content);
       else if (file === null || file.bytes > fileBytesMax)

@@ -1,5 +1,5 @@
 /** Recognises the format of a file, decrypts it if need be, and checks all of it. */
-import { hash } from "node:crypto";
+import { createCipheriv, randomBytes } from "node:crypto";
 import { magic } from "../../../node/src/runtime/backup/format.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -20,6 +20,8 @@ export type SourceOptions = SnapshotOptions & {
   readonly file: string;
   /** A file with age identities. */
   readonly identity?: string | undefined;
+  /** Whether to check a backup only for damage, because the members that restore it compute its state hash. */
+  readonly defersStateHash?: boolean;
 };
 
 /**
@@ -53,13 +55,15 @@ export async function withSource<Result>(
 
 async function withCheckedInput<Result>(
   input: Input,
-  options: SourceOptions,
+  options: SourceOptions & { readonly isDecrypted?: boolean },
   use: (source: RestoreSource) => Promise<Result>,
 ): Promise<Result> {
-  const { file, identity } = options;
+  const { file, identity, defersStateHash = false, isDecrypted = false } = options;
   const start = await readStart(input);
   const format = recogniseFormat(start);
-  if (start.startsWith(magic)) return await use(await checkBackupFile(input));
+  // Decryption finds any damage, so the checksum would add nothing to it.
+  const checks = { stateHash: !defersStateHash, checksum: !(defersStateHash && isDecrypted) };
+  if (start.startsWith(magic)) return await use(await checkBackupFile(input, checks));
   if (format === "etcdSnapshot" || format === "clusterSnapshot") {
     const read = format === "etcdSnapshot" ? readEtcdSnapshot : readClusterSnapshot;
     return await withSnapshotFile(input, async (snapshotFile) =>
@@ -74,7 +78,11 @@ async function withCheckedInput<Result>(
   }
   const decrypted = await decryptInput(input, identity);
   const name = `the decrypted content of ${nameFile(file)}`;
-  return await withCheckedInput(decrypted, { ...options, file: name, identity: undefined }, use);
+  return await withCheckedInput(
+    decrypted,
+    { ...options, file: name, identity: undefined, isDecrypted: true },
+    use,
+  );
 }
 
 function describeFormat(start: string): string {
@@ -90,18 +98,23 @@ function describeFormat(start: string): string {
 
 /**
  * A file is checked first, and read again for the restore. If it changed in between, unchecked keys would be written.
- * Every read of a file has the same chunks, so their hashes can be compared. snapshotFile.ts checks `readAt`.
+ * Every read of a file has the same chunks, so their tags can be compared. snapshotFile.ts checks `readAt`.
+ *
+ * The tags are GMACs, which are ten times as fast as SHA-256. They never leave this process, so one nonce is enough.
  */
 function requireUnchanged(input: Input): Input {
-  const hashes: string[] = [];
+  const tags: string[] = [];
+  const [key, nonce] = [randomBytes(32), randomBytes(12)];
   return {
     ...input,
     async *read() {
       let index = 0;
       for await (const chunk of input.read()) {
-        const chunkHash = hash("sha256", chunk, "base64");
-        hashes[index] ??= chunkHash;
-        if (hashes[index] !== chunkHash) throw new DamageError("it changed while it was read");
+        const mac = createCipheriv("aes-256-gcm", key, nonce).setAAD(chunk);
+        mac.final();
+        const tag = mac.getAuthTag().toString("base64");
+        tags[index] ??= tag;
+        if (tags[index] !== tag) throw new DamageError("it changed while it was read");
         index += 1;
         yield chunk;
       }

@@ -1,9 +1,14 @@
-/** Sends a checked file to a cluster. The cluster keeps the progress, so a second run skips what is written. */
+/**
+ * Sends a checked file to a cluster. The cluster keeps the progress, so a second run skips what is written.
+ *
+ * The members stage the records in files, and then switch to them. A cluster with members that cannot do that replays
+ * the records through its log.
+ */
+import type { SwitchStatus } from "../../../node/src/runtime/backup/stagedRestore.ts";
 import type { RestoreStatus } from "../../../node/src/stateMachine/backup/commands.ts";
-import { copyWritten, writeNumber, writer } from "../../../node/src/store/codec.ts";
-import { writeRecord } from "../../../node/src/store/snapshot.ts";
-import { spaces } from "../../../node/src/store/writes.ts";
-import type { Etcd } from "../store/etcd.ts";
+import { attachmentKey } from "../../../node/src/stateMachine/etcd/leases.ts";
+import { type Etcd, RefusalError } from "../store/etcd.ts";
+import { readBatches } from "./batches.ts";
 import type { Item, RestoreSource } from "./source.ts";
 
 export type RestoreOptions = {
@@ -26,38 +31,40 @@ export type RestoreResult = RestoreStatus & {
 /** As etcd recommends for Kubernetes. It covers a day of 10,000 writes a second after the backup. */
 export const defaultBump = 1_000_000_000;
 
-type Batch = {
-  readonly position: number;
-  readonly count: number;
-  readonly path: string;
-  readonly body: Uint8Array;
-};
+type Send = (path: string, body: object) => Promise<SwitchStatus>;
 
-/**
- * The size of a batch in the log. Keys that share a revision must share a log entry to keep it, so a batch ends at the
- * first new revision after `bytes`, and only at `bytesMax` within a revision.
- */
-const batchLimits = { bytes: 1_048_576, bytesMax: 6 * 1_048_576 };
-/** The difference between a key's size in the log and in a batch, rounded up. */
-const entryOverheadBytes = 64;
+/** How often batches are sent again, if too few members have them. */
+const resendsMax = 2;
 
 export async function restoreSource(
   etcd: Pick<Etcd, "call">,
-  source: RestoreSource,
-  { bump, startsOver, onPosition, mayFinish }: RestoreOptions,
+  file: RestoreSource,
+  options: RestoreOptions,
 ): Promise<RestoreResult> {
-  const headers = { "restore-ticket": source.ticket };
-  const send = async (path: string, body: object) =>
-    (await etcd.call(`/@cluster/restore${path}`, { body, headers })) as RestoreStatus;
-  let status = await send("", { ...source.request, bump, startsOver });
-  const start = { resumedAt: status.position, wasFinished: status.isFinished };
+  const { onPosition, mayFinish } = options;
+  const headers = { "restore-ticket": file.ticket };
+  const send: Send = async (path, body) =>
+    (await etcd.call(`/@cluster/restore${path}`, { body, headers })) as SwitchStatus;
+  let status = await begin(send, file, options);
+  const isStaged = status.phase !== undefined;
+  const source = isStaged ? file : prepareReplay(file);
+  const hashedCount = source.hashedRecords.length;
+  const countWritten = () => Math.max(0, status.position - hashedCount);
+  const start = { resumedAt: countWritten(), wasFinished: status.isFinished };
+
+  async function record(next: RestoreStatus): Promise<void> {
+    status = next;
+    onPosition?.(countWritten());
+    if (status.phase === "staging" && status.position === countRecords(source))
+      status = await switchToStaged(send, source);
+  }
+
+  if (!status.isFinished) await record(status);
   // Another run with the same file may get ahead, and its batches may end elsewhere.
-  while (status.position < source.request.itemCount) {
+  while (status.position < hashedCount + source.request.itemCount) {
     const { position } = status;
-    onPosition?.(position);
-    for await (const batch of readAhead(createBatches(source.readItems(), position))) {
-      status = await send(batch.path, batch.body);
-      onPosition?.(status.position);
+    for await (const batch of readBatches(source, isStaged, position)) {
+      await record(await send(batch.path, batch.body));
       if (status.position !== batch.position + batch.count) break;
     }
     if (status.position === position) throw new Error(`the restore is stuck at item ${position}`);
@@ -67,60 +74,63 @@ export async function restoreSource(
   return { ...status, ...start };
 }
 
-/** Reads and decrypts the next batch while the cluster writes this one. */
-async function* readAhead(batches: AsyncGenerator<Batch, void>): AsyncGenerator<Batch, void> {
+async function begin(
+  send: Send,
+  source: RestoreSource,
+  { bump, startsOver }: RestoreOptions,
+): Promise<RestoreStatus> {
+  const request = { ...source.request, bump, startsOver };
+  const itemCount = source.hashedRecords.length + request.itemCount;
+  const staged = { recordCount: countRecords(source), signed: source.signed };
   try {
-    for (let next = await batches.next(); next.done !== true; ) {
-      const following = batches.next();
-      following.catch(() => undefined);
-      yield next.value;
-      next = await following;
-    }
-  } finally {
-    await batches.return();
+    const status = await send("/staged", { ...request, itemCount, staged });
+    // This resumes a replay, in which members check nothing.
+    if (status.phase === undefined && !status.isFinished) await source.checkStateHash?.();
+    return status;
+  } catch (error) {
+    const code = error instanceof RefusalError ? error.problemCode : null;
+    if (code !== "request.unknownPath" && code !== "members.behind") throw error;
+    await source.checkStateHash?.();
+    return await send("", { ...request, ...prepareReplay(source).request });
   }
 }
 
-/** @param start how many items to skip */
-async function* createBatches(
-  lists: AsyncIterable<readonly Item[]>,
-  start: number,
-): AsyncGenerator<Batch, void> {
-  const output = writer();
-  let [index, count, lastRevision] = [0, 0, 0];
+/** Leaves out the lost keys' attachments to leases, as a switch does. They would delete later keys of the same names. */
+function prepareReplay(source: RestoreSource): RestoreSource {
+  const leased = source.hashedRecords.filter(({ record }) => record.lease !== "");
+  const attachments = new Set(leased.map(({ record }) => attachmentKey(record.lease, record.key)));
+  const isKept = (item: Item) =>
+    item.kind === "file" || item.space === "data" || !attachments.has(item.record.key);
+  return {
+    ...source,
+    request: { ...source.request, itemCount: source.request.itemCount - attachments.size },
+    hashedRecords: [],
+    async *readItems() {
+      for await (const items of source.readItems()) yield items.filter(isKept);
+    },
+  };
+}
 
-  function* flush(): Generator<Batch, void> {
-    if (count === 0) return;
-    const position = index - count;
-    const path = `/records?position=${position}&count=${count}`;
-    const batch = { position, count, path, body: copyWritten(output) };
-    [output.length, count] = [0, 0];
-    yield batch;
-  }
+function countRecords({ hashedRecords, request, counts }: RestoreSource): number {
+  return hashedRecords.length + request.itemCount - counts.files;
+}
 
-  function* add(item: Item): Generator<Batch, void> {
-    if (item.kind === "file") {
-      yield* flush();
-      const path = `/files?position=${index}&name=${encodeURIComponent(item.name)}`;
-      yield { position: index, count: 1, path, body: item.content };
-      return;
+async function switchToStaged(send: Send, source: RestoreSource): Promise<RestoreStatus> {
+  for (let resends = 0; ; ) {
+    const { missing = [], ...status } = await send("/switch", {});
+    if (status.phase !== "staging") return status;
+    const [first] = missing;
+    if (first === undefined) continue;
+    if (resends === resendsMax) {
+      throw new Error(
+        "too few members have stored the backup's values: expected a quorum that is running and has free disk space",
+      );
     }
-    const { space, record } = item;
-    const isSameRevision = space === "data" && record.modRevision === lastRevision;
-    const recordBytes = record.key.length + (record.value?.length ?? 0);
-    const bytes = output.length + recordBytes + (count + 1) * entryOverheadBytes;
-    if (bytes > (isSameRevision ? batchLimits.bytesMax : batchLimits.bytes)) yield* flush();
-    writeNumber(output, spaces.indexOf(space), 1);
-    writeRecord(output, record);
-    count += 1;
-    lastRevision = space === "data" ? record.modRevision : 0;
-  }
-
-  for await (const items of lists) {
-    for (const item of items) {
-      if (index >= start) for (const batch of add(item)) yield batch;
-      index += 1;
+    resends += 1;
+    const positions = new Set(missing);
+    for await (const batch of readBatches(source, true, first)) {
+      if (positions.delete(batch.position)) await send(batch.path, batch.body);
+      if (positions.size === 0) break;
     }
   }
-  yield* flush();
 }

@@ -4,6 +4,7 @@
  * A snapshot has a history of changes, and a restore needs each key's last version in the order of the revisions. So the
  * file is scanned for the positions of those versions, and their values are read when they are needed.
  */
+import { createCipheriv, hash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { attachmentKey, leaseRecordKey } from "../../../node/src/stateMachine/etcd/leases.ts";
 import {
@@ -18,6 +19,7 @@ import { createInternalRecord } from "../../../node/src/stateMachine/etcd/snapsh
 import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { type Bytes, noBytes, toBytes } from "../../../node/src/store/bytes.ts";
 import type { Version } from "../../../node/src/store/version.ts";
+import { saltBytes } from "../../../node/src/store/writes.ts";
 import { DamageError } from "./frames.ts";
 import type { SnapshotFile } from "./snapshotFile.ts";
 import { createItemCounter, formatCounts, type Item, type RestoreSource } from "./source.ts";
@@ -117,14 +119,29 @@ export async function checkSnapshot(
       permissions: hadPermissions ? "external" : "off",
       cluster: null,
     },
+    signed: null,
+    hashedRecords: [],
     counts: counter.counts,
     notes: [
       ...snapshot.notes,
       ...describeUsers(snapshot),
       ...describeOrphans(orphans.length, leaseTtl),
     ],
-    readItems: () => toLists(listItems()),
+    readItems: () => toLists(addSalts(listItems(), file.ticket)),
   };
+}
+
+/** The salts derive from the secret ticket, so that a batch that is sent again has the same hashes. */
+function* addSalts<Element extends { readonly record: Version }>(
+  items: Iterable<Element>,
+  ticket: string,
+): Generator<Element, void> {
+  const zeros = Buffer.alloc(saltBytes);
+  const stream = createCipheriv("aes-256-ctr", hash("sha256", `salts ${ticket}`, "buffer"), zeros);
+  for (const item of items) {
+    const salt = toBytes(stream.update(zeros).toString("latin1"));
+    yield { ...item, record: { ...item.record, salt } };
+  }
 }
 
 function* listInternalKeys({

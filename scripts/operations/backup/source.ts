@@ -1,5 +1,6 @@
 /** What `restore` needs from a file, whatever its format. */
 import type { RestoreRequest } from "../../../node/src/runtime/backup/restores.ts";
+import type { StagedPlan } from "../../../node/src/stateMachine/backup/progress.ts";
 import { storedBytesMin } from "../../../node/src/storage/storeFiles/storeFiles.ts";
 import { locationBytes, versionBytes } from "../../../node/src/store/keyspace.ts";
 import type { Version } from "../../../node/src/store/version.ts";
@@ -7,10 +8,13 @@ import { type SpaceName, saltBytes } from "../../../node/src/store/writes.ts";
 import { servicesPrefix } from "../store/leftOut.ts";
 import { DamageError } from "./frames.ts";
 
-/** A record is a key that has a value. Its salt is not restored. */
+/** A record is a key that has a value. */
 export type Item =
   | { readonly kind: "record"; readonly space: SpaceName; readonly record: Version }
   | { readonly kind: "file"; readonly name: string; readonly content: Uint8Array };
+
+/** A key that is not restored. In place of its value it has SHA-256(salt ‖ value), which the state's hash needs. */
+export type HashedRecord = { readonly kind: "withheld" | "lost"; readonly record: Version };
 
 /** A file that has been checked from its first byte to its last. */
 export type RestoreSource = {
@@ -19,6 +23,10 @@ export type RestoreSource = {
   /** A SHA-256 of the content, in hex. Only somebody who can read the content may be able to know it. */
   readonly ticket: string;
   readonly request: Omit<RestoreRequest, "bump" | "startsOver">;
+  readonly signed: StagedPlan["signed"];
+  /** Present if that check was left to the members. Call it if they do not do it. @throws DamageError */
+  readonly checkStateHash?: () => Promise<unknown>;
+  readonly hashedRecords: readonly HashedRecord[];
   readonly counts: ItemCounts;
   /** What the file lacks, and what to do about it. */
   readonly notes: readonly string[];
@@ -58,10 +66,9 @@ export function createItemCounter(): ItemCounter {
 
   function addRecord(space: SpaceName, { key, value }: Version): void {
     const valueBytes = value?.length ?? 0;
-    const isInFile =
-      space === "data" && !key.startsWith(servicesPrefix) && valueBytes >= storedBytesMin;
-    sizes.memoryBytes += versionBytes + key.length + (isInFile ? locationBytes : valueBytes);
-    if (isInFile) sizes.diskBytes += saltBytes + valueBytes;
+    const isStored = space === "data" && isInFile({ key, value });
+    sizes.memoryBytes += versionBytes + key.length + (isStored ? locationBytes : valueBytes);
+    if (isStored) sizes.diskBytes += saltBytes + valueBytes;
     const [, name] = countedPrefixes.find(([prefix]) => key.startsWith(prefix)) ?? [];
     if (space === "data") counts.keys += 1;
     else if (name !== undefined) counts[name] += 1;
@@ -79,6 +86,11 @@ export function createItemCounter(): ItemCounter {
       else addRecord(item.space, item.record);
     },
   };
+}
+
+/** Whether members keep this value of a client's key in a file. */
+export function isInFile({ key, value }: Pick<Version, "key" | "value">): boolean {
+  return (value?.length ?? 0) >= storedBytesMin && !key.startsWith(servicesPrefix);
 }
 
 function rankItem(item: Item): number {

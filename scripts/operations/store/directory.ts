@@ -27,7 +27,7 @@ import { emptyKeyspace, type Keyspace } from "../../../node/src/store/keyspace.t
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
-import { listValueFiles } from "./directoryValues.ts";
+import { listValueFiles, openStagedValues } from "./directoryValues.ts";
 import { type LegacyCounter, replayLegacyCounter } from "./legacyCounter.ts";
 
 export type DirectoryState = {
@@ -137,7 +137,11 @@ function readCurrentFormat(directory: string): NodeLog {
   const { stored, entries, damage } = readLog(directory, sha256Chain);
   const { term = 0, index = 0 } = entries.at(-1) ?? stored?.snapshot.at ?? {};
   const load = (): LoadedState => {
-    const machine = createStateMachine({ sha256: sha256Bytes, makeSalt });
+    const machine = createStateMachine({
+      sha256: sha256Bytes,
+      makeSalt,
+      staged: openStagedValues(directory),
+    });
     if (stored !== null) {
       const { state, at } = stored.snapshot;
       const manifest = parseManifest(state);

@@ -2,8 +2,11 @@
  * Reads the values that a data directory keeps in files. Each is checked against its hash in the index. The manifest's
  * seal cannot be checked here, because only the enclaves have its key.
  */
+
+import type { StagedValues } from "../../../node/src/stateMachine/backup/switchToStaged.ts";
 import { FileReader } from "../../../node/src/storage/storeFiles/dataFile.ts";
 import type { Manifest } from "../../../node/src/storage/storeFiles/manifest.ts";
+import { stagedFileName } from "../../../node/src/storage/storeFiles/stagedFiles.ts";
 import { matchesValueHash } from "../../../node/src/storage/storeFiles/valueReader.ts";
 import { findVersion, type Keyspace } from "../../../node/src/store/keyspace.ts";
 import {
@@ -40,6 +43,14 @@ class ReadOnlyFile implements ValueFile {
 
 export function listValueFiles(directory: string, manifest: Manifest): ValueFile[] {
   return manifest.values.map(({ name }) => new ReadOnlyFile(directory, name));
+}
+
+/** For a log that switches to the files of a restore. */
+export function openStagedValues(directory: string): StagedValues {
+  return {
+    open: ({ fileNumber }) => new ReadOnlyFile(directory, stagedFileName(fileNumber)),
+    adopt: () => undefined,
+  };
 }
 
 /**

@@ -11,9 +11,11 @@ import {
   summarySchema,
   toLastBackup,
 } from "../../runtime/backup/format.ts";
-import { type Restorer, restoreRequestSchema } from "../../runtime/backup/restores.ts";
+import { restoreRequestSchema, stagedRequestSchema } from "../../runtime/backup/restores.ts";
+import type { Restorer } from "../../runtime/backup/stagedRestore.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
 import { entryBytesMax } from "../../stateMachine/limits.ts";
+import { type Writer, writeBytes, writer, writtenSoFar } from "../../store/codec.ts";
 import { createDenialHandler, identifyCaller, readCallerRights } from "../auth/caller.ts";
 import { readBody, readBytes } from "../message/body.ts";
 import { invalid, parseJsonBody } from "../message/jsonBody.ts";
@@ -50,7 +52,7 @@ export const backupRoutes: readonly Endpoint[] = [
   {
     method: "POST",
     path: "/@cluster/restore",
-    about: "for `dstack-cluster restore`: begins or resumes a restore; needs root",
+    about: "for `dstack-cluster restore`: begins or resumes a restore through the log; needs root",
     handle: (options, context) =>
       restore(options, context, async (restorer) =>
         requireBackups(options).restores.begin(
@@ -58,6 +60,32 @@ export const backupRoutes: readonly Endpoint[] = [
           await readJson(context, restoreRequestSchema),
         ),
       ),
+  },
+  {
+    method: "POST",
+    path: "/@cluster/restore/staged",
+    about: "for `dstack-cluster restore`: begins or resumes a restore into files; needs root",
+    handle: (options, context) =>
+      restore(options, context, async (restorer) =>
+        requireBackups(options).restores.begin(
+          restorer,
+          await readJson(context, stagedRequestSchema),
+        ),
+      ),
+  },
+  {
+    method: "POST",
+    path: "/@cluster/restore/batches",
+    about: "for `dstack-cluster restore`: stages records of the backup",
+    query: { position },
+    handle: stageBatch,
+  },
+  {
+    method: "POST",
+    path: "/@cluster/restore/switch",
+    about: "for `dstack-cluster restore`: checks the staged records, and switches to them",
+    handle: (options, context) =>
+      restore(options, context, (restorer) => requireBackups(options).restores.switch(restorer)),
   },
   {
     method: "POST",
@@ -187,6 +215,22 @@ async function inspect(options: AppOptions, context: Context): Promise<HttpRespo
   await requireRoot(options, context);
   const caller = await identifyCaller(options.service, getCredentials(context));
   return jsonResponse(await requireBackups(options).restores.inspect(caller));
+}
+
+/** A new buffer for each batch would cause a full garbage collection after every few batches. */
+let spareBody: WeakRef<Writer> | null = null;
+
+function stageBatch(options: AppOptions, context: Context): Promise<HttpResponse> {
+  const position = readCount(readQuery(getQueryString(context), ["position"]), "position");
+  const { restores } = requireBackups(options);
+  return restore(options, context, async (restorer) => {
+    const body = spareBody?.deref() ?? writer();
+    [spareBody, body.length] = [null, 0];
+    await readBytes(context.req.raw, entryBytesMax, (piece) => writeBytes(body, piece));
+    const status = await restores.stage(restorer, position, writtenSoFar(body));
+    spareBody = new WeakRef(body);
+    return status;
+  });
 }
 
 function writeRecords(options: AppOptions, context: Context): Promise<HttpResponse> {

@@ -13,16 +13,26 @@ import {
 import {
   finishedKey,
   type RestoreOrigin,
+  type RestorePlan,
   readProgress,
 } from "../../stateMachine/backup/progress.ts";
-import { newestVersion, restoreVersion } from "../../stateMachine/clusterVersion.ts";
-import type { Sha256 } from "../../store/stateTree.ts";
+import {
+  newestVersion,
+  restoreVersion,
+  stagedRestoreVersion,
+} from "../../stateMachine/clusterVersion.ts";
 import { fromUtf8 } from "../../store/utf8.ts";
 import { CallError } from "../calls/calls.ts";
 import type { NodeApi } from "../nodeApi.ts";
-import type { NodeState } from "../nodeState.ts";
 import { hashSchema, hexSchema } from "../proofs/certified.ts";
 import { requireClusterVersion } from "../state/membersBehind.ts";
+import { requireRoom } from "./restoreLimits.ts";
+import {
+  createStagedRestore,
+  type Restorer,
+  type StagedRestore,
+  type StagedRestoreOptions,
+} from "./stagedRestore.ts";
 
 /** Revisions are stored in 6 bytes. This leaves room for the sum of two such numbers, and for later writes. */
 const count = z.int().min(0).max(1e14);
@@ -47,18 +57,25 @@ export const restoreRequestSchema = z.strictObject({
 });
 export type RestoreRequest = Readonly<z.output<typeof restoreRequestSchema>>;
 
+export const stagedRequestSchema = restoreRequestSchema.extend({
+  staged: z.strictObject({
+    recordCount: count,
+    signed: z.strictObject({ stateHash: hashSchema, compacted: count }).nullable(),
+  }),
+});
+
 /** `isAllowed` is the setting of this member. */
 export type RestoreInspection = RestoreReadiness & { readonly isAllowed: boolean };
 
-/** Identifies the caller and its restore. */
-export type Restorer = { readonly caller: string | null; readonly ticket: string };
-
 /** All functions throw CallError, and `inspect` and `begin` also throw MembersBehindError. */
-export type Restores = {
+export type Restores = StagedRestore & {
   /** Whether this is the ticket of the cluster's restore. The leader decides whether that is enough. */
   acceptsTicket(ticket: string): Promise<boolean>;
   inspect(caller: string | null): Promise<RestoreInspection>;
-  begin(restorer: Restorer, request: RestoreRequest): Promise<RestoreStatus>;
+  begin(
+    restorer: Restorer,
+    request: RestoreRequest & Pick<RestorePlan, "staged">,
+  ): Promise<RestoreStatus>;
   /** @param records one character per byte */
   write(
     restorer: Restorer,
@@ -73,11 +90,9 @@ export type Restores = {
   finish(restorer: Restorer): Promise<RestoreStatus>;
 };
 
-export type RestoresOptions = {
+export type RestoresOptions = StagedRestoreOptions & {
   readonly service: Pick<NodeApi, "command" | "getServiceContext" | "store">;
-  readonly nodeState: NodeState;
   readonly services: readonly AnyService[];
-  readonly sha256: Sha256;
   /**
    * A restore writes guarded tables, which contracts rely on and root cannot write otherwise. So it needs the measured
    * configuration's consent, unless quotes are simulated.
@@ -100,12 +115,13 @@ export function createRestores(options: RestoresOptions): Restores {
     return execute<RestoreStatus>(caller, encodeRestoreCommand(command, records));
   }
 
-  function requireRestoreVersion(): void {
+  function requireRestoreVersion(version = restoreVersion): void {
     const { member, names } = nodeState;
-    if (member !== null) requireClusterVersion({ ...member, names }, restoreVersion, "a restore");
+    if (member !== null) requireClusterVersion({ ...member, names }, version, "a restore");
   }
 
   return {
+    ...createStagedRestore(options, send),
     acceptsTicket: (ticket) =>
       service.store.read("linearizable", (_store, _moment, lookup) => {
         const progress = readProgress(lookup) ?? readProgress(lookup, finishedKey);
@@ -117,13 +133,14 @@ export function createRestores(options: RestoresOptions): Restores {
       return { ...readiness, isAllowed: allowsRestore(options) };
     },
     async begin({ caller, ticket }, request) {
-      const { revision, index, bump, itemCount, permissions, startsOver } = request;
-      requireRestoreVersion();
+      const { revision, index, bump, itemCount, permissions, startsOver, staged } = request;
+      requireRestoreVersion(staged === undefined ? restoreVersion : stagedRestoreVersion);
       const obstacle = findObstacle(options, request);
       if (obstacle !== null)
         throw new CallError({ code: "command.refused", reason: obstacle }, obstacle);
+      requireRoom(service.store.size(), request);
       const origin = await compareClusters(options, request.cluster);
-      const plan = { revision, index, bump, itemCount, services: request.services, origin };
+      const plan = { revision, index, bump, itemCount, services: request.services, origin, staged };
       return await send(caller, { ticket, step: "begin", plan, permissions, startsOver });
     },
     write: ({ caller, ticket }, { position, count, records }) =>
@@ -158,16 +175,7 @@ function findObstacle(options: RestoresOptions, request: RestoreRequest): string
   if (request.clusterVersion > newestVersion) {
     return `the backup is from cluster version ${request.clusterVersion}, and this cluster supports versions up to ${newestVersion}: expected a cluster of the release that wrote it, or of a later one`;
   }
-  const { memory, disk } = options.service.store.size();
-  const quotas = [
-    ["STORE_MEMORY_QUOTA", request.memoryBytes, memory.quotaBytes],
-    ["STORE_DISK_QUOTA", request.diskBytes, disk.quotaBytes],
-  ] as const;
-  const exceeded = quotas.find(([, neededBytes, quotaBytes]) => neededBytes > quotaBytes);
-  if (exceeded === undefined) return null;
-  const [name, neededBytes, quotaBytes] = exceeded;
-  const mebibyte = 1_048_576;
-  return `the backup needs ${Math.ceil(neededBytes / mebibyte)} MiB of ${name}, and this cluster has ${Math.floor(quotaBytes / mebibyte)} MiB: expected larger members, or a larger quota`;
+  return null;
 }
 
 async function compareClusters(

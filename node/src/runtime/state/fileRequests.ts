@@ -5,6 +5,7 @@
  * 1. a piece of a file: name, offset (6), length (4), hash. The response is 1 and the bytes, or 0.
  * 2. values: for each its key and mod revision (6). The response has salt ‖ value for each, or an empty text.
  * 3. whether the disk has free space. The response is 1 or 0.
+ * 4. which batches of a restore are verified on the disk. The response has their revisions (6 each).
  *
  * Texts follow their length (4).
  */
@@ -32,7 +33,7 @@ import type { FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
 /** A service name whose messages the node handles itself. */
 export const filesService = "dstack-cluster-files";
 
-const kinds = { piece: 1, values: 2, freeSpace: 3 } as const;
+const kinds = { piece: 1, values: 2, freeSpace: 3, verifiedBatches: 4 } as const;
 /** Keys can be as long as values, so the total size of the keys in a request is limited too. */
 const keyBytesMax = 65_536;
 const pieceMsMax = 10_000;
@@ -48,12 +49,19 @@ export async function handleFileRequest(
   const input = reader(payload);
   const kind = readNumber(input, 1);
   if (kind === kinds.freeSpace) return Uint8Array.of((await files.hasFreeSpace()) ? 1 : 0);
+  if (kind === kinds.verifiedBatches) return encodeRevisions(files.staged.verified());
   if (kind === kinds.values) return encodeValues(readRequestedVersions(input, data), files);
   const name = readText(input);
   const [offset, length, hash] = [readNumber(input, 6), readNumber(input, 4), readText(input)];
   if (kind !== kinds.piece || !isFullyRead(input)) throw new Error("expected a request for files");
   const piece = await files.readPiece({ name, offset, length, hash });
   return piece === null ? Uint8Array.of(0) : Buffer.concat([Uint8Array.of(1), piece]);
+}
+
+function encodeRevisions(revisions: Iterable<number>): Uint8Array {
+  const output = writer();
+  for (const revision of revisions) writeNumber(output, revision, 6);
+  return writtenSoFar(output);
 }
 
 function readRequestedVersions(input: Reader, data: Keyspace): (Version | null)[] {
@@ -87,6 +95,8 @@ export type FileClient = {
   readonly fetchValues: FetchValues;
   /** @returns null if the member does not respond */
   hasFreeSpace(member: Boot): Promise<boolean | null>;
+  /** @returns null if the member does not respond */
+  listVerifiedBatches(member: Boot): Promise<ReadonlySet<number> | null>;
 };
 
 /** @param listConnectedMembers the members that are connected */
@@ -137,6 +147,13 @@ export function createFileClient(
       let missing = versions;
       for (const member of listConnectedMembers())
         missing = await fetchValuesFrom(member, missing, onValue);
+    },
+    async listVerifiedBatches(member) {
+      const body = await send(member, beginRequest("verifiedBatches"), valuesMsMax);
+      const input = body && reader(body);
+      return (
+        input && new Set(Array.from({ length: input.bytes.length / 6 }, () => readNumber(input, 6)))
+      );
     },
     async hasFreeSpace(member) {
       const body = await send(member, beginRequest("freeSpace"), freeSpaceMsMax);

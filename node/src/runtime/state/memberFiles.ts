@@ -12,6 +12,7 @@ import { createDiskSpaceMonitor, type DiskSpaceMonitor } from "./diskSpaceMonito
 import { createFileClient } from "./fileRequests.ts";
 import type { Replicated } from "./replicated.ts";
 import { createSnapshotFetcher, type SnapshotFetcher } from "./snapshotFetcher.ts";
+import { createStagedCopies, type StagedCopies } from "./stagedCopies.ts";
 import type { OwnState, SealKeys, StoreFiles } from "./storeFiles.ts";
 
 export type MemberFilesOptions = {
@@ -29,6 +30,7 @@ export type MemberFilesOptions = {
 export type MemberFiles = {
   readonly files: StoreFiles;
   readonly fetcher: SnapshotFetcher;
+  readonly stagedCopies: StagedCopies;
   /** Monitors the free disk space of the members. */
   readonly diskSpace: DiskSpaceMonitor;
 };
@@ -48,6 +50,14 @@ export function openMemberFiles(
   return {
     files,
     fetcher: createSnapshotFetcher({ ...options, files, client }),
+    stagedCopies: createStagedCopies({
+      files,
+      client,
+      replicated,
+      listOtherMembers: () => listOtherMembers(replica()),
+      nowMs: () => performance.now(),
+      log,
+    }),
     diskSpace: createDiskSpaceMonitor({
       listOtherMembers: () => listOtherMembers(replica()),
       hasLocalFreeSpace: files.hasFreeSpace,

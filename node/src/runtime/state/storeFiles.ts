@@ -1,7 +1,9 @@
 /** The runtime's interface to the files that hold the store: its values, and the index that snapshots name. */
 import type { Position } from "../../consensus/state/log.ts";
 import type { Snapshot } from "../../consensus/state/snapshot.ts";
-import type { Interval } from "../../store/bytes.ts";
+import type { StagedBatch } from "../../stateMachine/backup/stagedBatches.ts";
+import type { StagedValues } from "../../stateMachine/backup/switchToStaged.ts";
+import type { Bytes, Interval } from "../../store/bytes.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Moment, Store } from "../../store/store.ts";
@@ -52,7 +54,21 @@ export type OwnState = {
   listCommands(): readonly Uint8Array[];
 };
 
+/** The value files of a restore that has not switched to them yet. `write` and `copy` throw the error of a write. */
+export type StagedFiles = StagedValues & {
+  belongsInFile(key: Bytes, valueBytes: number): boolean;
+  /** @param values the bytes from which the batch's index was made */
+  write(batch: StagedBatch, values: Uint8Array): Promise<void>;
+  /** Verifies the batch's values on this disk, and fetches the others. */
+  copy(batch: StagedBatch, from: FetchPiece): Promise<void>;
+  /** The revisions of the batches whose values this boot has verified, and which are durable. */
+  verified(): ReadonlySet<number>;
+  /** Frees files that are no longer staged. Call it regularly, with the committed revision of the internal keys. */
+  track(batches: readonly StagedBatch[], revision: number): void;
+};
+
 export type StoreFiles = {
+  readonly staged: StagedFiles;
   readonly values: ValueWriter;
   /**
    * Writes the index of the store as of one moment. The store must not be compacted meanwhile.

@@ -89,8 +89,10 @@ export function* beginRestore(
   for (const key of otherKeys) transaction.delete("system", singleKey(key));
   transaction.put("system", replacedKey, toBytes(JSON.stringify(replaced)));
   transaction.put("system", indexOffsetKey, toBytes(String(plan.index + plan.bump)));
+  const { revision } = transaction.store.system;
   return {
     ...plan,
+    ...(plan.staged && { staging: { revision, end: { fileNumber: 0, offset: 0 }, bytes: 0 } }),
     ticketHash,
     keptUsers: isEnabled(transaction.lookup) ? listOperators(transaction) : null,
     position: 0,

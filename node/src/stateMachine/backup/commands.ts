@@ -17,6 +17,22 @@ export type RestoreCommand = {
     }
   /** Writes the records that follow the command. With a `count` and no records, it notes files that are stored. */
   | { readonly step: "write"; readonly position: number; readonly count: number }
+  /** Changes nothing. */
+  | { readonly step: "status" }
+  /** Stages the index that follows the command. Its values take `length` bytes in a file. */
+  | {
+      readonly step: "stage";
+      readonly position: number;
+      readonly count: number;
+      readonly length: number;
+    }
+  /** Send this only when the batches as of `revision` are checked, and a quorum has verified their files. */
+  | {
+      readonly step: "switch";
+      readonly revision: number;
+      readonly renumbered: number;
+      readonly lostCount: number;
+    }
   /** Repeat this until the status is `isFinished`. Each command does a part of the work. */
   | { readonly step: "finish" }
 );
@@ -24,6 +40,8 @@ export type RestoreCommand = {
 /** The result of every command. A `write` at another position changes nothing, so it can be repeated. */
 export type RestoreStatus = Pick<RestoreProgress, "position" | "renumbered" | "notes"> & {
   readonly isFinished: boolean;
+  /** Absent if the records are replayed through the log. */
+  readonly phase?: "staging" | "switched";
   /** The cluster's revision. */
   readonly revision: number;
 };
@@ -53,6 +71,9 @@ export function decodeRestoreCommand(text: string): RestoreCommand & { readonly 
   const command = JSON.parse(decodeURIComponent(text.slice(0, end))) as RestoreCommand;
   return { ...command, records: text.slice(end + 1) };
 }
+
+/** The beginning of the refusal for staged records that fail the check before the switch. */
+export const damagedReason = "the backup is damaged or forged";
 
 /** The refusal for a restore whose items were discarded, so that it cannot go on. */
 export const replacedReason = "this backup is not being restored: another restore has replaced it";

@@ -55,9 +55,14 @@ export function* finishRestore(
 
 function raiseRevision(
   transaction: Transaction,
-  { revision, bump, origin }: RestoreProgress,
+  { revision, bump, origin, staged, lostCount }: RestoreProgress,
 ): void {
-  const record = { revision, contract: origin.contract, time: transaction.position.timeMs };
+  const record = {
+    revision,
+    contract: origin.contract,
+    time: transaction.position.timeMs,
+    ...(staged?.signed && { stateHash: staged.signed.stateHash, lostKeys: lostCount }),
+  };
   const modRevision = Math.max(revision + bump, transaction.revision);
   const revisions = { createRevision: modRevision, modRevision, version: 1 };
   transaction.restore(restoredKey, toBytes(JSON.stringify(record)), noBytes, revisions);

@@ -27,6 +27,24 @@ export type RestorePlan = {
   /** The services that the old cluster ran. */
   readonly services: readonly string[];
   readonly origin: RestoreOrigin;
+  /** Absent if the records are replayed through the log, as the first `restore` command sends them. */
+  readonly staged?: StagedPlan | undefined;
+};
+
+export type StagedPlan = {
+  /** The first items are records, including those that have only a hash. The others are uploaded files. */
+  readonly recordCount: number;
+  /** What the old members signed; null for a snapshot of etcd's API. */
+  readonly signed: { readonly stateHash: string; readonly compacted: number } | null;
+};
+
+export type Staging = {
+  /** The revision of the internal keys at which the staged batches last changed. */
+  readonly revision: number;
+  /** Where the values of the last batch end. */
+  readonly end: { readonly fileNumber: number; readonly offset: number };
+  /** The size of all staged files. */
+  readonly bytes: number;
 };
 
 export type RestoreProgress = RestorePlan & {
@@ -36,6 +54,10 @@ export type RestoreProgress = RestorePlan & {
   readonly keptUsers: readonly string[] | null;
   /** The number of records and files that are written. */
   readonly position: number;
+  /** Present until the switch to the staged batches. */
+  readonly staging?: Staging;
+  /** How many keys of the signed state were left out, because the backup lacks their values. Set by the switch. */
+  readonly lostCount?: number;
   /** How many keys got a higher mod revision, because this cluster had already used theirs. */
   readonly renumbered: number;
   /** The services that have adapted their tables; null until all records are written. */

@@ -1,8 +1,10 @@
 /**
- * Restores a backup into an empty cluster, as a series of ordinary log entries.
+ * Restores a backup into an empty cluster.
  *
- * The keys arrive in the order of their mod revisions, so each is an ordinary change that keeps its revisions. The
- * progress is part of the state. So a restore survives elections and restarts, and a repeated command does no harm.
+ * Its records are staged in batches (staging.ts), and one entry switches to them. The first `restore` command instead
+ * sends them to be replayed through the log (writeRecords.ts). Either way the progress is part of the state. So a
+ * restore survives elections and restarts, and a repeated command does no harm.
+ *
  * From the first command to the last, the cluster refuses its clients, and runs no timers, effects or lease expiries.
  */
 import { type Interval, singleKey } from "../../store/bytes.ts";
@@ -13,6 +15,7 @@ import { toUtf8 } from "../../store/utf8.ts";
 import { readClusterVersion, restoreVersion } from "../clusterVersion.ts";
 import { isEnabled } from "../etcd/rights.ts";
 import type { Handlers, Outcome } from "../handlerTypes.ts";
+import { isFull, type Quota } from "../quota.ts";
 import type { Transaction } from "../transaction.ts";
 import { beginRestore, describeContent } from "./beginRestore.ts";
 import {
@@ -33,9 +36,10 @@ import {
   readProgress,
   replacedKey,
 } from "./progress.ts";
+import { requestSwitch, stageBatch } from "./staging.ts";
 import { writeRecords } from "./writeRecords.ts";
 
-export type RestoreOptions = {
+export type RestoreOptions = Quota & {
   readonly sha256: Sha256;
   /** The handlers of services added to etcd's API. */
   readonly handlers?: Handlers | undefined;
@@ -50,6 +54,11 @@ const servicesDuringRestore = [
   "cluster-version",
   "member-formats",
 ];
+
+const unswitchedReason =
+  "this restore is staged: expected its batches, and then the switch to them";
+const fullNote =
+  "The store is full, so the alarm NOSPACE is raised and puts are refused. Delete keys, or raise STORE_MEMORY_QUOTA or STORE_DISK_QUOTA.";
 
 export function runsDuringRestore(service: string): boolean {
   return servicesDuringRestore.includes(service);
@@ -80,23 +89,63 @@ export function* restore(
   if (progress === null || !isSameBackup) {
     return refuse(replacedReason);
   }
-  if (command.step === "write" && command.position === progress.position) {
-    const position = progress.position + command.count;
-    if (position > progress.itemCount) return refuse("the backup has more items than it declared");
-    const renumbered = yield* writeRecords(transaction, command.records, progress);
-    if (renumbered === null) return refuse("expected the records of a backup");
-    const next = { position, renumbered: progress.renumbered + renumbered };
-    return save(transaction, { ...progress, ...next });
+  if (command.step === "finish") return yield* finish(transaction, progress, options);
+  return yield* advance(transaction, command, progress);
+}
+
+function* advance(
+  transaction: Transaction,
+  command: ReturnType<typeof decodeRestoreCommand>,
+  progress: RestoreProgress,
+): Steps<Outcome> {
+  let next: RestoreProgress | null = null;
+  if (
+    command.step === "begin" &&
+    progress.staged !== undefined &&
+    command.plan.staged === undefined
+  ) {
+    return refuse(
+      "a later release of the command has begun this restore: go on with that release, or discard the restore with --start-over",
+    );
   }
-  if (command.step !== "finish") return report(transaction, progress, false);
+  if (command.step === "stage") next = stageBatch(transaction, command, progress);
+  if (command.step === "switch") next = requestSwitch(transaction, command, progress);
+  if (command.step === "write" && command.position === progress.position)
+    return yield* write(transaction, command, progress);
+  return next === null ? report(transaction, progress, false) : save(transaction, next);
+}
+
+function* write(
+  transaction: Transaction,
+  { count, records }: { readonly count: number; readonly records: string },
+  progress: RestoreProgress,
+): Steps<Outcome> {
+  if (progress.staging !== undefined) return refuse(unswitchedReason);
+  // The state's hash would not cover them.
+  if (progress.staged !== undefined && records !== "") return refuse("expected no more records");
+  const position = progress.position + count;
+  if (position > progress.itemCount) return refuse("the backup has more items than it declared");
+  const renumbered = yield* writeRecords(transaction, records, progress);
+  if (renumbered === null) return refuse("expected the records of a backup");
+  return save(transaction, { ...progress, position, renumbered: progress.renumbered + renumbered });
+}
+
+function* finish(
+  transaction: Transaction,
+  progress: RestoreProgress,
+  options: RestoreOptions,
+): Steps<Outcome> {
   if (progress.position < progress.itemCount) {
     return refuse(`only ${progress.position} of ${progress.itemCount} items are written`);
   }
+  if (progress.staging !== undefined) return refuse(unswitchedReason);
   const next = yield* finishRestore(transaction, progress, options.handlers ?? {});
   if (!next.isFinished) return save(transaction, next.progress);
   for (const key of [progressKey, replacedKey]) transaction.delete("system", singleKey(key));
-  transaction.put("system", finishedKey, encodeProgress(next.progress));
-  return report(transaction, next.progress, true);
+  const notes = [...next.progress.notes, ...(isFull(transaction.store, options) ? [fullNote] : [])];
+  const finished = { ...next.progress, notes };
+  transaction.put("system", finishedKey, encodeProgress(finished));
+  return report(transaction, finished, true);
 }
 
 function* inspect(
@@ -149,7 +198,14 @@ function save(transaction: Transaction, progress: RestoreProgress): Outcome {
 function report({ store }: Transaction, progress: RestoreProgress, isFinished: boolean): Outcome {
   const { position, renumbered, notes } = progress;
   const { revision } = store.data;
-  const status: RestoreStatus = { position, renumbered, notes, isFinished, revision };
+  const status: RestoreStatus = {
+    position,
+    renumbered,
+    notes,
+    isFinished,
+    revision,
+    ...(progress.staged && { phase: progress.staging === undefined ? "switched" : "staging" }),
+  };
   return { kind: "applied", result: toUtf8(JSON.stringify(status)) };
 }
 

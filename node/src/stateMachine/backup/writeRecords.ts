@@ -50,7 +50,7 @@ export function* writeRecords(
   return renumbered;
 }
 
-function isRestored(key: Bytes, { origin, keptUsers }: RestoreProgress): boolean {
+export function isRestored(key: Bytes, { origin, keptUsers }: RestoreProgress): boolean {
   if (skippedPrefixes.some((prefix) => key.startsWith(prefix))) return false;
   // Under another contract, each service has another wallet, whose nonces begin at 0.
   if (key.startsWith("service/nonce/")) return origin.isSameContract;

@@ -26,6 +26,7 @@ import { readIndex } from "./readIndex.ts";
 import { createRetention } from "./retention.ts";
 import { createScrubber } from "./scrubber.ts";
 import { createSnapshotWriter } from "./snapshotWriter.ts";
+import { createStagedFiles } from "./stagedFiles.ts";
 import { createTransfer, type TransferOptions } from "./transfer.ts";
 import { createValueFiles } from "./valueFiles.ts";
 import { createValueRepair } from "./valueRepair.ts";
@@ -56,7 +57,7 @@ export type StoreDirectoryOptions = StoreFilesOptions & {
 export const storedBytesMin = 256;
 
 export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirectory {
-  const { directory, inMemoryKeys: resident } = options;
+  const { directory } = options;
   const removals = new Set<Promise<unknown>>();
   const components = createComponents(options, {
     onRelease: () => deleteUnneeded(),
@@ -64,6 +65,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     waitForRemovals: () => Promise.all(removals),
   });
   const { retention, values, maintenance, scrubber, writer, transfer, unavailable } = components;
+  const staged = openStagedFiles(options, components);
   let { durableFiles } = options;
   /** Until the store is up to date, unknown files are kept, because they may belong to an interrupted transfer. */
   let phase: "starting" | "running" | "closed" = "starting";
@@ -122,9 +124,9 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   }
 
   const files: StoreFiles = {
+    staged,
     values: {
-      accepts: (key, value) =>
-        value.length >= storedBytesMin && !resident.some((keys) => isWithin(key, keys)),
+      accepts: (key, value) => staged.belongsInFile(key, value.length),
       store: values.store,
       drained: values.appender.drained,
       hold: retention.clients.open,
@@ -156,6 +158,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       transfer.keepForFetchers(durableFiles);
       durableFiles = listFiles(parseManifest(state));
       retention.markDurable(state, durableFiles);
+      staged.markDurable(parseManifest(state));
     },
     async close() {
       phase = "closed";
@@ -168,6 +171,18 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
 }
 
 type Components = ReturnType<typeof createComponents>;
+
+function openStagedFiles(
+  { directory, inMemoryKeys, durableFiles }: StoreDirectoryOptions,
+  components: Components,
+) {
+  return createStagedFiles({
+    ...components,
+    unknownFiles: listDataFiles(directory).filter((name) => !durableFiles.includes(name)),
+    belongsInFile: (key, valueBytes) =>
+      valueBytes >= storedBytesMin && !inMemoryKeys.some((keys) => isWithin(key, keys)),
+  });
+}
 
 function createPeerMethods({
   transfer,
@@ -266,7 +281,17 @@ function createComponents(
 
   const onWritten = retrier.createReporter();
   const transfer = createTransfer({ ...shared, waitForRemovals: removed, onWritten, onDamaged });
-  return { retention, values, repairs, scrubber, maintenance, writer, transfer, unavailable };
+  return {
+    retention,
+    values,
+    writeValues,
+    repairs,
+    scrubber,
+    maintenance,
+    writer,
+    transfer,
+    unavailable,
+  };
 }
 
 function isSnapshotReadable(directory: string): boolean {

@@ -40,10 +40,18 @@ function writeRuns(disk: Disk, path: string, values: readonly PlacedValue[]): Pr
         run.parts.push(value);
       } else runs.push({ start: value.offset, end, parts: [value] });
     }
-    for (const { start, end, parts } of runs) {
-      const bytes = Buffer.alloc(end - start);
-      for (const part of parts) bytes.set(part.bytes, part.offset - start);
-      await write(bytes, start);
-    }
+    for (const { start, end, parts } of runs) await write(joinParts(parts, start, end), start);
   });
+}
+
+/** The values of one piece usually lie side by side in memory already, and need not be copied. */
+function joinParts(parts: readonly PlacedValue[], start: number, end: number): Uint8Array {
+  const { buffer, byteOffset } = parts[0]?.bytes ?? new Uint8Array();
+  const isInPlace = ({ bytes, offset }: PlacedValue) =>
+    bytes.buffer === buffer && bytes.byteOffset - byteOffset === offset - start;
+  const hasGaps = parts.reduce((sum, { bytes }) => sum + bytes.length, 0) !== end - start;
+  if (!hasGaps && parts.every(isInPlace)) return new Uint8Array(buffer, byteOffset, end - start);
+  const joined = Buffer.alloc(end - start);
+  for (const { bytes, offset } of parts) joined.set(bytes, offset - start);
+  return joined;
 }

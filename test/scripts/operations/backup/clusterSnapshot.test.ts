@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { Encrypter, generateIdentity, identityToRecipient } from "age-encryption";
-import { expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { createInternalRecord } from "../../../../node/src/stateMachine/etcd/snapshotKeys.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeListing, type Listing } from "../../../../node/src/store/snapshot.ts";
@@ -49,8 +49,13 @@ async function createFilledCluster(): Promise<BackupCluster> {
   return cluster;
 }
 
-const old = await createFilledCluster();
-const content = encodeSnapshot(listState(old));
+let old: BackupCluster;
+let content: ReturnType<typeof encodeSnapshot>;
+
+beforeEach(async () => {
+  old = await createFilledCluster();
+  content = encodeSnapshot(listState(old));
+});
 
 test("a snapshot restores keys with their revisions, leases, roles, and users without passwords", async () => {
   const [cluster, file] = [createBackupCluster(), await toFile(content)];

@@ -1,0 +1,107 @@
+/** Packs the items of a file into the requests of a restore. From the same position, the batches are always the same. */
+import {
+  type RecordKind,
+  recordKinds,
+} from "../../../node/src/stateMachine/backup/stagedBatches.ts";
+import { writeNumber, writer, writtenSoFar } from "../../../node/src/store/codec.ts";
+import { writeRecord } from "../../../node/src/store/snapshot.ts";
+import type { Version } from "../../../node/src/store/version.ts";
+import { type HashedRecord, type Item, isInFile, type RestoreSource } from "./source.ts";
+
+export type Batch = {
+  readonly position: number;
+  readonly count: number;
+  readonly path: string;
+  /** Valid until the next batch is taken. */
+  readonly body: Uint8Array;
+};
+
+/**
+ * `logBytes` limits the size of a batch in the log, which for a staged batch leaves out the values in files.
+ *
+ * In a replay, keys that share a revision must share a log entry to keep it. So a batch ends at the first new revision
+ * after `logBytes`, and only at `bytesMax` within a revision.
+ */
+const limits = { logBytes: 1_048_576, bytesMax: 6 * 1_048_576 };
+/** A record's size in the log without its key and value, rounded up. */
+const overheadBytes = 128;
+
+/**
+ * Reads and decrypts the next batch while the cluster writes this one.
+ * @param start how many items to skip
+ */
+export async function* readBatches(
+  source: RestoreSource,
+  isStaged: boolean,
+  start: number,
+): AsyncGenerator<Batch, void> {
+  const batches = createBatches(source, isStaged, start);
+  try {
+    for (let next = await batches.next(); next.done !== true; ) {
+      const following = batches.next();
+      following.catch(() => undefined);
+      yield next.value;
+      next = await following;
+    }
+  } finally {
+    await batches.return();
+  }
+}
+
+async function* createBatches(
+  source: RestoreSource,
+  isStaged: boolean,
+  start: number,
+): AsyncGenerator<Batch, void> {
+  // One is filled while the other is sent.
+  let [output, sent] = [writer(), writer()];
+  let [index, count, logBytes, lastRevision] = [0, 0, 0, 0];
+
+  function* flush(): Generator<Batch, void> {
+    if (count === 0) return;
+    const position = index - count;
+    const path = isStaged
+      ? `/batches?position=${position}`
+      : `/records?position=${position}&count=${count}`;
+    const batch = { position, count, path, body: writtenSoFar(output) };
+    [output, sent] = [sent, output];
+    [output.length, count, logBytes] = [0, 0, 0];
+    yield batch;
+  }
+
+  function* addRecord(kind: RecordKind, record: Version): Generator<Batch, void> {
+    const isSameRevision = !isStaged && kind === "data" && record.modRevision === lastRevision;
+    const [headBytes, valueBytes] = [overheadBytes + record.key.length, record.value?.length ?? 0];
+    const loggedBytes =
+      headBytes + (isStaged && kind === "data" && isInFile(record) ? 0 : valueBytes);
+    const isFull =
+      output.length + headBytes + valueBytes > limits.bytesMax ||
+      logBytes + loggedBytes > (isSameRevision ? limits.bytesMax : limits.logBytes);
+    if (isFull) yield* flush();
+    // For `data` and `system`, this is also the number of the keyspace, which a replay expects.
+    writeNumber(output, recordKinds.indexOf(kind), 1);
+    writeRecord(output, record);
+    count += 1;
+    logBytes += loggedBytes;
+    lastRevision = kind === "data" ? record.modRevision : 0;
+  }
+
+  function* add(item: Item | HashedRecord): Generator<Batch, void> {
+    if (item.kind !== "file")
+      return yield* addRecord(item.kind === "record" ? item.space : item.kind, item.record);
+    yield* flush();
+    const path = `/files?position=${index}&name=${encodeURIComponent(item.name)}`;
+    yield { position: index, count: 1, path, body: item.content };
+  }
+
+  function* addAll(items: readonly (Item | HashedRecord)[]): Generator<Batch, void> {
+    for (const item of items) {
+      if (index >= start) yield* add(item);
+      index += 1;
+    }
+  }
+
+  yield* addAll(source.hashedRecords);
+  for await (const items of source.readItems()) yield* addAll(items);
+  yield* flush();
+}
