@@ -115,15 +115,12 @@ export class ValueUnavailableError extends ClusterError<{
   readonly code: "value.unavailable";
   readonly revision: number;
 }> {
-  /** Nothing is damaged: the value is no longer part of the store, and its reader was too slow. */
-  readonly isDiscarded: boolean;
-
+  /** @param isDiscarded nothing is damaged: the value is no longer part of the store, and its reader was too slow */
   constructor(revision: number, isDiscarded = false) {
     const reason = isDiscarded
       ? "was compacted while it was being read, and this member could not keep it any longer: try again, and read faster or request fewer keys"
       : "is damaged on this member's disk, and no other member has supplied it: try again when the others are up, or overwrite or delete its key";
     super({ code: "value.unavailable", revision }, `${unavailableValueText} ${revision} ${reason}`);
-    this.isDiscarded = isDiscarded;
   }
 }
 

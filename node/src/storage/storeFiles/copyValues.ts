@@ -193,7 +193,7 @@ function readOwnCopy({ data }: OwnState, { key, modRevision }: StoredVersion): U
   try {
     return getOpenFile(version).content.readOrThrow(version.offset, sizeInFile(version));
   } catch (error) {
-    // A bad sector stays unreadable. After any other error, such as too many open files, the copy may well be intact.
+    // A bad sector may stay unreadable. After any other error, such as too many open files, the copy may well be intact.
     if (isSystemError(error) && error.code === "EIO") return null;
     throw error;
   }

@@ -191,11 +191,15 @@ function beginAttempt(
 
 /** A value at its place in this member's files. It is fetched from the sender's place if it is damaged here. */
 class OwnCopy extends StoredVersion {
+  readonly ownFile: ValueFile;
+  readonly ownOffset: number;
   readonly senderFile: ValueFile;
   readonly senderOffset: number;
 
   constructor(sent: StoredVersion, file: ValueFile, offset: number) {
     super(sent, { file, offset, valueBytes: sent.valueBytes, valueHash: sent.valueHash });
+    this.ownFile = file;
+    this.ownOffset = offset;
     this.senderFile = sent.file;
     this.senderOffset = sent.offset;
   }
@@ -261,9 +265,19 @@ async function relocateManifest(manifest: Manifest, attempt: Attempt): Promise<M
   const { progress, retention } = attempt;
   const { missing, relocated, valueFiles } = progress;
 
-  /** A missing value gets the place to which a later repair writes it. */
+  /**
+   * A missing value gets the place to which a later repair writes it. If it had a place here, it keeps that, because a
+   * copy that could not be read may become readable again.
+   */
+  function placeMissing(sent: StoredVersion): Pick<StoredVersion, "file" | "offset"> {
+    const version = missing.get(sent.valueHash) ?? sent;
+    return version instanceof OwnCopy
+      ? { file: version.ownFile, offset: version.ownOffset }
+      : version;
+  }
+
   function locate(sent: StoredVersion): RecordLocation {
-    const { file, offset } = findVerified(progress, sent) ?? missing.get(sent.valueHash) ?? sent;
+    const { file, offset } = findVerified(progress, sent) ?? placeMissing(sent);
     const listed = valueFiles.get(file.name) ?? { number: valueFiles.size, bytes: 0 };
     if (listed.bytes === 0) valueFiles.set(file.name, listed);
     listed.bytes = Math.max(listed.bytes, offset + sizeInFile(sent));

@@ -109,6 +109,16 @@ test("a value whose only intact copy is in a deleted, open file survives the sna
   await expectBothValues(await installAndRestart(follower, snapshot));
 });
 
+test("the last copy of a value survives a snapshot during which it cannot be read", async () => {
+  const { leader, follower, snapshot } = await startLagging();
+  damage(leader, "old");
+  damage(follower, "old");
+  await fetch(follower, snapshot);
+  // The bit flips back, as when a disk's read errors end.
+  damage(follower, "old");
+  await expectBothValues(await installAndRestart(follower, snapshot));
+});
+
 test("a value that no reachable member has is reported as missing, and does not block the snapshot", async () => {
   const { leader, follower, third, snapshot } = await startLagging();
   truncateSync(leader.placeOf("new").path, 0);
