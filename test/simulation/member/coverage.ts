@@ -5,6 +5,7 @@ export const events = [
   "incremental index",
   "files cleaned",
   "files fetched",
+  "files fetched after damage",
   "fetch resumed",
   "fetch resumed after a restart",
   "cold read",
@@ -27,6 +28,7 @@ export const commonEvents: readonly CoveredEvent[] = [
   "incremental index",
   "files cleaned",
   "files fetched",
+  "files fetched after damage",
   "cold read",
   "value repaired",
 ];

@@ -1,7 +1,10 @@
 /** Damage to the files on a machine's disk. */
+import { sizeInFile } from "../../../node/src/store/storedValues.ts";
 import { letterAt } from "../names.ts";
 import type { Machine } from "./cluster/machine.ts";
+import { listStored } from "./oracle/fileChecks.ts";
 import type { File } from "./system/disk.ts";
+import { dataDirectory } from "./system/fs.ts";
 import { note, random } from "./system/scheduler.ts";
 
 /** Spares the last write of each file: damage there cannot always be told from a write that was cut short. */
@@ -23,25 +26,53 @@ export function flipIndexBit(machine: Machine): void {
   const [path, file] = random().pick(files);
   const at = flipBit(file, file.size);
   machine.isDamaged = true;
-  machine.hasUnseenDamage = machine.running !== null;
+  machine.hadDamagedIndex = true;
   note(() => `a bit flips in byte ${at} of ${path} at ${letterAt(machine.site)}`);
 }
 
-/** Flips bits in some files of values, truncates them or deletes them. The disk must not get marked for this. */
+/** Flips bits in some files of values, or zeroes, truncates or deletes them. The disk must not get marked for this. */
 export function damageValues(machine: Machine): void {
   const share = random().pick([0.2, 0.5, 1]);
   for (const [path, file] of listFiles(machine, ".values")) {
     if (!random().chance(share)) continue;
-    const kind = random().pick(["flipped", "flipped", "truncated", "deleted"] as const);
-    if (kind === "deleted") machine.disk.files.delete(path);
-    else if (kind === "truncated") {
-      file.size = random().integer(0, file.size - 1);
-      file.bytes.fill(0, file.size);
-    } else for (let count = 0; count < 5; count += 1) flipBit(file, file.size);
-    machine.mayLackValues = true;
-    machine.hasUnseenDamage = machine.running !== null;
+    const kind = random().pick(["flipped", "flipped", "zeroed", "truncated", "deleted"] as const);
+    changeValues(machine, file, () => {
+      if (kind === "deleted") {
+        machine.disk.files.delete(path);
+        machine.copies.noteDeletion(file);
+      } else if (kind === "truncated") {
+        file.size = random().integer(0, file.size - 1);
+        file.bytes.fill(0, file.size);
+      } else if (kind === "zeroed") file.bytes.fill(0);
+      else for (let count = 0; count < 5; count += 1) flipBit(file, file.size);
+    });
     note(() => `${path} at ${letterAt(machine.site)} is ${kind}`);
   }
+}
+
+/** Zeroes each value at all running members but one, which is a different one from value to value. */
+export function damageAllButOneCopy(machines: readonly Machine[]): void {
+  for (const machine of machines) {
+    const doomed = listStored(machine).filter(
+      ({ valueHash }) => valueHash.charCodeAt(0) % machines.length !== machine.site,
+    );
+    for (const [name, versions] of Map.groupBy(doomed, ({ file }) => file.name)) {
+      const file = machine.disk.files.get(`${dataDirectory}/${name}`);
+      if (file === undefined) continue;
+      changeValues(machine, file, () => {
+        for (const version of versions)
+          file.bytes.subarray(version.offset, version.offset + sizeInFile(version)).fill(0);
+      });
+    }
+    note(() => `${doomed.length} values at ${letterAt(machine.site)} are zeroed`);
+  }
+}
+
+function changeValues(machine: Machine, file: File, change: () => void): void {
+  const before = Buffer.from(file.bytes);
+  change();
+  machine.copies.noteDamage(before, Buffer.from(file.bytes));
+  machine.mayLackValues = true;
 }
 
 /** The member then has to fetch everything. Its disk is marked, unlike one that is emptied as a whole. */
@@ -50,6 +81,7 @@ export function deleteStoreFiles(machine: Machine): void {
     machine.disk.files.delete(path);
     machine.isDamaged = true;
   }
+  machine.copies.forgetAll();
   note(() => `the store's files at ${letterAt(machine.site)} are deleted`);
 }
 

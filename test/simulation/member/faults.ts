@@ -5,7 +5,14 @@ import type { Clients } from "./clients/client.ts";
 import { pollRestarted } from "./clients/workloads.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import type { Machine } from "./cluster/machine.ts";
-import { damageValues, deleteStoreFiles, flipIndexBit, flipJournalBit } from "./damage.ts";
+import {
+  damageAllButOneCopy,
+  damageValues,
+  deleteStoreFiles,
+  flipIndexBit,
+  flipJournalBit,
+} from "./damage.ts";
+import type { Scenario } from "./scenario.ts";
 import { note, nowMs, outside, post, random, sleep } from "./system/scheduler.ts";
 
 type Fault = (clients: Clients, machine: Machine) => Promise<void>;
@@ -103,6 +110,22 @@ const faults: Readonly<Record<string, Fault>> = {
   },
 };
 
+const damagedTransfers: Readonly<Record<string, Fault>> = {
+  async "damaged values and a rolling restart"(clients, damaged) {
+    for (const machine of clients.cluster.machines.filter((each) => each !== damaged).slice(0, 2)) {
+      await comeBackAfter(clients, machine, () => damageValues(damaged));
+      await sleep(random().integer(100, 1_500));
+    }
+  },
+  "damaged values at all but a lagging member": (clients, lagging) =>
+    comeBackAfter(clients, lagging, () => {
+      for (const machine of clients.cluster.machines)
+        if (machine !== lagging) damageValues(machine);
+    }),
+  "different damaged values at all while a member lags": (clients, lagging) =>
+    comeBackAfter(clients, lagging, () => damageAllButOneCopy(clients.cluster.machines)),
+};
+
 /** These reach their rare cases only if they are tried more often than the others. */
 const favoured = [
   "interrupted fetch",
@@ -123,6 +146,22 @@ async function lag({ cluster }: Clients, { site }: Machine): Promise<void> {
   cluster.network.isolated.add(memberAt(site));
   await sleep(random().integer(3_000, 4_000));
   cluster.network.isolated.delete(memberAt(site));
+}
+
+/** Lets a member lag, and causes damage so shortly before it returns that nobody has repaired it. */
+async function comeBackAfter(
+  clients: Clients,
+  machine: Machine,
+  damage: () => void,
+): Promise<void> {
+  await lag(clients, machine);
+  damage();
+  if (random().chance(0.6)) {
+    clients.cluster.kill(machine, { isPowerFailure: random().chance(0.5) });
+    clients.cluster.start(machine);
+  }
+  if (random().chance(0.3)) await interruptFetch(clients, machine);
+  else if (random().chance(0.4)) await faults["failing reads"]?.(clients, machine);
 }
 
 /** Waits until the member fetches files, and then causes a fault there or at the leader. */
@@ -185,15 +224,11 @@ async function trackFault({ cluster }: Clients, repaired: Promise<void>): Promis
   if (activeFaults.get(cluster) === 0) cluster.calmSinceMs = nowMs();
 }
 
-/** A member finds damage that nobody reads when it starts. */
-export async function restartIfDamageIsUnseen(clients: Clients): Promise<void> {
-  const machines = clients.cluster.machines.filter(({ hasUnseenDamage }) => hasUnseenDamage);
-  if (machines.length > 0)
-    await trackFault(clients, restart(clients, machines, { isPowerFailure: false }));
-}
-
-/** Causes faults for `durationMs`, half of them at the leader. Resolves when all are repaired. */
-export async function causeFaults(clients: Clients, durationMs: number): Promise<void> {
+/** Causes faults for `faultsMs`, half of them at the leader. Resolves when all are repaired. */
+export async function causeFaults(
+  clients: Clients,
+  { faultsMs, hasDamagedTransfers }: Scenario,
+): Promise<void> {
   const { machines } = clients.cluster;
   // A run with a few kinds repeats them more often, and gets deeper than one with all.
   const kinds = Array.from({ length: random().integer(2, 6) }, () =>
@@ -205,8 +240,11 @@ export async function causeFaults(clients: Clients, durationMs: number): Promise
   }
   const damagesValues = random().chance(0.3);
   const repairs: Promise<void>[] = [];
-  for (const endMs = nowMs() + durationMs; nowMs() < endMs; ) {
-    const [name, fault] = random().pick(kinds);
+  for (const endMs = nowMs() + faultsMs; nowMs() < endMs; ) {
+    // With two members cut off, there may be no quorum to write what they would miss.
+    const isLagging = clients.cluster.network.isolated.size > 0;
+    const isTransfer = hasDamagedTransfers && !isLagging && random().chance(0.8);
+    const [name, fault] = random().pick(isTransfer ? Object.entries(damagedTransfers) : kinds);
     const machine = (random().chance(0.5) && findLeader(clients)) || random().pick(machines);
     note(() => `fault: ${name} at ${letterAt(machine.site)}`);
     repairs.push(trackFault(clients, fault(clients, machine)));

@@ -96,6 +96,22 @@ export const fixes: readonly Fix[] = [
     ],
   },
   {
+    name: "a member verifies a snapshot's values before it gives up its own",
+    protects: "a value of which a member has an intact copy is never lost",
+    edits: [
+      {
+        file: "storage/storeFiles/snapshotCopy.ts",
+        find: "held instanceof StoredVersion && held.valueHash === sent.valueHash",
+        replace: "false",
+      },
+      {
+        file: "storage/storeFiles/copyValues.ts",
+        find: "if (matchesValueHash(version, bytes)) found",
+        replace: "found",
+      },
+    ],
+  },
+  {
     name: "files stay until a later manifest is durable",
     protects: "only real damage is reported",
     edits: [

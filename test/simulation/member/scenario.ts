@@ -22,6 +22,8 @@ export type Scenario = {
   readonly hasOneBadDisk: boolean;
   /** In place of random faults, the clients fill the disks. */
   readonly hasSmallDisks: boolean;
+  /** Most faults damage values while a member lags, and the log is so short that it then needs a snapshot. */
+  readonly hasDamagedTransfers: boolean;
   /** The members begin with cluster version 2, and are updated one by one during the faults. */
   readonly isUpgraded: boolean;
   readonly protocol: Partial<Setup>;
@@ -33,7 +35,7 @@ export function drawScenario(random: Random): Scenario {
   const hasOneBadDisk = !hasSmallDisks && memberCount > 1 && random.chance(0.1);
   const drawQuota = (chance: number, bytes: number) =>
     !hasSmallDisks && random.chance(chance) ? bytes : Number.POSITIVE_INFINITY;
-  return {
+  const scenario = {
     memberCount,
     stepMs: random.pick([0.01, 0.05, 0.15, 0.3]),
     latencyMs: random.pick([0.2, 2, 15]),
@@ -57,4 +59,8 @@ export function drawScenario(random: Random): Scenario {
       checkpointEvery: random.pick([50, 1_000]),
     },
   };
+  if (hasSmallDisks || hasOneBadDisk || memberCount === 1 || !random.chance(0.3))
+    return { ...scenario, hasDamagedTransfers: false };
+  const protocol = { ...scenario.protocol, retainedEntries: 5 };
+  return { ...scenario, hasDamagedTransfers: true, snapshotEvery: 30, protocol };
 }

@@ -18,13 +18,14 @@ import {
   holdLease,
   hotKeys,
   listWhileCompacting,
+  putColdKey,
   type Workload,
 } from "./clients/workloads.ts";
 import { startCluster } from "./cluster/cluster.ts";
 import type { Machine } from "./cluster/machine.ts";
 import { takeCovered } from "./coverage.ts";
 import { requireEventually } from "./eventually.ts";
-import { causeFaults, restartIfDamageIsUnseen, upgrade } from "./faults.ts";
+import { causeFaults, upgrade } from "./faults.ts";
 import { findMissingValues, findWaste } from "./oracle/fileChecks.ts";
 import { Oracle } from "./oracle/oracle.ts";
 import { WatchCheck } from "./oracle/watchCheck.ts";
@@ -73,7 +74,7 @@ async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> 
   const clients: Clients = { cluster, oracle, revision: 1, isOver: false };
   await requireEventually("the cluster starts", () => findUnhealthy(clients));
 
-  const workloads = [contend, contend, listWhileCompacting, holdLease, holdLease];
+  const workloads = [contend, contend, listWhileCompacting, holdLease, holdLease, putColdKey];
   if (scenario.quotaBytes < Number.POSITIVE_INFINITY) workloads.push(fillAndEmpty);
   if (scenario.diskQuotaBytes < Number.POSITIVE_INFINITY) workloads.push(fillFilesAndEmpty);
   const working = workloads.map((workload) => repeat(clients, workload));
@@ -83,10 +84,10 @@ async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> 
   const upgraded = scenario.isUpgraded ? upgrade(clients, scenario.faultsMs) : null;
   if (scenario.hasOneBadDisk) await outlastBadDisk(clients);
   else if (scenario.hasSmallDisks) await fillSmallDisks(clients);
-  else await causeFaults(clients, scenario.faultsMs);
+  else await causeFaults(clients, scenario);
   await upgraded;
   clients.isOver = true;
-  await Promise.all([...working, restartIfDamageIsUnseen(clients)]);
+  await Promise.all(working);
 
   note(() => "everything is repaired");
   let waitsForOperator = false;

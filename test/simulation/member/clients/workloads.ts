@@ -40,6 +40,13 @@ export async function contend(clients: Clients): Promise<void> {
   await sleep(random().integer(0, 250));
 }
 
+/** Puts a key that no client reads or overwrites, so that only the members' own checks find damage to it. */
+export async function putColdKey(clients: Clients): Promise<void> {
+  const put = createPut(clients, `cold/${clients.oracle.callCount()}`);
+  await call(clients, { ...put, isBlind: true });
+  await sleep(random().integer(100, 1_500));
+}
+
 /** Rewrites or deletes many keys in one transaction, which takes the members several turns. */
 async function rewrite(clients: Clients): Promise<void> {
   const first = random().integer(0, listedCount - 10);

@@ -6,6 +6,7 @@ import { exitReplaced } from "../../../../node/src/runtime/perform.ts";
 import { newestVersion } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { letterAt, memberAt } from "../../names.ts";
 import { Violation } from "../../oracle/violation.ts";
+import { Copies } from "../oracle/copies.ts";
 import type { Scenario } from "../scenario.ts";
 import { mountedDisks, VirtualDisk } from "../system/disk.ts";
 import {
@@ -39,16 +40,18 @@ export type Cluster = {
 
 /** @param onMember called in each new process, before its member gets its first input */
 export function startCluster(scenario: Scenario, onMember: (member: Member) => void): Cluster {
+  const contents = new Map<string, string>();
   const machines = Array.from({ length: scenario.memberCount }, (_, site): Machine => {
     return {
       site,
       disk: new VirtualDisk(scenario),
+      copies: new Copies(contents),
       wallClock: { errorMs: 0 },
       boots: 0,
       running: null,
       isDamaged: false,
       mayLackValues: false,
-      hasUnseenDamage: false,
+      hadDamagedIndex: false,
       fetchingBoot: null,
       clusterVersionMax: scenario.isUpgraded ? 2 : newestVersion,
     };
@@ -65,7 +68,6 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
     mountedDisks.set(process, disk);
     const running: Running = { process, node: null, member: null, onEnd: new Set() };
     machine.running = running;
-    machine.hasUnseenDamage = false;
 
     function onHalt(exitCode: number, why: string): void {
       // A node ends if it cannot read its index, and the container is started again.

@@ -7,6 +7,7 @@ import { letterAt } from "../../names.ts";
 import { Violation } from "../../oracle/violation.ts";
 import { cover } from "../coverage.ts";
 import { fail } from "../system/scheduler.ts";
+import { observeCopies } from "./copyObserver.ts";
 import type { Machine } from "./machine.ts";
 
 export type FileObserver = {
@@ -29,11 +30,13 @@ export function createFileObserver(machine: Machine, machines: readonly Machine[
     if (metric === "values_repaired_total") cover("value repaired");
     if (metric === "values_damaged_total") requireDamage(machine.mayLackValues, metric);
     if (metric === "journal_damaged_total") {
-      requireDamage(machine.isDamaged || machine.disk.hasFailedReads, metric);
+      const { isDamaged, hadDamagedIndex, disk } = machine;
+      requireDamage(isDamaged || hadDamagedIndex || disk.hasFailedReads, metric);
+      machine.copies.forgetAll();
     }
     if (metric === "snapshot_fetched_bytes_total") {
       machine.fetchingBoot ??= machine.boots;
-      // The leader sends its files as they are.
+      // A value that no member supplies is installed as missing.
       machine.mayLackValues ||= machines.some(({ mayLackValues }) => mayLackValues);
     }
   };
@@ -62,6 +65,8 @@ export function createFileObserver(machine: Machine, machines: readonly Machine[
         if (ownState === null) return null;
         machine.fetchingBoot = null;
         cover("files fetched");
+        if (machines.some((other) => other !== machine && other.mayLackValues))
+          cover("files fetched after damage");
         if (begunInBoot === null) return ownState;
         cover(begunInBoot === machine.boots ? "fetch resumed" : "fetch resumed after a restart");
         return ownState;
@@ -77,6 +82,7 @@ export function createFileObserver(machine: Machine, machines: readonly Machine[
         openStoreFiles: (options) => observeFiles(openStoreFiles(options)),
       };
       Object.assign(journal, observed);
+      observeCopies(journal, machine);
     },
   };
 }

@@ -1,11 +1,13 @@
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
+import type { Copies } from "../oracle/copies.ts";
 import type { VirtualDisk } from "../system/disk.ts";
 import type { Process } from "../system/scheduler.ts";
 
 export type Machine = {
   readonly site: number;
   readonly disk: VirtualDisk;
+  readonly copies: Copies;
   readonly wallClock: Process["wallClock"];
   /** The number of processes that it has started. */
   boots: number;
@@ -14,8 +16,8 @@ export type Machine = {
   isDamaged: boolean;
   /** Its values were damaged or could not be read, or it has fetched files while another member's were. */
   mayLackValues: boolean;
-  /** Files were damaged under the running process, which need not notice before it reads them. */
-  hasUnseenDamage: boolean;
+  /** Its index was damaged under a running process, which may be healthy for a while before it notices. */
+  hadDamagedIndex: boolean;
   /** The boot that got the first piece of a snapshot's files; null unless they are incomplete. */
   fetchingBoot: number | null;
   /** The newest cluster version that its next process supports. */

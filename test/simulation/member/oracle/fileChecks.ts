@@ -1,16 +1,22 @@
 /** Compares the members' stores with the files on their disks. */
 import { hash } from "node:crypto";
-import { visitVersions } from "../../../../node/src/store/keyspace.ts";
+import {
+  countIndexBytes,
+  parseManifest,
+} from "../../../../node/src/storage/storeFiles/manifest.ts";
+import { type Keyspace, visitVersions } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { StoredVersion, sizeInFile } from "../../../../node/src/store/storedValues.ts";
 import { letterAt } from "../../names.ts";
 import { Violation } from "../../oracle/violation.ts";
-import type { Cluster } from "../cluster/cluster.ts";
 import type { Machine } from "../cluster/machine.ts";
 import { cover } from "../coverage.ts";
 import { dataDirectory } from "../system/fs.ts";
 import { wasteBytesMin } from "../system/install.ts";
-import { nowMs, outside, post } from "../system/scheduler.ts";
+import { fail, nowMs, outside, post } from "../system/scheduler.ts";
+import { noValueIsLost } from "./copies.ts";
+
+type Cluster = { readonly machines: readonly Machine[]; readonly calmSinceMs: number };
 
 /** After a fault, channels must open again and members catch up, before they can supply values. */
 const settleMs = 3_000;
@@ -53,15 +59,31 @@ export async function findMissingValues({ machines }: Cluster): Promise<MissingV
   const anywhere = new Set(intact.flatMap(({ read }) => [...read]));
   let isAnyLost = false;
   for (const { machine, kept, read } of intact) {
-    for (const { key, modRevision, valueHash, file } of kept) {
+    for (const version of kept) {
+      const { key, modRevision, valueHash, file } = version;
       if (read.has(valueHash)) continue;
       isAnyLost = true;
-      if (machine.mayLackValues && !anywhere.has(valueHash)) continue;
+      const isLost = !anywhere.has(valueHash);
+      // A member that has not freed a compacted version yet may be the last one to list it.
+      if (
+        isLost &&
+        intact.every((other) => other.kept.some((each) => each.valueHash === valueHash))
+      )
+        for (const each of machines) requireExcuse(each, version);
+      if (machine.mayLackValues && isLost) continue;
       const problem = `${letterAt(machine.site)} lacks ${key} of revision ${modRevision} in ${file.name}`;
       return { problem, isAnyLost };
     }
   }
   return { problem: null, isAnyLost };
+}
+
+/** Fails the run unless the machine never had the value, or a fault has damaged it there. */
+export function requireExcuse({ copies, site }: Machine, version: StoredVersion): void {
+  const { key, modRevision, valueHash, file } = version;
+  if (!copies.mustHave(valueHash)) return;
+  const detail = `${letterAt(site)} had ${key} of revision ${modRevision}, and it is not in ${file.name}`;
+  fail(new Violation(noValueIsLost, detail));
 }
 
 type Intact = {
@@ -85,7 +107,7 @@ function readIntact(machine: Machine): Promise<Intact> {
   });
 }
 
-/** @returns a member whose files are too large, or that has files which its store does not use; null if none */
+/** @returns a member whose files are too large, or that has index files which its snapshot does not use; null if none */
 export function findWaste({ machines }: Cluster): string | null {
   for (const machine of machines) {
     const sum = (pattern: RegExp) =>
@@ -94,27 +116,30 @@ export function findWaste({ machines }: Cluster): string | null {
         0,
       );
     const keptBytes = listStored(machine).reduce((all, each) => all + sizeInFile(each), 0);
-    const [valueBytes, allBytes] = [sum(/\.values$/), sum(/\.(values|index)$/)];
-    const usedBytes = machine.running?.member?.files.usage().bytes ?? 0;
+    const [valueBytes, indexBytes] = [sum(/\.values$/), sum(/\.index$/)];
+    const snapshot = machine.running?.member?.runner.replica().snapshot;
+    const usedBytes = countIndexBytes((snapshot && parseManifest(snapshot.state))?.index ?? []);
     const name = letterAt(machine.site);
     if (valueBytes > 2 * keptBytes + wasteBytesMin) {
       return `${name} has ${valueBytes} bytes in files, for ${keptBytes} of values`;
     }
-    if (allBytes > usedBytes)
-      return `${name} has ${allBytes} bytes in files, and uses ${usedBytes}`;
+    if (indexBytes > usedBytes)
+      return `${name} has ${indexBytes} bytes in index files, and uses ${usedBytes}`;
   }
   return null;
 }
 
-function listStored({ running }: Machine): StoredVersion[] {
+export function listStored({ running }: Machine): StoredVersion[] {
+  return running?.member?.replicated.read(({ data }) => listVersionsInFiles(data)) ?? [];
+}
+
+export function listVersionsInFiles(data: Keyspace): StoredVersion[] {
   const stored: StoredVersion[] = [];
-  running?.member?.replicated.read(({ data }) =>
-    finish(visitVersions(data, (each) => each instanceof StoredVersion && stored.push(each))),
-  );
+  finish(visitVersions(data, (each) => each instanceof StoredVersion && stored.push(each)));
   return stored;
 }
 
-function isOnDisk({ disk }: Machine, version: StoredVersion): boolean {
+export function isOnDisk({ disk }: Machine, version: StoredVersion): boolean {
   const { file, offset, valueHash } = version;
   const bytes = disk.files.get(`${dataDirectory}/${file.name}`)?.bytes ?? Buffer.alloc(0);
   return (

@@ -11,6 +11,7 @@ import { nowMs, type Process, random } from "./scheduler.ts";
 export type File = {
   /** The path under which it was created. */
   readonly path: string;
+  readonly ino: number;
   /** Replaced or overwritten by each change. Longer than `size`, and zero behind it. */
   bytes: Buffer;
   size: number;
@@ -49,6 +50,7 @@ export class VirtualDisk {
   onWrite: ((path: string) => void) | null = null;
   /** Each write fails with EIO, and may have reached some of its sectors. */
   isFailing = false;
+  #lastIno = 0;
   readonly #nameChanges: Change[] = [];
 
   constructor({ writeMs, readMs }: { readonly writeMs: number; readonly readMs: number }) {
@@ -64,6 +66,11 @@ export class VirtualDisk {
     let used = 0;
     for (const { size } of this.files.values()) used += size;
     return used;
+  }
+
+  /** Whether no power failure can change the file's content. */
+  isDurable(path: string): boolean {
+    return this.files.get(path)?.changes.every(({ durableMs }) => durableMs <= nowMs()) ?? false;
   }
 
   /** Whether less is free than an eighth of the disk and the index. */
@@ -85,7 +92,15 @@ export class VirtualDisk {
   }
 
   create(path: string): File {
-    const file = { path, bytes: Buffer.alloc(0), size: 0, lastWriteAt: 0, changes: [] };
+    this.#lastIno += 1;
+    const file = {
+      path,
+      ino: this.#lastIno,
+      bytes: Buffer.alloc(0),
+      size: 0,
+      lastWriteAt: 0,
+      changes: [],
+    };
     this.link({ [path]: file });
     return file;
   }

@@ -53,11 +53,12 @@ export function existsSync(path: string): boolean {
   return path === dataDirectory || disk().files.has(path);
 }
 
-export function fstatSync(descriptor: Descriptor): { readonly size: number } {
-  return { size: requireFile(descriptor).size };
+export function fstatSync(descriptor: Descriptor): Pick<File, "size" | "ino"> {
+  const { size, ino } = requireFile(descriptor);
+  return { size, ino };
 }
 
-export function statSync(path: string): { readonly size: number } | undefined {
+export function statSync(path: string): Pick<File, "size" | "ino"> | undefined {
   return disk().files.get(path);
 }
 
