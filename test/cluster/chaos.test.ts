@@ -70,7 +70,7 @@ describe.each([
     );
     expect(done.evidence.strikes).toHaveLength(schedule.length);
     failed = false;
-  }, 500_000);
+  }, 600_000);
 });
 
 /** The skipped faults. Only those that this machine cannot cause may be skipped. */

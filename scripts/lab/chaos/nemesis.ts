@@ -36,6 +36,8 @@ export type FaultRecord = {
   readonly skipped: string | null;
   /** Why it could not be healed; `null` when it was. */
   readonly unhealed: string | null;
+  /** Only for a fault that checks values of its own. */
+  readonly losses?: readonly string[];
 };
 
 export type NemesisOptions = {
@@ -119,16 +121,24 @@ async function injectAndHeal(
   const healNs = recorder.nowNs();
   const unhealed = await injected.heal().then(() => null, describeError);
   const affected = injected.affected.map((node) => node - 1);
-  const { detail = null } = injected;
+  const { detail = null, losses } = injected;
   const times = { healNs, healedNs: recorder.nowNs() };
-  return { ...baseRecord, ...times, affected, detail, skipped: null, unhealed };
+  return {
+    ...baseRecord,
+    ...times,
+    affected,
+    detail,
+    skipped: null,
+    unhealed,
+    ...(losses && { losses }),
+  };
 }
 
 function createFaultContext(
   options: NemesisOptions,
   { offset, seed, holdMs }: PlannedFault,
 ): FaultContext {
-  const { testCluster, watch, write, longReads } = options;
+  const { testCluster, watch, write, longReads, health, readLogs } = options;
   const currentLeader = () => (watch.leader() ?? watch.lastLeader()) + 1;
   const leader = currentLeader();
   return {
@@ -140,6 +150,11 @@ function createFaultContext(
     write: (node) => write(node - 1),
     longReads,
     currentLeader,
+    readLogs,
+    async waitUntilHealthy() {
+      if (!(await health.becomesHealthy(recoveryTimeoutMs)))
+        throw new Error(await health.describeProblem());
+    },
     waitForLeader: async (node) =>
       void (await pollUntil(() => watch.leader() === node - 1, leaderTimeoutMs)),
   };

@@ -2,6 +2,7 @@
 import { chainFaults } from "./chain.ts";
 import { diskFaults } from "./disks.ts";
 import type { Fault } from "./fault.ts";
+import { lastCopies } from "./lastCopies.ts";
 import { loadFaults } from "./load.ts";
 import { machineFaults } from "./machines.ts";
 import { networkFaults } from "./network.ts";
@@ -9,6 +10,7 @@ import { networkFaults } from "./network.ts";
 export const allFaults: readonly Fault[] = [
   ...machineFaults,
   ...diskFaults,
+  lastCopies,
   ...networkFaults,
   ...chainFaults,
   ...loadFaults,

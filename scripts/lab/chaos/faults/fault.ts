@@ -26,6 +26,10 @@ export type FaultContext = {
   readonly longReads: LongReadClient;
   /** Resolves once the nodes report `node` as the leader, or after a few seconds. */
   readonly waitForLeader: (node: number) => Promise<void>;
+  /** For a fault in several steps. @throws Error if the nodes do not all serve again in time */
+  readonly waitUntilHealthy: () => Promise<void>;
+  /** Call this before a step after which nodes no longer return their older entries. */
+  readonly readLogs: () => Promise<void>;
   /** Returns the current leader, or the last known leader if there is none. */
   readonly currentLeader: () => number;
 };
@@ -35,6 +39,8 @@ export type InjectedFault = {
   readonly affected: readonly number[];
   /** Human-readable details that were chosen at random or observed when the fault began. */
   readonly detail?: string;
+  /** The values that the fault has found lost or changed. It is complete once the fault is healed. */
+  readonly losses?: readonly string[];
   heal(): Promise<void>;
 };
 

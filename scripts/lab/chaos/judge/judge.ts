@@ -74,6 +74,11 @@ export function judge(evidence: Evidence): Judgement {
       checkLongReads(evidence.longReads),
     ],
     [
+      "no value with an intact copy is lost",
+      `${evidence.strikes.filter(({ losses }) => losses !== undefined).length} faults`,
+      onlyViolations(evidence.strikes.flatMap(({ losses = [] }) => losses)),
+    ],
+    [
       "leases keep their time, and end at once",
       `${store.leases.length} leases`,
       checkLeases(store),

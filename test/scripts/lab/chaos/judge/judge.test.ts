@@ -17,7 +17,7 @@ const listFindings = (evidence: Evidence) =>
 test("a linearizable run passes every check", () => {
   const { checks, findings, unknown } = judge(validEvidence);
   expect([...findings, ...unknown]).toEqual([]);
-  expect(checks).toHaveLength(19);
+  expect(checks).toHaveLength(20);
 });
 
 test("an acknowledged write that is in no log is reported as lost", () => {
@@ -198,5 +198,12 @@ test("a read at an old revision may be refused, but must not lack keys", () => {
       check: "reads at old revisions have all keys",
       text: "node2 returned 1920 of the 2048 keys at revision 40",
     },
+  ]);
+});
+
+test("a value that a fault has found lost is a violation", () => {
+  const strikes = [faultRecord({ name: "last-copies", losses: ["node2 has lost a value"] })];
+  expect(listFindings({ ...validEvidence, strikes })).toEqual([
+    "no value with an intact copy is lost: node2 has lost a value",
   ]);
 });
