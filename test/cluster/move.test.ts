@@ -134,7 +134,7 @@ async function moveThroughProxy(afterWrite: () => Promise<boolean>, ...args: rea
     const body = await buffer(incoming);
     const isWrite =
       method === "PUT" ||
-      /\/(add|grant|put|restore)$/.test(url) ||
+      /\/(add|grant|put|restore\/staged)$/.test(url) ||
       /request_(put|delete)/.test(`${body}`);
     request(nextUrl + url, { method, headers }, async (response) => {
       const bytes = await buffer(response);

@@ -16,8 +16,8 @@ export type RestoreOptions = BackupFileOptions & {
 
 const notes = `
 The cluster must be new and empty, so keep clients away from it until this command has finished. It may have another
-contract, on another chain. The whole file is checked before anything is written. With --contract or --roster, which
-name the old cluster, its signatures are checked too.
+contract, on another chain. The whole file is checked for damage before anything is written, and against its state hash
+before any key is used. With --contract or --roster, which name the old cluster, that hash's signatures are checked too.
 
 Keys keep their revisions. New revisions begin far above them, and watchers are told to list their keys again. At the
 end, the command names what could not come along.
