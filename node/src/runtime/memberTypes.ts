@@ -5,6 +5,7 @@ import type { Host } from "../framework/command.ts";
 import type { AnyService } from "../framework/service.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
 import type { Sha256 } from "../store/stateTree.ts";
+import type { LastSigned, LastSignedFile } from "./backup/lastSigned.ts";
 import type { SignedStateOptions } from "./backup/signedState.ts";
 import type { Calls } from "./calls/calls.ts";
 import type { ServingLeader } from "./calls/currentLeader.ts";
@@ -45,6 +46,7 @@ import type { SealKeys, StoreFiles } from "./state/storeFiles.ts";
 export type MemberOptions = {
   readonly setup: Setup;
   readonly journal: Journal;
+  readonly lastSignedFile?: LastSignedFile;
   readonly chain: Chain;
   readonly signVote: SignVote;
   readonly recoverVoter: RecoverVoter;
@@ -109,6 +111,7 @@ export type Member = {
   readonly proofs: Proofs;
   /** What a backup needs in order to find a signed state. */
   readonly signing: Omit<SignedStateOptions, "requestCheckpoint">;
+  readonly lastSigned: LastSigned;
   readonly peerEvents: PeerEvents;
   attach(peers: Peers): void;
   peers(): Peers | null;

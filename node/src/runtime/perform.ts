@@ -30,6 +30,8 @@ export type PerformerOptions = {
   readonly onStateHashed: () => void;
   readonly fetchFiles: (effect: FetchFiles) => void;
   readonly refreshView: () => void;
+  /** Calls `proceed` once a new snapshot may replace the one on the disk. */
+  readonly beforeSnapshot: (proceed: () => void) => void;
   readonly snapshotEvery: number;
   readonly log: Log;
   readonly names: Pick<MemberNames, "forWallet">;
@@ -65,7 +67,9 @@ export function createPerformer(
       forwardedWrites.onTermApplied(appliedTerm);
     }
     replicated.capture(options.snapshotEvery, (captured) => {
-      if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
+      options.beforeSnapshot(() => {
+        if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
+      });
     });
   }
 

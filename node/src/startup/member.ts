@@ -20,6 +20,7 @@ import { secretsService } from "../runtime/secrets/secretExchange.ts";
 import { formatsService } from "../runtime/state/memberFormats.ts";
 import { aliases, formerIncrementAt } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
+import { openLastSignedFile } from "../storage/lastSignedFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createWallet } from "../tee/own/wallet.ts";
 import type { Clients } from "./clients.ts";
@@ -52,6 +53,7 @@ export async function createMember(
   const member: Member = await startMember({
     setup,
     journal,
+    lastSignedFile: openLastSignedFile(config.dataDir),
     chain,
     signVote: createVoteSigner(chain, wallet),
     recoverVoter: createVoteRecoverer(chain),

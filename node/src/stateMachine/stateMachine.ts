@@ -164,6 +164,8 @@ export type StateMachineOptions = ExecuteOptions &
     readonly clusterVersionMax?: number;
     /** Called for each committed command that another member has executed. */
     readonly onWritesApplied?: OnWritesApplied;
+    /** Called for each committed change, while its previous version is still there. */
+    readonly onChange?: StateHasher["recordChange"];
   };
 
 const unloggedFaults: ReadonlySet<CommandFault["code"]> = new Set([
@@ -359,6 +361,7 @@ function* commit(machine: MachineState, written: Moment): Steps<void> {
       if (version.modRevision > moment[space]) break;
       if (version.key === versionKey) requireSupportedVersion(store, clusterVersionMax);
       hasher.recordChange(space, version);
+      machine.onChange?.(space, version);
       count += 1;
       if (count % notedAtOnce === 0) yield;
     }

@@ -9,6 +9,7 @@ import {
 
 export type BackupOptions = BackupFileOptions & {
   readonly check: boolean;
+  readonly lastSigned: boolean;
   readonly saveRoster?: string;
 };
 
@@ -31,6 +32,7 @@ export function command(): Command {
     examples: [
       ["backup today.backup", "backs up the local cluster"],
       ["backup today.backup --url URL --user root", "backs up another cluster"],
+      ["backup rescue.backup --last-signed --url URL", "backs up the last surviving member"],
       ["backup --check today.backup -i key.txt", "checks it against the local cluster's contract"],
       ["backup --check FILE -i key.txt --rpc URL --contract 0x…", "against another contract"],
     ],
@@ -40,6 +42,7 @@ export function command(): Command {
     ],
   })
     .argument("<file>", "a new file; with --check, a backup, or - for standard input")
+    .option("--last-signed", "without a quorum: take the last signed state from one member", false)
     .option("--check", "check the file's content and signatures instead of writing it", false)
     .option(
       "--save-roster <file>",
@@ -59,6 +62,8 @@ export function parseBackupOptions(args: readonly string[]): BackupOptions {
       checkOptions.includes(option.long ?? "") &&
       backup.getOptionValueSource(option.attributeName()) === "cli",
   );
+  if (options.check && options.lastSigned)
+    throw new UsageError("--last-signed writes a backup: leave it out with --check");
   if (options.check) requireContractWithRpc(options);
   else if (misplaced !== undefined)
     throw new UsageError(`${misplaced.long} works only with --check`);

@@ -12,9 +12,10 @@ import { formatCounts, type RestoreSource } from "../../operations/backup/source
 import { ok } from "../../operations/receipts/certificate.ts";
 import { formatSteps } from "../../operations/receipts/report.ts";
 import { writeRoster } from "../../operations/receipts/roster.ts";
-import type { Etcd } from "../../operations/store/etcd.ts";
+import { type Etcd, openEtcd } from "../../operations/store/etcd.ts";
+import { findSurvivorPin } from "../../operations/verify/survivors.ts";
 import { checkBackupSigners } from "../shared/backupSigners.ts";
-import { withStore } from "../shared/openStore.ts";
+import { resolveAccess, withStore } from "../shared/openStore.ts";
 import { type BackupOptions, parseBackupOptions } from "./cli.ts";
 
 const incompleteAdvice =
@@ -24,7 +25,38 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseBackupOptions(args);
   if (options.check) return await withSource(options, (source) => check(source, options));
   requireUnused(options.file);
-  return await withStore(options, (etcd) => backUp(etcd, options.file));
+  if (options.lastSigned) return await exportLastSigned(options);
+  return await withStore(options, (etcd) => backUp(etcd, options.file)).catch((cause: unknown) => {
+    const reason = describeError(cause);
+    if (!/leader|quorum|rejoin/.test(reason)) throw cause;
+    throw new Error(
+      `${reason}; if most members are lost, --last-signed takes a backup from one that is left`,
+      { cause },
+    );
+  });
+}
+
+/** Signing in needs a leader, so the password goes with the request. */
+async function exportLastSigned(options: BackupOptions): Promise<Result> {
+  const { user, ...access } = await resolveAccess(options, findSurvivorPin);
+  const etcd = await openEtcd({ ...access, user: null });
+  const request = { path: "/@cluster/backup/last-signed", body: user === null ? {} : { user } };
+  const summary = await downloadBackup(etcd, options.file, createBytesReporter(), request).finally(
+    etcd.close,
+  );
+  const { time, revision, newestRevision = revision, lostValues } = summary;
+  const ageSeconds = Math.max(0, Math.round((Date.now() - time) / 1_000)).toLocaleString("en");
+  const notes = [
+    `This is the last signed state that the member has. It is from ${new Date(time).toISOString()}, ${ageSeconds} s ago.`,
+    newestRevision > revision
+      ? `The member's log goes on to revision ${newestRevision}. No quorum has signed those writes, so the file lacks them.`
+      : "The member's log has no later revision.",
+  ];
+  if (lostValues > 0)
+    notes.push(
+      `Keys whose values are lost: ${lostValues}. \`dstack-cluster backup --check\` names them.`,
+    );
+  return describeDownload(options.file, summary, notes);
 }
 
 async function backUp(etcd: Etcd, file: string): Promise<Result> {

@@ -1,6 +1,7 @@
 /** Connects to the store that a command's options name, and signs in. */
 import { UsageError } from "../../lib/command.ts";
 import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
+import type { MemberVerdict } from "../../operations/verify/examine.ts";
 import { verifyAndNameFailures } from "../../operations/verify/verifyTarget.ts";
 import { findMembers } from "../../target/find.ts";
 import { getNamedMembers, type LocalOptions, requireHttpsForPin } from "../../target/options.ts";
@@ -19,7 +20,13 @@ export async function withStore<Result>(
   }
 }
 
-async function resolveAccess(options: StoreAccessOptions): Promise<Access> {
+type FindPin = (member: MemberVerdict) => string | null;
+
+/** @param findPin decides which members of the local cluster are trusted; by default those that pass `verify` */
+export async function resolveAccess(
+  options: StoreAccessOptions,
+  findPin: FindPin = ({ pin }) => pin,
+): Promise<Access> {
   const { user, dataDir, compose, token, pin, cacert, cert, key } = options;
   const { ETCDCTL_PASSWORD: password } = process.env;
   if (user !== undefined && password === undefined) {
@@ -30,7 +37,7 @@ async function resolveAccess(options: StoreAccessOptions): Promise<Access> {
   const needsPins = getNamedMembers(options) === undefined && pin === undefined;
   const [first, ...others] =
     needsPins && urls.some((url) => url.startsWith("https:"))
-      ? await findVerifiedMembers(urls, { dataDir, compose })
+      ? await findVerifiedMembers(urls, { dataDir, compose }, findPin)
       : urls.map((url) => ({ url, pin: pin ?? null }));
   if (first === undefined) {
     throw new Error(`no member passes \`dstack-cluster verify --root dev\`: ${urls.join(", ")}`);
@@ -50,10 +57,14 @@ async function resolveAccess(options: StoreAccessOptions): Promise<Access> {
 async function findVerifiedMembers(
   urls: readonly string[],
   local: LocalOptions,
+  findPin: FindPin,
 ): Promise<readonly Member[]> {
   const { verdict } = await verifyAndNameFailures({ ...localVerifyOptions(), ...local });
   return urls.flatMap((url) => {
-    const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
-    return member === undefined ? [] : [{ url, pin: member.pin }];
+    const pin = verdict.members
+      .filter(({ endpoint }) => endpoint === url)
+      .map(findPin)
+      .find((found) => found !== null);
+    return pin === undefined ? [] : [{ url, pin }];
   });
 }

@@ -281,6 +281,8 @@ function describeRefusal(response: HttpResponse): string {
   if (fields === null)
     return `${url} responded with status ${status} and no JSON: is it an etcd client URL?`;
   const { error, message, detail, code } = fields;
+  if (code === "request.unknownPath" && String(detail).includes("/last-signed"))
+    return `${url} runs a release that does not keep its last signed state: restore the last backup`;
   if (code === "request.unknownPath" && String(detail).includes("/@cluster/"))
     return `${url} runs a release without backups: upgrade that member, or use \`dstack-cluster store\``;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);

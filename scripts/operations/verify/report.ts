@@ -1,4 +1,5 @@
 /** Formats a verdict as text and as JSON. */
+
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { formatCertificateName } from "../../../node/src/tee/quote/certificates.ts";
 import { columns } from "../../lib/columns.ts";
@@ -6,6 +7,7 @@ import type { MemberVerdict, Verdict } from "./examine.ts";
 import { type Finding, groups } from "./finding.ts";
 import type { Trust, VerifyTarget } from "./findTarget.ts";
 import type { Fork } from "./logRoot.ts";
+import { findSurvivorPin } from "./survivors.ts";
 
 export type Report = {
   readonly verdict: Verdict;
@@ -152,7 +154,7 @@ function formatHints(report: Report): readonly string[] {
     ...formatUnrecordedHint(report),
     ...(laggingMembers.length === 0 ? [] : [`Behind the others' checkpoints: ${names}.`]),
     // Nobody should rely on the key of a member that is not verified.
-    ...(isAccepted(report) ? formatPinningHint(members) : []),
+    ...(isAccepted(report) ? formatPinningHint(members) : formatSurvivorHint(report)),
   ];
 }
 
@@ -178,6 +180,22 @@ function formatRootHints({ verdict, trust }: Report): readonly string[] {
       `Quotes lead to the root "${name}". If you mean to trust it, name its certificate: ` +
       "--root FILE; --root dev for the simulator of a local cluster, which proves no hardware.",
   );
+}
+
+function formatSurvivorHint({ verdict, target }: Report): readonly string[] {
+  if (!target.pinned || verdict.passing >= verdict.quorum || verdict.logs.forks.length > 0)
+    return [];
+  const commands = verdict.members.flatMap((member) => {
+    const [pin, origin] = [findSurvivorPin(member), URL.parse(member.endpoint)?.origin];
+    // A host chooses its endpoint, which must not end the shell's quotes.
+    if (pin === null || origin === undefined || origin.includes("'")) return [];
+    return `  dstack-cluster backup FILE --last-signed --user root --url '${origin}' --pin '${pin}'`;
+  });
+  if (commands.length === 0) return [];
+  return [
+    "If the quorum is lost for good, take a backup from a member whose quote is valid:",
+    ...commands,
+  ];
 }
 
 function formatPinningHint(members: readonly MemberVerdict[]): readonly string[] {

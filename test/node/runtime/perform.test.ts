@@ -43,6 +43,7 @@ function setUp(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     input: (input) => inputs.push(input),
     onStateHashed: () => undefined,
     refreshView: () => undefined,
+    beforeSnapshot: (proceed) => proceed(),
     snapshotEvery: 3,
     log,
     names: { forWallet: (wallet) => wallet.replace("0x", "node") },

@@ -19,7 +19,7 @@ export type Credentials = { readonly name: string; readonly password: string };
 const derive = promisify<string, Buffer, number, Buffer>(scrypt);
 const hashBytes = 32;
 /** Maximum combined length of name and password, because both stay in memory while they are queued. */
-const lengthMax = 1_024;
+export const lengthMax = 1_024;
 const hashQueue = createFairQueue(2_000);
 /** Pause before a check against the cache, which allows at most 500 guesses a second. */
 const cachedCheckDelayMs = 2;

@@ -17,11 +17,20 @@ import { CallError } from "../../runtime/calls/calls.ts";
 import { entryBytesMax } from "../../stateMachine/limits.ts";
 import { type Writer, writeBytes, writer, writtenSoFar } from "../../store/codec.ts";
 import { createDenialHandler, identifyCaller, readCallerRights } from "../auth/caller.ts";
+import { requireLocalRoot } from "../auth/localRoot.ts";
+import { getClientNetwork } from "../clientAddress.ts";
+import { lengthMax } from "../etcd/passwords.ts";
 import { readBody, readBytes } from "../message/body.ts";
 import { invalid, parseJsonBody } from "../message/jsonBody.ts";
 import { type Query, readInteger, readQuery } from "../message/query.ts";
 import { type HttpResponse, jsonResponse } from "../message/response.ts";
-import { type AppOptions, type Endpoint, getCredentials, getQueryString } from "./endpoint.ts";
+import {
+  type AppOptions,
+  type Bindings,
+  type Endpoint,
+  getCredentials,
+  getQueryString,
+} from "./endpoint.ts";
 
 /** A client that reads nothing for this long loses its download, which would otherwise keep old values on the disk. */
 const stalledMsMax = 60_000;
@@ -41,6 +50,15 @@ export const backupRoutes: readonly Endpoint[] = [
     query: { lost: "`skip` leaves out the keys whose values no member has, instead of failing" },
     type: downloadType,
     handle: download,
+  },
+  {
+    method: "POST",
+    path: "/@cluster/backup/last-signed",
+    about:
+      "for `dstack-cluster backup --last-signed`: streams a backup without a leader; needs root",
+    body: { user: "`name` and `password`, in place of a token" },
+    type: downloadType,
+    handle: downloadLastSigned,
   },
   {
     method: "PUT",
@@ -135,6 +153,32 @@ async function download(options: AppOptions, context: Context): Promise<Response
   }
 
   return new Response(streamDownload(backup, readFrames()), { headers: downloadHeaders });
+}
+
+const signInSchema = z.object({
+  user: z
+    .object({ name: z.string(), password: z.string() })
+    .refine(
+      ({ name, password }) => name.length + password.length <= lengthMax,
+      `expected at most ${lengthMax} characters`,
+    )
+    .optional(),
+});
+
+/** The caller's password may be an outdated one, so only the encrypted file names the lost keys. */
+async function downloadLastSigned(
+  options: AppOptions,
+  context: Context<Bindings>,
+): Promise<Response> {
+  const { user } = await readJson(context, signInSchema);
+  const address = getClientNetwork(context.env?.incoming);
+  const call = { service: options.service, caller: null, address, signal: context.req.raw.signal };
+  await requireLocalRoot(call, getCredentials(context), user);
+  const backup = await requireBackups(options).backups.open({
+    acceptsLostValues: true,
+    isLastSigned: true,
+  });
+  return new Response(streamDownload(backup, readParts(backup)), { headers: downloadHeaders });
 }
 
 async function* readParts({ chunks }: OpenBackup): AsyncGenerator<Uint8Array, void> {

@@ -1,4 +1,4 @@
-/** Takes backups at this member. Any member that reaches a quorum can do so, without stopping any writes. */
+/** Takes backups at this member. They stop no writes. */
 
 import { createHash } from "node:crypto";
 import type { AnyService } from "../../framework/anyService.ts";
@@ -9,7 +9,8 @@ import {
   type LastBackup,
   recordBackupService,
 } from "../../stateMachine/backup/lastBackup.ts";
-import { readIndexOffset } from "../../stateMachine/backup/progress.ts";
+import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
+import { isSwitchDue } from "../../stateMachine/backup/switchToStaged.ts";
 import { readClusterVersion } from "../../stateMachine/clusterVersion.ts";
 import { createLookup, isEnabled } from "../../stateMachine/etcd/rights.ts";
 import type { Bytes } from "../../store/bytes.ts";
@@ -42,11 +43,13 @@ export type OpenBackup = {
 export type BackupRequest = {
   /** Otherwise a lost value ends the backup, because earlier commands would report the file as complete. */
   readonly acceptsLostValues?: boolean;
+  /** Takes the last state that a quorum has signed. That needs no leader, and may lack the latest writes. */
+  readonly isLastSigned?: boolean;
 };
 
 export type Backups = {
   /**
-   * The backup contains every write that was acknowledged before this call. It checks no permission.
+   * By default the backup contains every write that was acknowledged before this call. It checks no permission.
    * @throws CallError; ProofError
    */
   open(request?: BackupRequest): Promise<OpenBackup>;
@@ -80,7 +83,7 @@ export function createBackups(options: BackupsOptions): Backups {
         throw overloaded(`this member is already writing ${openCount} backups`);
       openCount += 1;
       try {
-        const state = await readState(options);
+        const state = await (request.isLastSigned === true ? readLastSigned : readState)(options);
         let isClosed = false;
         return encodeState({ ...options, ...request }, state, () => {
           if (isClosed) return;
@@ -101,10 +104,11 @@ export function createBackups(options: BackupsOptions): Backups {
   };
 }
 
-type Details = Omit<BackupHeader, "certified"> & { readonly fileNames: readonly string[] };
+type Details = Omit<BackupHeader, "certified"> &
+  Pick<BackupSummary, "newestRevision"> & { readonly fileNames: readonly string[] };
 
 async function readState(options: BackupsOptions): Promise<SignedState<Details>> {
-  const { service, nodeState, services } = options;
+  const { service, nodeState } = options;
   const hasPermissions = await service.query("linearizable", (_store, _moment, lookup) =>
     isEnabled(lookup),
   );
@@ -114,31 +118,69 @@ async function readState(options: BackupsOptions): Promise<SignedState<Details>>
     const reason = "the contract has not been read yet";
     throw new CallError({ code: "node.unavailable", reason }, reason);
   }
-  const uploader = services.find((definition) => definition.options.uploads !== undefined);
   // Every release accepts this command, and it changes nothing.
   const noChange = { ...internal, service: "cluster-version", command: "0" };
   const requestCheckpoint = () => service.command(noChange, true);
 
-  function* readDetails(store: Store, moment: Moment): Steps<Details> {
-    const lookup = createLookup(store, moment.system);
-    const time = Math.round(service.timeMs());
-    const tables = uploader && bindReadOnlyTables(uploader, store, moment);
-    return {
-      time,
-      version: nodeState.version,
-      clusterVersion: readClusterVersion(store, moment),
-      revision: moment.data,
-      compacted: moment.compacted,
-      index: readIndexOffset(lookup) + (member?.replicated.appliedIndex() ?? 0),
-      hasPermissions: hasPermissions || isEnabled(lookup),
-      services: services.map(({ name }) => name),
-      genesis: toPrefixedHex(view?.view.beginnings[0] ?? ""),
-      block: Number(view?.block.number),
-      fileNames: yield* uploader?.options.uploads?.list(tables as never, time) ?? listNoFiles(),
-    };
-  }
+  return await listSignedState({ ...member.signing, requestCheckpoint }, (store, moment) =>
+    readDetails(
+      options,
+      { store, moment },
+      {
+        time: Math.round(service.timeMs()),
+        index: member.replicated.appliedIndex(),
+        hasPermissions,
+        genesis: toPrefixedHex(view.view.beginnings[0] ?? ""),
+        block: Number(view.block.number),
+      },
+    ),
+  );
+}
 
-  return await listSignedState({ ...member.signing, requestCheckpoint }, readDetails);
+async function readLastSigned(options: BackupsOptions): Promise<SignedState<Details>> {
+  const { service, nodeState } = options;
+  const newest = await service.query("uncommitted", (store, moment, lookup, { index }) => {
+    // The restored users are not readable yet, so the caller's permission was checked without them.
+    if (isSwitchDue(store, moment.system)) throw refuseUnfinishedRestore();
+    return { hasPermissions: isEnabled(lookup), newestRevision: moment.data, index };
+  });
+  if (nodeState.member === null) {
+    const reason = "the disk has not been read yet";
+    throw new CallError({ code: "node.unavailable", reason }, reason);
+  }
+  return await nodeState.member.lastSigned.list((state, { timeMs: time, genesis, block }) =>
+    readDetails(options, state, { ...newest, time, genesis, block }),
+  );
+}
+
+function* readDetails(
+  { nodeState, services }: BackupsOptions,
+  { store, moment }: { readonly store: Store; readonly moment: Moment },
+  known: Pick<
+    Details,
+    "time" | "index" | "hasPermissions" | "genesis" | "block" | "newestRevision"
+  >,
+): Steps<Details> {
+  const lookup = createLookup(store, moment.system);
+  if (isRestoring(lookup)) throw refuseUnfinishedRestore();
+  const uploader = services.find((definition) => definition.options.uploads !== undefined);
+  const tables = uploader && bindReadOnlyTables(uploader, store, moment);
+  return {
+    ...known,
+    version: nodeState.version,
+    clusterVersion: readClusterVersion(store, moment),
+    revision: moment.data,
+    compacted: moment.compacted,
+    index: readIndexOffset(lookup) + known.index,
+    hasPermissions: known.hasPermissions || isEnabled(lookup),
+    services: services.map(({ name }) => name),
+    fileNames: yield* uploader?.options.uploads?.list(tables as never, known.time) ?? listNoFiles(),
+  };
+}
+
+function refuseUnfinishedRestore(): CallError {
+  const reason = "this member has not finished a restore: use the backup that was being restored";
+  return new CallError({ code: "command.refused", reason }, reason);
 }
 
 function* listNoFiles(): Steps<readonly string[]> {
@@ -151,7 +193,7 @@ function encodeState(
   { certified, system, data, extra }: SignedState<Details>,
   close: () => void,
 ): OpenBackup {
-  const { fileNames, ...details } = extra;
+  const { fileNames, newestRevision, ...details } = extra;
   const header = { ...details, certified };
   const missingFiles: string[] = [];
   const hash = createHash("sha256");
@@ -194,6 +236,7 @@ function encodeState(
       files: fileNames.length - missingFiles.length,
       missingFiles,
       lostValues: lostKeys.length,
+      newestRevision,
       recipients,
       bytes,
       sha256: hash.copy().digest("hex"),

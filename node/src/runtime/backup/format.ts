@@ -80,6 +80,8 @@ export const summarySchema = z.object({
   missingFiles: z.array(z.string()).readonly(),
   /** The number of keys whose values no reachable member could supply. `keys` does not include them. */
   lostValues: count.default(0),
+  /** Only for the last signed state: the revision at the end of the member's log. */
+  newestRevision: count.optional(),
   /** The age recipients that can open the file; none if it is not encrypted. */
   recipients: z.array(z.string()).readonly(),
   bytes: count,

@@ -81,7 +81,7 @@ async function waitForCertificate(
   }
 }
 
-function* listKeys(
+export function* listKeys(
   store: Store,
   moment: Moment,
 ): Steps<Pick<SignedState<null>, "system" | "data">> {

@@ -68,7 +68,8 @@ async function* writeContent(content: BackupContent): AsyncGenerator<Uint8Array,
   }
 }
 
-function replaceValue(record: Version, valueHash: Bytes): Version {
+/** A copy without the salt. It does not read the record's own value. */
+export function replaceValue(record: Version, value: Bytes): Version {
   const { key, createRevision, modRevision, version, lease } = record;
   return {
     key,
@@ -77,7 +78,7 @@ function replaceValue(record: Version, valueHash: Bytes): Version {
     version,
     lease,
     salt: noBytes,
-    value: valueHash,
+    value,
     previous: null,
   };
 }

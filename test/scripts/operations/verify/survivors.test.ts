@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import { failed, ok } from "../../../../scripts/operations/verify/finding.ts";
+import { findSurvivorPin } from "../../../../scripts/operations/verify/survivors.ts";
+
+test.each([
+  [["leader", "boot key"], "sha256//key"],
+  [["leader", "standing"], null],
+])("a member that fails %j has the pin %s for a backup", (checks, pin) => {
+  const failures = checks.map((check) => failed("roster", check, { expected: "a", actual: "b" }));
+  const findings = [ok("channel", "TLS key", "sha256//key"), ...failures];
+  expect(findSurvivorPin({ findings })).toBe(pin);
+});
