@@ -4,6 +4,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { healthRequest, healthResponse } from "../../../../node/src/http/etcd/health.ts";
 import { frameMessage, openRequests } from "../../../../node/src/http/etcd/messages.ts";
+import { httpLimits } from "../../../../node/src/http/server.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { lockRequest } from "../../../../node/src/stateMachine/etcd/concurrencySchema.ts";
 import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
@@ -255,4 +256,23 @@ test("a request that waits for a lock counts towards the limit on open requests 
   waiter.close(8);
   await expect.poll(read, patience).toBe(200);
   expect(await read()).toBe(200);
+});
+
+test("a connection is closed if the buffers of all connections exceed their limit", async () => {
+  const limits = { ...httpLimits, bufferedBytesMax: 60_000 };
+  const { server } = await start({ store: loneStore() }, { limits });
+  const create_request = create(schema.watchCreateRequest, { key: toBytes("k") });
+  const request = encodeFramed(schema.watchRequest, { create_request });
+  for (let count = 1; count <= 2; count += 1) {
+    // The call cannot send its first response, so it reads no further requests.
+    const settings = { initialWindowSize: 0 };
+    const session = connect(`http://${host}:${server.port}`, { settings });
+    session.on("error", () => undefined);
+    onTestFinished(() => session.destroy());
+    const stream = openStream(session, "etcdserverpb.Watch/Watch");
+    stream.write(request);
+    await expect.poll(() => server.calls.watching().watches, patience).toBe(count);
+    stream.write(Buffer.alloc(40_000));
+  }
+  await expect.poll(() => server.calls.watching().watches, patience).toBe(1);
 });
