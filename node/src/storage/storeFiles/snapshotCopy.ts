@@ -181,7 +181,13 @@ function beginAttempt(
       progress.missing.delete(valueHash);
     },
     onMissing(version) {
-      if (!findVerified(progress, version)) progress.missing.set(version.valueHash, version);
+      if (findVerified(progress, version)) return;
+      // A copy that could not be read may become readable again, so the value keeps its place.
+      if (version instanceof OwnCopy) {
+        version.file = version.ownFile;
+        version.offset = version.ownOffset;
+      }
+      progress.missing.set(version.valueHash, version);
     },
     closeFiles() {
       for (const { content } of opened.values()) content.close();
@@ -265,19 +271,9 @@ async function relocateManifest(manifest: Manifest, attempt: Attempt): Promise<M
   const { progress, retention } = attempt;
   const { missing, relocated, valueFiles } = progress;
 
-  /**
-   * A missing value gets the place to which a later repair writes it. If it had a place here, it keeps that, because a
-   * copy that could not be read may become readable again.
-   */
-  function placeMissing(sent: StoredVersion): Pick<StoredVersion, "file" | "offset"> {
-    const version = missing.get(sent.valueHash) ?? sent;
-    return version instanceof OwnCopy
-      ? { file: version.ownFile, offset: version.ownOffset }
-      : version;
-  }
-
+  /** A missing value gets the place to which a later repair writes it. */
   function locate(sent: StoredVersion): RecordLocation {
-    const { file, offset } = findVerified(progress, sent) ?? placeMissing(sent);
+    const { file, offset } = findVerified(progress, sent) ?? missing.get(sent.valueHash) ?? sent;
     const listed = valueFiles.get(file.name) ?? { number: valueFiles.size, bytes: 0 };
     if (listed.bytes === 0) valueFiles.set(file.name, listed);
     listed.bytes = Math.max(listed.bytes, offset + sizeInFile(sent));

@@ -2,7 +2,7 @@ import { rmSync, truncateSync } from "node:fs";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
-import { notCached } from "../../../../node/src/store/storedValues.ts";
+import { notCached, type StoredVersion } from "../../../../node/src/store/storedValues.ts";
 import { makeBoot } from "../../consensus/support.ts";
 import { flipBit } from "../sample.ts";
 import { makeValue, openMember, type TestMember } from "./member.ts";
@@ -133,6 +133,16 @@ test("a value that no reachable member has is reported as missing, and does not 
   follower.others.push(third.answer);
   await expectBothValues(follower);
   expect(follower.files.integrity()).toMatchObject({ damagedValues: 0, missingValues: 0 });
+});
+
+test("a missing value that turns up before the next offer is installed with that offer", async () => {
+  const { leader, follower, snapshot } = await startLagging();
+  const { cachePosition } = follower.find("old") as StoredVersion;
+  for (const member of [leader, follower]) damage(member, "old");
+  await fetch(follower, snapshot);
+  Object.assign(follower.find("old") ?? {}, { cachePosition });
+  await fetch(follower, snapshot);
+  await expectBothValues(await installAndRestart(follower, snapshot));
 });
 
 test("values that one leader has sent are not fetched again from the next leader", async () => {
