@@ -42,7 +42,9 @@ export function* rebuildState(
   parts: StateParts,
   options: StateMachineOptions,
 ): Steps<RebuiltState> {
-  const machine = createStateMachine(options);
+  // The commands may switch to the files of a restore, which the member's own store does not use yet.
+  const staged = options.staged && { open: options.staged.open, adopt: () => undefined };
+  const machine = createStateMachine({ ...options, staged });
   yield* machine.restoreWith({ state: new Uint8Array(), index: 0, term: null }, () =>
     copyKeys(parts),
   );

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../../node/src/consensus/state/log.ts";
+import { rebuildState } from "../../../../node/src/runtime/state/rebuildState.ts";
 import { encodeRestoreCommand } from "../../../../node/src/stateMachine/backup/commands.ts";
 import { restoredKey } from "../../../../node/src/stateMachine/backup/finishRestore.ts";
 import { readProgress } from "../../../../node/src/stateMachine/backup/progress.ts";
@@ -30,7 +31,7 @@ import { makeValue, run } from "../../storage/storeFiles/member.ts";
 
 const keys = ["a", "b", "c"];
 const values = keys.map((key) => makeValue(key));
-const readValues = (machine: StateMachine) =>
+const readValues = (machine: Pick<StateMachine, "store">) =>
   keys.map((key) => versionAt(machine.store().data, toBytes(key), Infinity)?.value);
 const listValueFiles = ({ directory }: { readonly directory: string }) =>
   readdirSync(directory).flatMap((name) => (name.endsWith(".values") ? join(directory, name) : []));
@@ -146,6 +147,21 @@ test("a restarted member keeps the files before and after it has applied the swi
   await restarted.cleanUp();
   expect(listValueFiles(restarted)).toHaveLength(1);
   expect(readValues(restarted.machine)).toEqual(values);
+});
+
+test("a lone member rebuilds a state from a log with the switch, and leaves its own store alone", async () => {
+  const next = createBackupCluster();
+  await next.restore(await backUp());
+  const { machine, files } = boot(next, 1, next.followerDisk.directory);
+  const parts = {
+    store: machine.store(),
+    moment: machine.committed(),
+    replaced: [],
+    commands: next.log,
+  };
+  const { store } = await run(rebuildState(parts, { ...storeOptions, staged: files.staged }));
+  expect(readValues({ store: () => store })).toEqual(values);
+  expect(files.integrity().uncheckedBytes).toBe(0);
 });
 
 test("a restarted member verifies its staged files by itself, and deletes them once they are discarded", async () => {
