@@ -24,7 +24,7 @@ export function chargeWrites(
   const bytesMax = Math.floor(quotaBytes * usedFractionMax[budget]);
   if (liveBytes + addedBytes <= bytesMax) return amounts;
   const detail =
-    `this would store ${addedBytes} bytes, and callers without a login have used ${liveBytes} of ${bytesMax}: ` +
+    `this would store ${addedBytes} bytes, and callers without a login have used ${liveBytes} of the ${bytesMax} that are open to this call: ` +
     "sign in, try again later, or ask the operator to free their share of the store";
   throw new TemporaryRefusal(409, "anonymous.full", { detail });
 }

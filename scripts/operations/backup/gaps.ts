@@ -13,13 +13,17 @@ const shownBytesMax = 200;
 export function describeGaps({ missingFiles, lostKeys }: Gaps): readonly string[] {
   const notes: string[] = [];
   if (lostKeys.length > 0) {
+    const whereAll =
+      lostKeys.length > namedMax
+        ? " `dstack-cluster backup --check FILE --json` lists them all."
+        : "";
     notes.push(
-      `The backup lacks keys whose values no reachable member had: ${formatList(lostKeys, quoteKey)}. \`dstack-cluster backup --check --json\` lists them all. After a restore, write them again.`,
+      `The backup lacks keys whose values no reachable member had: ${formatList(lostKeys, quoteKey)}.${whereAll} Unless a member that is down has them, they have to be written again.`,
     );
   }
   if (missingFiles.length > 0) {
     notes.push(
-      `The backup lacks uploaded files that no reachable member had: ${formatList(missingFiles, String)}. After a restore, upload them again.`,
+      `The backup lacks uploaded files that no reachable member had: ${formatList(missingFiles, String)}. Unless a member that is down has them, upload them again.`,
     );
   }
   return notes;

@@ -44,7 +44,7 @@ function diagnoseFiles(name: string, files: Files): Diagnosis {
     );
   if (files.missingValues === 0) return doubtful(check, files.reason, "wait until it has finished");
   const remedy =
-    "start all members, and keep their disks; if no copy is left, `dstack-cluster backup` names the lost keys";
+    "start all members, and keep their disks; if no copy is left, write or delete the keys that `dstack-cluster backup FILE` names, and then compact at a later revision";
   return failure(check, files.reason, remedy);
 }
 
@@ -53,7 +53,7 @@ function diagnoseRestart(reports: readonly Report[]): Diagnosis {
   const notReady = reports.filter(({ isHealthy, files }) => !isHealthy || files?.ok === false);
   if (notReady.length > 0) {
     const found = `not safe yet, because of ${nameAll(notReady)}`;
-    return doubtful("restart", found, "do not restart or remove any other member");
+    return doubtful("restart", found, "keep the running members up until that has changed");
   }
   const unknown = reports.filter(({ files }) => files === null);
   const notes = [

@@ -6,6 +6,8 @@ import { expect, test } from "vitest";
 import { createApp } from "../../../node/src/http/app.ts";
 import { calls } from "../../../node/src/http/etcd/api.ts";
 import { streams } from "../../../node/src/http/etcd/streams.ts";
+import type { Backups } from "../../../node/src/runtime/backup/backups.ts";
+import type { Restores } from "../../../node/src/runtime/backup/restores.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { client } from "./etcd/client.ts";
@@ -26,6 +28,11 @@ const etcdRequests: Readonly<Record<string, object>> = {
   Proclaim: { leader },
   Resign: { leader },
 };
+const queries: Readonly<Record<string, string>> = {
+  "/@cluster/restore/batches": "?position=0",
+  "/@cluster/restore/records": "?position=0&count=1",
+  "/@cluster/restore/files": "?position=0&name=a",
+};
 
 test("only the listed routes and methods can be called without a login", async () => {
   const lines = [...(await listOpenRoutes()), ...(await listOpenMethods())];
@@ -33,16 +40,18 @@ test("only the listed routes and methods can be called without a login", async (
 });
 
 async function listOpenRoutes(): Promise<readonly string[]> {
-  const app = createApp({ ...fixture({ store }), services });
+  // No restore is in progress, so no ticket stands in for a login.
+  const restores = { acceptsTicket: async (_ticket: string) => false } as Restores;
+  const headers = { "restore-ticket": "0".repeat(64) };
+  const app = createApp({ ...fixture({ store }), services, restores, backups: {} as Backups });
   const { endpoints } = (await (await app.request("/")).json()) as {
     endpoints: readonly { method: string; path: string }[];
   };
   const open: string[] = [];
   for (const { method, path } of endpoints) {
-    // The fixture cannot restore. The tests of restores show that these routes need root or its ticket.
-    if (path.startsWith("/@cluster/restore")) continue;
     const url = path.replaceAll(/\{\w+\}/g, "1");
-    const response = await app.request(url, { method, body: method === "GET" ? null : longBody });
+    const body = method === "GET" ? null : longBody;
+    const response = await app.request(url + (queries[path] ?? ""), { method, headers, body });
     await response.body?.cancel();
     if (response.status !== 401) open.push(`${method} ${path}`);
   }

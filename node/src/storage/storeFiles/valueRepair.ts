@@ -74,8 +74,13 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
     const { path } = file.content;
     try {
       await writeValues(path, values);
-      for (const { version } of values) unavailable.delete(version);
-      count("values_repaired_total", undefined, values.length);
+      // A client's read and the background check may repair the same value at once.
+      const repaired = values.filter(({ version }) => !isNew(version));
+      for (const { version } of values) {
+        unavailable.delete(version);
+        repairing.delete(version);
+      }
+      count("values_repaired_total", undefined, repaired.length);
     } catch (error) {
       if (!isSystemError(error)) throw error;
       for (const { version } of values) unavailable.add(version);
