@@ -108,6 +108,8 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       unavailable.clear();
       scrubber.markChecked();
       if (manifest !== null && !isVerified) scrubber.requestCheck();
+      // The snapshot may have become durable before it was read.
+      deleteUnneeded();
     };
     if (!isManifest(snapshot.state)) {
       // Each start writes all values of a legacy snapshot to files again. Delete the previous copy first, because the

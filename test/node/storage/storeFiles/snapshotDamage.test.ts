@@ -1,4 +1,4 @@
-import { rmSync, truncateSync } from "node:fs";
+import { existsSync, rmSync, truncateSync } from "node:fs";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
@@ -188,4 +188,20 @@ test("a follower ends up with exactly the values of which any member had an inta
     },
   );
   await fc.assert(property, { numRuns: 10 });
+});
+
+test("the replaced files are deleted even if the snapshot was durable before it was read", async () => {
+  const [leader, follower] = [await openMember(), await openMember()];
+  await follower.put("replaced", makeValue("replaced"));
+  await follower.snapshot();
+  follower.files.maintain(follower.machine.store());
+  const { path } = follower.placeOf("replaced");
+  for (const key of ["old", "new"]) await leader.put(key, makeValue(key));
+  follower.others.push(leader.answer);
+  const snapshot = await leader.snapshot();
+  await fetch(follower, snapshot);
+  await follower.journal.write([{ kind: "install", snapshot: follower.localize(snapshot) }]);
+  await follower.restore(snapshot);
+  await expect.poll(() => existsSync(path)).toBe(false);
+  await expectBothValues(follower);
 });
