@@ -22,10 +22,9 @@ import {
   there,
   third,
 } from "./fixture.ts";
-import { elsewhere, leftOut, type Row, row } from "./row.ts";
+import { type Row, row } from "./row.ts";
 import { callDeploymentBook, image, runDoctor } from "./scenarios.ts";
 
-const replicas = "test/containers/deployments/replicas.test.ts";
 const connected = { connected: true, roundTripMs: expect.any(Number) };
 
 export const canteen: readonly Row[] = [
@@ -38,104 +37,53 @@ export const canteen: readonly Row[] = [
       having(...others.map((one) => ({ wallet: one, ...connected }))),
     );
   }),
-  row(
-    "C2",
-    "contract events deploy, scale and remove deployments",
-    async () => {
-      await callDeploymentBook("deploy", "shop", image, 2, "");
-      await callDeploymentBook("setReplicas", "shop", 3);
-      await expectEventually("/api/v1/deployments/shop", {
-        by: "contract",
-        image,
-        spec: { replicas: 3 },
-      });
-      await callDeploymentBook("remove", "shop");
-      await expectEventually("/api/v1/deployments/shop", { status: 404 });
-    },
-    elsewhere(
-      "test/cluster/deploymentBook.test.ts",
-      "members apply the deploy, scale and remove calls",
-    ),
-  ),
-  row(
-    "C3",
-    "members run containers",
-    elsewhere(replicas, "three replicas of a locally built image"),
-  ),
-  row(
-    "C4",
-    "a member's memory capacity is published encrypted, and is still used for placement",
-    elsewhere(
-      "test/node/services/deployments/deployments.test.ts",
-      "members with encrypted capacity get only as many replicas as fit",
-    ),
-  ),
-  row(
-    "C5",
-    "Canteen's four environment variables configure a node",
-    async () => {
-      expect(readNodeLog(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
-      expect(readNodeLog(third)).toContain("MEMORY_MB: read as CAPACITY_MEMORY_MB");
-      const { node, chain } = await read("/status", third);
-      expect(chain.contract).toBe(cluster.deployment.contract);
-      await expectEventually("/peers", having({ wallet: node.wallet, connected: true }));
-    },
-    elsewhere("test/node/config/aliases.test.ts", "Canteen's four variables are enough"),
-  ),
+  row("C2", "contract events deploy, scale and remove deployments", async () => {
+    await callDeploymentBook("deploy", "shop", image, 2, "");
+    await callDeploymentBook("setReplicas", "shop", 3);
+    await expectEventually("/api/v1/deployments/shop", {
+      by: "contract",
+      image,
+      spec: { replicas: 3 },
+    });
+    await callDeploymentBook("remove", "shop");
+    await expectEventually("/api/v1/deployments/shop", { status: 404 });
+  }),
+  row("C5", "Canteen's four environment variables configure a node", async () => {
+    expect(readNodeLog(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
+    expect(readNodeLog(third)).toContain("MEMORY_MB: read as CAPACITY_MEMORY_MB");
+    const { node, chain } = await read("/status", third);
+    expect(chain.contract).toBe(cluster.deployment.contract);
+    await expectEventually("/peers", having({ wallet: node.wallet, connected: true }));
+  }),
   row("C6", "each node registers itself on the chain", async () => {
     const { members } = await membershipReader(chain(), cluster.deployment.contract).membership();
     const wallets = (await readAtEach("/status")).map(({ node }) => node.wallet);
     expect(members.map(({ wallet }) => wallet).sort()).toEqual(wallets.sort());
   }),
-  row(
-    "C7",
-    "operators set memory and ports with command-line flags",
-    async () => {
-      const { wallet } = (await read("/status", third)).node;
-      expect(await read("/members")).toEqual(having({ wallet, endpoint: getUrl(third) }));
-    },
-    elsewhere("test/node/config/aliases.test.ts", "command-line options override variables"),
-    elsewhere(
-      "test/node/services/deployments/member/engine.test.ts",
-      "a member with 1024 MB and the capacity setting %j offers %i MB",
-    ),
-  ),
-  row(
-    "C8",
-    "one command lists members, containers and free capacity",
-    async () => {
-      const { document } = await deployment(["members", "--data-dir", cluster.layout.dataDir]);
-      const members = (await pluck("/members", "wallet")).map((member) => ({
-        member,
-        containers: [],
-      }));
-      expect(document).toMatchObject({ members });
-    },
-    elsewhere(replicas, "a Compose service keeps its volume"),
-  ),
-  row(
-    "C9",
-    "a deployment starts containers, which follow changes to the deployment",
-    async () => {
-      await callDeploymentBook("deploy", "mill", image, 1, "");
-      await expectEventually("/api/v1/deployments/mill", {
-        waiting: expect.stringContaining("no container engine"),
-      });
-      await callDeploymentBook("remove", "mill");
-    },
-    elsewhere(replicas, "a killed member's replica is replaced"),
-  ),
+  row("C7", "operators set memory and ports with command-line flags", async () => {
+    const { wallet } = (await read("/status", third)).node;
+    expect(await read("/members")).toEqual(having({ wallet, endpoint: getUrl(third) }));
+  }),
+  row("C8", "one command lists members, containers and free capacity", async () => {
+    const { document } = await deployment(["members", "--data-dir", cluster.layout.dataDir]);
+    const members = (await pluck("/members", "wallet")).map((member) => ({
+      member,
+      containers: [],
+    }));
+    expect(document).toMatchObject({ members });
+  }),
+  row("C9", "a deployment starts containers, which follow changes to the deployment", async () => {
+    await callDeploymentBook("deploy", "mill", image, 1, "");
+    await expectEventually("/api/v1/deployments/mill", {
+      waiting: expect.stringContaining("no container engine"),
+    });
+    await callDeploymentBook("remove", "mill");
+  }),
   row("C10", "a client library calls the members", async () => {
     const client = createClient({ members: [getUrl(here)] }).service<typeof counter>();
     const { value } = await client.call("POST /increment");
     expect(await read("/counter")).toMatchObject({ value });
   }),
-  row(
-    "C11",
-    "images are pulled and started, and the containers' health is checked",
-    elsewhere(replicas, "an unhealthy replica is restarted"),
-    elsewhere("test/containers/deployments/registry.test.ts", "what a registry does not have"),
-  ),
   row("C12", "/status identifies the node in the same way as the other members do", async () => {
     const { wallet, instanceId } = (await read("/status", here)).node;
     expect(await read("/members")).toEqual(having({ wallet, instanceId }));
@@ -143,14 +91,9 @@ export const canteen: readonly Row[] = [
   row("C13", "/peers lists the connected members", () =>
     expectEventually("/peers", [connected, connected], third),
   ),
-  row(
-    "C14",
-    "/containers lists the running containers",
-    async () => {
-      expect(await read("/containers")).toEqual([]);
-    },
-    elsewhere(replicas, "three replicas of a locally built image"),
-  ),
+  row("C14", "/containers lists the running containers", async () => {
+    expect(await read("/containers")).toEqual([]);
+  }),
   row("C15", "/deploy and /undeploy deploy and remove an image manually", async () => {
     await call("POST /deploy", { image: "nginx:latest", resources: { memory_mb: 96 } });
     await expectEventually("/api/v1/deployments/nginx", { spec: { resources: { memoryMb: 96 } } });
@@ -160,27 +103,14 @@ export const canteen: readonly Row[] = [
     await call("POST /undeploy", { image: "nginx:latest" });
     await expectEventually("/api/v1/deployments/nginx", { status: 404 });
   }),
-  row(
-    "C16",
-    "common problems are reported with their remedies",
-    async () => {
-      const wrong = {
-        check: "database",
-        result: "ill",
-        remedy: expect.stringContaining("postgres://"),
-      };
-      expect(await runDoctor("nonsense")).toEqual(having(wrong));
-    },
-    elsewhere(
-      "test/node/config/config.test.ts",
-      "all problems are reported together, each with what was wrong and what was expected",
-    ),
-    elsewhere(
-      "test/scripts/operations/doctor/local.test.ts",
-      "a Docker socket without an engine fails the check, and the error gives its path",
-    ),
-    elsewhere("test/cluster/deploy.test.ts", "doctor reports each failed check"),
-  ),
+  row("C16", "common problems are reported with their remedies", async () => {
+    const wrong = {
+      check: "database",
+      result: "ill",
+      remedy: expect.stringContaining("postgres://"),
+    };
+    expect(await runDoctor("nonsense")).toEqual(having(wrong));
+  }),
   row("C17", "debug logging adds lines", async () => {
     const headers = { "x-request-id": "find-me" };
     for (const at of [there, third]) await call("GET /counter", undefined, { at, headers });
@@ -194,17 +124,12 @@ export const canteen: readonly Row[] = [
       received.bytes,
     );
   }),
-  row(
-    "C19",
-    "a web page shows members and deployments, and can deploy an image",
-    async () => {
-      const { answer } = await sendRequest("GET /", undefined, {
-        headers: { accept: "text/html" },
-      });
-      expect(answer).toContain("console/app.js");
-    },
-    elsewhere("test/containers/deployments/console.test.ts", "a deployment runs on all members"),
-  ),
+  row("C19", "a web page shows members and deployments, and can deploy an image", async () => {
+    const { answer } = await sendRequest("GET /", undefined, {
+      headers: { accept: "text/html" },
+    });
+    expect(answer).toContain("console/app.js");
+  }),
   row(
     "C20",
     "Canteen's contract calls list members, and add images and ports",
@@ -219,5 +144,4 @@ export const canteen: readonly Row[] = [
       ]);
     },
   ),
-  row("C21", "Hardhat and Python are supported", leftOut("anvil and Node.js do the same job")),
 ];

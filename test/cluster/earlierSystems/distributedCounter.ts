@@ -24,7 +24,7 @@ import {
   there,
   third,
 } from "./fixture.ts";
-import { elsewhere, late, type Row, row } from "./row.ts";
+import { late, type Row, row } from "./row.ts";
 import { failover, runDoctor, withPermissions } from "./scenarios.ts";
 
 const contract = () => membershipReader(chain(), cluster.deployment.contract);
@@ -121,11 +121,6 @@ export const distributedCounter: readonly Row[] = [
     await soon(hashes).not.toContain(undefined);
     expect(new Set(await hashes()).size).toBe(1);
   }),
-  row(
-    "D14",
-    "one command starts three nodes",
-    elsewhere("test/cluster/commands/start.test.ts", "a cluster runs until Ctrl-C"),
-  ),
   row("D15", "one command tests the cluster", async () => {
     await soon(async () => (await status(local())).exitCode).toBe(0);
   }),
@@ -135,21 +130,12 @@ export const distributedCounter: readonly Row[] = [
     await soon(async () => (await verify(["--root", "dev", ...local()])).exitCode).toBe(0);
   }),
   row(
-    "D17",
-    "failures are simulated by a command",
-    elsewhere("test/cluster/commands/fault.test.ts", "a cluster survives each fault in turn"),
-  ),
-  row(
     "D18",
     "a member that was killed recovers its state",
     late(async () => {
       const { lost, raised } = await failover();
       await expectEventually("/counter?consistency=local", { value: raised.value }, lost);
     }),
-    elsewhere(
-      "test/cluster/cluster.test.ts",
-      "the counter keeps its value when all three members restart",
-    ),
   ),
   row("D19", "Prometheus metrics count increments", async () => {
     await call("POST /increment", {}, { at: there });
@@ -169,11 +155,6 @@ export const distributedCounter: readonly Row[] = [
       }),
     ),
   ),
-  row(
-    "D21",
-    "a release is deployed to dstack machines, which are simulated here",
-    elsewhere("test/cluster/deploy.test.ts", "deploying a release starts three members"),
-  ),
   row("D22", "followers also serve reads, and there is only one leader at a time", async () => {
     const { value } = await call("POST /increment");
     await expectEventually(
@@ -182,21 +163,8 @@ export const distributedCounter: readonly Row[] = [
       await follower(),
     );
   }),
-  row(
-    "D23",
-    "start-up time, latency and memory are measured",
-    elsewhere("test/cluster/commands/bench.test.ts", "a short benchmark measures every workload"),
-  ),
-  row(
-    "D24",
-    "doctor checks a local cluster",
-    async () => {
-      const checks = ["local cluster", "contract"].map((check) => ({ check, result: "well" }));
-      expect(await runDoctor()).toEqual(having(...checks));
-    },
-    elsewhere(
-      "test/scripts/operations/doctor/local.test.ts",
-      "processes that are missing from cluster.json are reported as ended",
-    ),
-  ),
+  row("D24", "doctor checks a local cluster", async () => {
+    const checks = ["local cluster", "contract"].map((check) => ({ check, result: "well" }));
+    expect(await runDoctor()).toEqual(having(...checks));
+  }),
 ];

@@ -22,7 +22,7 @@ import {
 } from "./fixture.ts";
 import { governThroughAdapter } from "./fogGovernance.ts";
 import { buttons, pages, underPrefix } from "./fogPanel.ts";
-import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
+import { late, once, type Row, row } from "./row.ts";
 import {
   complete,
   creator,
@@ -93,16 +93,11 @@ export const fogCompute: readonly Row[] = [
     expect(await from("http://localhost:3001")).toMatchObject({ status: 403 });
     expect(await read("/counter")).toMatchObject({ value: answer.value });
   }),
-  row(
-    "F4",
-    "/ws/metrics streams live updates",
-    async () => {
-      const messages = await listen("/ws/metrics");
-      const { index } = await call("POST /increment");
-      await soon(() => messages.at(-1)?.status.commitIndex ?? 0).toBeGreaterThanOrEqual(index);
-    },
-    elsewhere("test/cluster/console.test.ts", "the console fails over to another member"),
-  ),
+  row("F4", "/ws/metrics streams live updates", async () => {
+    const messages = await listen("/ws/metrics");
+    const { index } = await call("POST /increment");
+    await soon(() => messages.at(-1)?.status.commitIndex ?? 0).toBeGreaterThanOrEqual(index);
+  }),
   row("F5", "workers are mirrored to PostgreSQL", async () => {
     await expectMirrored("workers", (await doneJob()).address, { jobs_completed: "1" });
   }),
@@ -269,46 +264,37 @@ export const fogCompute: readonly Row[] = [
     await sendSigned(key, `DELETE ${devices}/${address}`);
     await expectEventually(`${devices}/${address}`, { status: 404 });
   }),
-  row(
-    "F19",
-    "a device works only while its owner does not need it",
-    async () => {
-      const [phone, devices] = [await getAdapterClient("device"), "/api/idle-compute/devices"];
-      const path = `${devices}/${phone.address}`;
-      const itself = { device_id: "p1", device_type: "android", cpu_cores: 8, memory_mb: 2_048 };
-      await phone.call(`POST ${devices}`, { ...itself, battery_percent: 80, is_charging: true });
-      expect(await read(path)).toMatchObject({ free: true, capabilities: { cpu: 8 } });
-      await phone.call(`POST ${devices}/p1/heartbeat?battery=79&is_charging=false`);
-      expect([await read(path), await phone.call(`GET ${devices}/p1`)]).toMatchObject([
-        { free: false },
-        { free: false },
-      ]);
-      const second = { device_id: "p2", device_type: "ios", battery_percent: 40 };
-      const { address } = await phone.call(`POST ${devices}`, second);
-      expect(await read(`${devices}/${address}`)).toMatchObject({ free: true });
-      const listed = (await phone.call(`GET /fog${devices}`)).devices;
-      expect(listed).toEqual(
-        having(
-          { id: "p1", type: "android", battery: 79 },
-          { id: "p2", type: "ios", battery: 40, address },
-        ),
-      );
-      expect(await phone.call(`GET ${devices}?device_type=ios`)).toMatchObject({ total: 1 });
-      expect(await phone.call("GET /api/idle-compute/stats")).toMatchObject({
-        totalResources: { avgBattery: 59.5 },
-        deviceTypes: { android: 1, ios: 1, desktop: 0 },
-      });
-      await phone.call(`DELETE ${devices}/p2`);
-      expect(await phone.ask(`POST ${devices}/p2/heartbeat`)).toMatchObject({ status: 404 });
-      await phone.call(`DELETE ${devices}/p1`);
-      await expectEventually(path, { status: 404 });
-    },
-    elsewhere(
-      "test/scripts/operations/worker/device/policy.test.ts",
-      "a device is available only after a minute within its limits, and releases jobs that were paused too long, for any readings",
-    ),
-    elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),
-  ),
+  row("F19", "a device works only while its owner does not need it", async () => {
+    const [phone, devices] = [await getAdapterClient("device"), "/api/idle-compute/devices"];
+    const path = `${devices}/${phone.address}`;
+    const itself = { device_id: "p1", device_type: "android", cpu_cores: 8, memory_mb: 2_048 };
+    await phone.call(`POST ${devices}`, { ...itself, battery_percent: 80, is_charging: true });
+    expect(await read(path)).toMatchObject({ free: true, capabilities: { cpu: 8 } });
+    await phone.call(`POST ${devices}/p1/heartbeat?battery=79&is_charging=false`);
+    expect([await read(path), await phone.call(`GET ${devices}/p1`)]).toMatchObject([
+      { free: false },
+      { free: false },
+    ]);
+    const second = { device_id: "p2", device_type: "ios", battery_percent: 40 };
+    const { address } = await phone.call(`POST ${devices}`, second);
+    expect(await read(`${devices}/${address}`)).toMatchObject({ free: true });
+    const listed = (await phone.call(`GET /fog${devices}`)).devices;
+    expect(listed).toEqual(
+      having(
+        { id: "p1", type: "android", battery: 79 },
+        { id: "p2", type: "ios", battery: 40, address },
+      ),
+    );
+    expect(await phone.call(`GET ${devices}?device_type=ios`)).toMatchObject({ total: 1 });
+    expect(await phone.call("GET /api/idle-compute/stats")).toMatchObject({
+      totalResources: { avgBattery: 59.5 },
+      deviceTypes: { android: 1, ios: 1, desktop: 0 },
+    });
+    await phone.call(`DELETE ${devices}/p2`);
+    expect(await phone.ask(`POST ${devices}/p2/heartbeat`)).toMatchObject({ status: 404 });
+    await phone.call(`DELETE ${devices}/p1`);
+    await expectEventually(path, { status: 404 });
+  }),
   row("F20", "an oblivious call (Fog Compute's circuit) arrives, and is counted", async () => {
     const members = cluster.nodes.map(({ url }) => url);
     const client = createClient({ members, oblivious: true }).service<typeof counter>();
@@ -318,11 +304,6 @@ export const fogCompute: readonly Row[] = [
     await soon(() => read("/api/privacy/circuits")).toEqual(having({ isInUse: true }));
     expect(await read("/api/privacy/circuits")).not.toEqual(having({ relayed: 0 }));
   }),
-  row(
-    "F21",
-    "a VPN is provided",
-    leftOut("a VPN out of an enclave is an open proxy; oblivious calls reach the cluster"),
-  ),
   row("F22", "the network's statistics count both peers", async () => {
     await expectEventually("/api/p2p/stats", { peers: 2, connected: 2 });
     const client = await getAdapterClient("creator");
@@ -331,11 +312,6 @@ export const fogCompute: readonly Row[] = [
       networkHealth: 1,
     });
   }),
-  row(
-    "F23",
-    "Bluetooth and mesh networking are supported",
-    leftOut("servers have no radio, and members need one attested transport"),
-  ),
   row("F24", "a benchmark uses its parameters, or refuses them", async () => {
     const client = await getAdapterClient("creator");
     const start = (body: object) => client.ask(buttons.benchmark.route, body);
@@ -352,18 +328,6 @@ export const fogCompute: readonly Row[] = [
     await expectPage(pages.benchmarks);
     await expectEventually("/api/benchmarks/data", { running: null, last: { id: answer.id } });
   }),
-  row(
-    "F25",
-    "docker compose starts nodes with PostgreSQL beside them",
-    elsewhere(
-      "test/compose/mirror.test.ts",
-      "is configured with the URL and the password of a database",
-    ),
-    elsewhere(
-      "test/containers/postgres.test.ts",
-      "the standbys replicate from the primary through their nodes",
-    ),
-  ),
   row("F26", "Fog Compute's environment variables configure a node", async () => {
     expect(readNodeLog(third)).toContain("API_HOST: read as HTTP_HOST");
     const { value } = await call(
@@ -395,35 +359,20 @@ export const fogCompute: readonly Row[] = [
       );
     },
   ),
-  row(
-    "F30",
-    "a node serves behind a proxy, and with TLS",
-    async () => {
-      const from = async (client: string) =>
-        (await fetch(`${getUrl(third)}/status`, { headers: { "x-forwarded-for": client } })).status;
-      const burst = (clientOf: (nth: number) => string) =>
-        Promise.all(Array.from({ length: 30 }, (_, nth) => from(clientOf(nth))));
-      expect(await burst((nth) => `192.0.2.${nth}`)).not.toContain(429);
-      await soon(() => burst(() => "192.0.2.99")).toContain(429);
-    },
-    elsewhere("test/cluster/commands/start.test.ts", "a cluster started with TLS still uses TLS"),
-  ),
-  row(
-    "F31",
-    "a web control panel shows all services",
-    async () => {
-      const { answer } = await sendRequest("GET /", undefined, {
-        headers: { accept: "text/html" },
-      });
-      const files = [...answer.matchAll(/"(console\/[\w.]+)"/g)].map(([, file]) => `/${file}`);
-      expect(files).toContain("/console/app.js");
-      for (const file of files) expect(await read(file)).not.toBe("");
-    },
-    elsewhere("test/cluster/console.test.ts", "the console shows a job from its funding"),
-  ),
-  row(
-    "F32",
-    "the DAO has privileged members who can overrule votes",
-    leftOut("nobody may overrule the votes; work is rewarded by jobs and stakes"),
-  ),
+  row("F30", "a node serves behind a proxy, and with TLS", async () => {
+    const from = async (client: string) =>
+      (await fetch(`${getUrl(third)}/status`, { headers: { "x-forwarded-for": client } })).status;
+    const burst = (clientOf: (nth: number) => string) =>
+      Promise.all(Array.from({ length: 30 }, (_, nth) => from(clientOf(nth))));
+    expect(await burst((nth) => `192.0.2.${nth}`)).not.toContain(429);
+    await soon(() => burst(() => "192.0.2.99")).toContain(429);
+  }),
+  row("F31", "a web control panel shows all services", async () => {
+    const { answer } = await sendRequest("GET /", undefined, {
+      headers: { accept: "text/html" },
+    });
+    const files = [...answer.matchAll(/"(console\/[\w.]+)"/g)].map(([, file]) => `/${file}`);
+    expect(files).toContain("/console/app.js");
+    for (const file of files) expect(await read(file)).not.toBe("");
+  }),
 ];

@@ -30,7 +30,7 @@ import {
   third,
 } from "./fixture.ts";
 import { replayAgent } from "./lamdaAgent.ts";
-import { elsewhere, late, once, type Row, row } from "./row.ts";
+import { late, once, type Row, row } from "./row.ts";
 import {
   cid,
   creator,
@@ -102,7 +102,6 @@ export const lamda: readonly Row[] = [
     "Lamda's agent registers, gets a job over NATS, and reports its result",
     // The book has to be the first contract of the account that funds the agent.
     () => openBook().then(replayAgent),
-    elsewhere("test/cluster/jobs/workflows.ts", "a worker that listens on NATS completes a job"),
   ),
   row("L7", "jobs and reputation can be on different chains", async () => {
     const [{ address }] = [await doneJob(), await openBook()];
@@ -118,33 +117,14 @@ export const lamda: readonly Row[] = [
     expect(name).toBe("bafkreicysg23kiwv34eg2d7qweipxwosdo2py4ldv42nbauguluen5v6am");
     expect(await read(`/ipfs/${name}`)).toBe("hello\n");
   }),
-  row(
-    "L10",
-    "Lamda's environment variables work, or a warning names the replacement",
-    async () => {
-      expect(readNodeLog(third)).toContain("NATS_URL: ignored; ");
-    },
-    elsewhere("test/node/config/aliases.test.ts", "causes one warning"),
-    elsewhere("test/node/config/aliases.test.ts", "are read as the reputation book"),
-  ),
+  row("L10", "Lamda's environment variables work, or a warning names the replacement", async () => {
+    expect(readNodeLog(third)).toContain("NATS_URL: ignored; ");
+  }),
   row("L11", "services can be disabled individually", async () => {
     expect(await sendRequest("GET /flags")).toMatchObject({ status: 404 });
     const { services } = await read("/health?verbose");
     expect([services.includes("jobs"), services.includes("flags")]).toEqual([true, false]);
   }),
-  row(
-    "L12",
-    "docker compose starts a cluster",
-    elsewhere(
-      "test/containers/compose.test.ts",
-      "every node of a Compose cluster accepts increments",
-    ),
-  ),
-  row(
-    "L13",
-    "a systemd unit is provided",
-    elsewhere("test/compose/systemd.test.ts", "the unit starts the node"),
-  ),
   row(
     "L14",
     "/api/nodes finds providers by GPU model, GPU memory in GB, and reputation",
@@ -248,53 +228,28 @@ export const lamda: readonly Row[] = [
       });
     },
   ),
-  row(
-    "L20",
-    "input is validated, and clients are rate-limited",
-    async () => {
-      const { status, answer } = await sendRequest("POST /api/nodes/query", { minVram: "much" });
-      expect([status, answer.detail]).toEqual([400, expect.stringContaining("minVramMb")]);
-      const burst = async () => {
-        const responses = await Promise.all(
-          Array.from({ length: 30 }, () => fetch(`${getUrl(third)}/status`)),
-        );
-        return responses.map((one) => `${one.status} ${one.headers.get("retry-after")}`);
-      };
-      await soon(burst).toContain("429 1");
-    },
-    elsewhere(
-      "test/node/http/tls.test.ts",
-      "a key generated in the enclave is served with TLS 1.3",
-    ),
-  ),
-  row(
-    "L21",
-    "members read the contract with the generated bindings",
-    async () => {
-      const { events } = await read("/api/v1/events/sources/jobbook", here);
-      const names = jobBookAbi.flatMap((item) => (item.type === "event" ? item.name : []));
-      expect(events.map((text: string) => /event (\w+)/.exec(text)?.[1]).sort()).toEqual(
-        names.sort(),
+  row("L20", "input is validated, and clients are rate-limited", async () => {
+    const { status, answer } = await sendRequest("POST /api/nodes/query", { minVram: "much" });
+    expect([status, answer.detail]).toEqual([400, expect.stringContaining("minVramMb")]);
+    const burst = async () => {
+      const responses = await Promise.all(
+        Array.from({ length: 30 }, () => fetch(`${getUrl(third)}/status`)),
       );
-    },
-    elsewhere("test/scripts/build/contracts/membership.test.ts", "the committed bytecode deploys"),
-  ),
-  row(
-    "L22",
-    "doctor checks the chain and the database",
-    async () => {
-      const checks = ["contract", "database"].map((check) => ({ check, result: "well" }));
-      expect(await runDoctor(requireDatabase().url)).toEqual(having(...checks));
-    },
-    elsewhere(
-      "test/scripts/operations/doctor/database.test.ts",
-      "a database fails the check if members could not write their mirror there",
-    ),
-    elsewhere(
-      "test/scripts/operations/doctor/chain.test.ts",
-      "an endpoint that lags or refuses calls is a warning",
-    ),
-  ),
+      return responses.map((one) => `${one.status} ${one.headers.get("retry-after")}`);
+    };
+    await soon(burst).toContain("429 1");
+  }),
+  row("L21", "members read the contract with the generated bindings", async () => {
+    const { events } = await read("/api/v1/events/sources/jobbook", here);
+    const names = jobBookAbi.flatMap((item) => (item.type === "event" ? item.name : []));
+    expect(events.map((text: string) => /event (\w+)/.exec(text)?.[1]).sort()).toEqual(
+      names.sort(),
+    );
+  }),
+  row("L22", "doctor checks the chain and the database", async () => {
+    const checks = ["contract", "database"].map((check) => ({ check, result: "well" }));
+    expect(await runDoctor(requireDatabase().url)).toEqual(having(...checks));
+  }),
   row(
     "L23",
     "a provider without heartbeats goes offline, and leaves the list of active providers",

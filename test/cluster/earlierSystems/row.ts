@@ -1,16 +1,9 @@
 /** A row of the table: one feature of an earlier system, and how it is seen to work. */
 
 export type Check = () => Promise<unknown>;
-/** A test that needs a container engine, a browser or a cluster of its own. */
-export type Elsewhere = { readonly file: string; readonly title: string };
-export type LeftOut = { readonly reason: string };
-
-type Evidence = Check | Elsewhere | LeftOut;
-export type Row = readonly [id: string, sentence: string, Evidence, ...Evidence[]];
+export type Row = readonly [id: string, sentence: string, Check, ...Check[]];
 
 export const row = (...parts: Row): Row => parts;
-export const elsewhere = (file: string, title: string): Elsewhere => ({ file, title });
-export const leftOut = (reason: string): LeftOut => ({ reason });
 
 const lateChecks = new Set<unknown>();
 
@@ -20,7 +13,8 @@ export function late(check: Check): Check {
   return check;
 }
 
-export const isLate = ([, , ...ways]: Row): boolean => ways.some((way) => lateChecks.has(way));
+export const isLate = ([, , ...checks]: Row): boolean =>
+  checks.some((check) => lateChecks.has(check));
 
 /** Runs a scenario that several rows share, when the first of them needs it. */
 export function once<Result>(scenario: () => Promise<Result>): () => Promise<Result> {

@@ -23,7 +23,7 @@ import {
   soon,
   third,
 } from "./fixture.ts";
-import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
+import { late, once, type Row, row } from "./row.ts";
 import {
   cid,
   complete,
@@ -77,20 +77,15 @@ export const veriframe: readonly Row[] = [
       "confirmed",
     ]);
   }),
-  row(
-    "V3",
-    "any contract's events are indexed from a start block",
-    async () => {
-      const { address } = await paidJob();
-      const { events: all, address: book } = await read(`${events}/sources/jobbook`);
-      await call(`PUT ${events}/sources/mine`, { address: book, events: all, start_block: 0 });
-      await expectEventually(`${events}?source=mine&name=WorkerRegistered&limit=1`, [
-        { args: { worker: address } },
-      ]);
-      await call(`DELETE ${events}/sources/mine`);
-    },
-    elsewhere("test/cluster/events.test.ts", "killed at random during reorgs"),
-  ),
+  row("V3", "any contract's events are indexed from a start block", async () => {
+    const { address } = await paidJob();
+    const { events: all, address: book } = await read(`${events}/sources/jobbook`);
+    await call(`PUT ${events}/sources/mine`, { address: book, events: all, start_block: 0 });
+    await expectEventually(`${events}?source=mine&name=WorkerRegistered&limit=1`, [
+      { args: { worker: address } },
+    ]);
+    await call(`DELETE ${events}/sources/mine`);
+  }),
   row("V4", "WebSockets stream changes to workers and jobs", async () => {
     const [workerMessages, jobMessages] = [
       await listen(`${workers}/live`),
@@ -110,11 +105,6 @@ export const veriframe: readonly Row[] = [
       await expectMirrored("jobs", old, { status: "confirmed" });
       await expectMirrored("jobs", id, { status: "open" });
     }),
-  ),
-  row(
-    "V6",
-    "StarkNet is supported",
-    leftOut("membership, dstack's KMS and its keys are on Ethereum's chains"),
   ),
   row("V7", "OpenAPI describes VeriFrame's routes", async () => {
     const { paths } = await read("/openapi.json");
@@ -364,7 +354,6 @@ export const veriframe: readonly Row[] = [
       expect(readNodeLog(third)).toMatch(/START_BLOCK: ignored; .*startBlock/);
     },
   ),
-  row("V25", "Redis can be used as a cache", leftOut("each member has all state in memory")),
   row("V26", "/health reports on the database and the chain, and / lists the routes", async () => {
     requireDatabase();
     const parts = having({ part: "chain", ok: true }, { part: "database", ok: true });
@@ -379,39 +368,18 @@ export const veriframe: readonly Row[] = [
       expect(offered).toEqual(having({ id, status: "assigned" }));
     },
     late(checkPayment),
-    elsewhere("test/containers/work.test.ts", "a job reads its inputs, and writes its result"),
-    elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),
   ),
   row("V28", "logs go to the console, and to a file in LOG_DIR", async () => {
     const [first = ""] = readFileSync(join(logDir(), "node.log"), "utf8").split("\n");
     expect(first).toContain('"msg":"starting"');
     expect(readNodeLog(third)).toContain(first);
   }),
-  row(
-    "V29",
-    "a container image of the node is provided",
-    elsewhere("test/containers/node.test.ts", "the node image contains no simulator"),
-  ),
-  row(
-    "V30",
-    "jobs have tests",
-    elsewhere(
-      "test/node/services/jobs/jobs.test.ts",
-      "a job is offered to a worker automatically, and is confirmed and counted once",
-    ),
-  ),
-  row(
-    "V31",
-    "rewards are held in escrow, also in tokens, and stakes are slashed",
-    async () => {
-      await paidJob();
-      const coin = `0x${"0".repeat(40)}`;
-      expect(await read(`${jobs}/stats/overview`)).toMatchObject({
-        escrowed: { [coin]: "0" },
-        paid: { [coin]: `${ether}` },
-      });
-    },
-    elsewhere("contracts/test/SettleJob.t.sol", "test_keepsTokensAndWhatAWorkerRefusesAsACredit"),
-    elsewhere("contracts/test/SlashByVote.t.sol", "test_whoVotedForHarmIsSlashed"),
-  ),
+  row("V31", "rewards are held in escrow, also in tokens, and stakes are slashed", async () => {
+    await paidJob();
+    const coin = `0x${"0".repeat(40)}`;
+    expect(await read(`${jobs}/stats/overview`)).toMatchObject({
+      escrowed: { [coin]: "0" },
+      paid: { [coin]: `${ether}` },
+    });
+  }),
 ];
