@@ -5,6 +5,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { eventsVariable } from "./scripts/build/steps/events.ts";
 import { createStepReporter } from "./scripts/build/steps/vitestReporter.ts";
 import { compileCacheEnvironment } from "./scripts/lib/compileCache.ts";
+import { coreFiles, slowUnitFiles } from "./test/levels/levels.ts";
 import { patienceMs } from "./test/support/patience.ts";
 
 /** On two cores, Vitest would use only one by default. */
@@ -20,7 +21,7 @@ delete process.env[eventsVariable];
 
 const unitTests = "test/{compose,docs,node,simulator,scripts}/**/*.test.ts";
 const unitSetup = ["test/support/seed.ts", "test/support/printToConsole.ts"];
-/** The same code gives the same result each time. `.ci/run` and the fuzz tests are what tries new inputs. */
+/** The same code gives the same result each time. `.ci/run --all` and the fuzz tests try new inputs. */
 const unitEnvironment = { FUZZ_SEED: fuzzSeed || "1" };
 /** A test file with one of these cannot share modules with others. */
 const signsOfOwnModules = [
@@ -46,12 +47,20 @@ const ownProcess = {
   setupFiles: ["test/support/endChildren.ts"],
 };
 
+/** For unit tests. To load all modules anew for each file would take longer than the tests. */
+const sharedProcess = {
+  ...native,
+  isolate: false,
+  env: unitEnvironment,
+  setupFiles: [...unitSetup, "test/support/leaveNothing.ts"],
+};
+
 // Commands under test must not find a Compose cluster that a developer runs from this folder.
 Object.assign(process.env, { COMPOSE_PROJECT_NAME: "dstack-cluster-none" });
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|chaos|compose|console|earlierSystems|fault|image|members|postgres|projects|registry)\.test\.ts$/;
+  /\/(atMostOnce|chaos|compose|console|earlierSystems|fault|image|members|postgres|projects|registry|rollingUpdate)\.test\.ts$/;
 
 const isolationTest = "test/containers/deployments/isolation.test.ts";
 
@@ -76,6 +85,18 @@ function define(name: string, include: string[], testTimeout: number, more: obje
   };
 }
 
+/** Two projects for one folder: NAME has the files that `.ci/run` runs, and NAME-extra has the others. */
+function defineLevels(name: string, testTimeout: number, more: object, exclude: string[] = []) {
+  const core = coreFiles.filter((path) => path.startsWith(`test/${name}/`));
+  return [
+    define(name, core, testTimeout, more),
+    define(`${name}-extra`, [`test/${name}/**/*.test.ts`], testTimeout, {
+      ...more,
+      exclude: [...core, ...exclude],
+    }),
+  ];
+}
+
 export default defineConfig({
   test: {
     reporters:
@@ -84,14 +105,11 @@ export default defineConfig({
         : [...reporters, ["json", { outputFile: `${reports}/${process.pid}.json` }]],
     sequence: { sequencer: LongFirst },
     projects: [
-      // To load all modules anew for each file would take longer than the tests.
       define("unit", [unitTests], 300_000, {
-        ...native,
-        exclude: isolated,
-        isolate: false,
-        env: unitEnvironment,
-        setupFiles: [...unitSetup, "test/support/leaveNothing.ts"],
+        ...sharedProcess,
+        exclude: [...isolated, ...slowUnitFiles],
       }),
+      define("unit-slow", slowUnitFiles, 300_000, { ...sharedProcess, exclude: isolated }),
       // Between the others they would end the workers that those share.
       define("unit-isolated", isolated, 300_000, {
         sequence: { groupOrder: 1 },
@@ -99,20 +117,16 @@ export default defineConfig({
         setupFiles: unitSetup,
       }),
       define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), ownProcess),
-      // It runs beside the clusters, which have the processor first. So a test may wait for as long as they all take.
-      define("simulation", ["test/simulation/**/*.test.ts"], 3_600_000, {
+      // Under `test:rest` it runs beside the clusters, which have the processor first.
+      ...defineLevels("simulation", 3_600_000, {
         ...ownProcess,
         // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
       }),
       // Four at once are no faster on two cores, and starve leaders until they are replaced.
-      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { ...ownProcess, maxWorkers: 2 }),
+      ...defineLevels("cluster", 300_000, { ...ownProcess, maxWorkers: 2 }),
       // An engine has networks for a few clusters only.
-      define("containers", ["test/containers/**/*.test.ts"], 600_000, {
-        ...ownProcess,
-        exclude: [isolationTest],
-        maxWorkers: 3,
-      }),
+      ...defineLevels("containers", 600_000, { ...ownProcess, maxWorkers: 3 }, [isolationTest]),
       // Afterwards: whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
       define("containers-alone", [isolationTest], 600_000, {
         ...ownProcess,

@@ -13,20 +13,14 @@ import { decodeStore } from "../../node/src/store/snapshot.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import { emptyFolder } from "../../scripts/lab/disks.ts";
 import { flipBit } from "../node/storage/sample.ts";
-import {
-  type Counter,
-  getJson,
-  increment,
-  type Load,
-  type Status,
-  startLoad,
-} from "../support/clients.ts";
+import { getJson, increment, startLoad } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
+import { watchCounter } from "../support/counter.ts";
 import { readManifest } from "../support/manifests.ts";
 
 // On a slow machine the leader may change at any time, and an election may take long.
 const cluster = useCluster({ nodeEnvironment: { CALL_MS_MAX: "60000" } });
-const urls = () => cluster.nodes.map(({ url }) => url);
+const { url, urls, read, status, waitForAcks, expectCount, waitForCatchUp } = watchCounter(cluster);
 const positions = [0, 1, 2] as const;
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
 /** More than the log of one snapshot, and more than a member caches. */
@@ -37,42 +31,6 @@ const large = Array.from({ length: 72 }, (_, number) => ({
 /** The first of them, which are in files of the snapshot. A range of them has 6 MB. */
 const inRange = large.slice(0, 24);
 const rangeEnd = "large/24";
-
-test("every node accepts an increment, and every node reads all increments", async () => {
-  const before = await read(0);
-  for (const url of urls()) await increment(url, { by: 2, key: randomUUID() });
-  for (const position of positions) expect((await read(position)).value).toBe(before.value + 6);
-});
-
-test("a repeated Idempotency-Key returns the first response at every node", async () => {
-  const first = await increment(url(0), { key: "the-same", by: 5 });
-  const again = await Promise.all(urls().map((at) => increment(at, { key: "the-same", by: 5 })));
-  for (const response of again) {
-    expect([response.value, response.term, response.index]).toEqual([
-      first.value,
-      first.term,
-      first.index,
-    ]);
-  }
-  expect((await read(1)).value).toBe(first.value);
-});
-
-test("after kill -9 of the leader under load nothing is lost and nothing applied twice", async () => {
-  const before = await read(0);
-  const { term } = await status(0);
-  const load = startLoad(urls(), 8);
-  await waitForAcks(load, 50);
-  const leader = await leaderPosition(cluster);
-  await cluster.kill(leader, "SIGKILL");
-  await waitForAcks(load, 50);
-  await expectCount(load, before);
-
-  const after = await status(await leaderPosition(cluster));
-  expect(after.term).toBeGreaterThan(term);
-  await cluster.restart(leader);
-  await cluster.waitUntilServing(60_000);
-  await waitForCatchUp(leader);
-});
 
 test("the cluster accepts writes while the chain is stopped, and reports the outage", async () => {
   const before = await read(0);
@@ -178,31 +136,6 @@ test.skipIf(!hasEtcdctl)(
 );
 
 const getDataDir = (position: number): string => cluster.nodes[position]?.dataDir ?? "";
-const url = (position: number): string => cluster.nodes[position]?.url ?? "";
-const read = (position: number) => getJson<Counter>(`${url(position)}/counter`);
-const status = (position: number) => getJson<Status>(`${url(position)}/status`);
-
-/** Waits until `more` calls have been acknowledged from here on. */
-async function waitForAcks(load: Load, more: number): Promise<void> {
-  const target = load.acknowledged() + more;
-  await expect.poll(() => load.acknowledged(), { timeout: 60_000 }).toBeGreaterThanOrEqual(target);
-}
-
-async function expectCount(load: Load, before: Counter): Promise<void> {
-  const { acknowledged } = await load.stop();
-  const values = acknowledged.map(({ value }) => value).sort((a, b) => a - b);
-  const each = acknowledged.map((_, offset) => before.value + 1 + offset);
-  expect(values).toEqual(each);
-  const reader = await leaderPosition(cluster);
-  expect((await read(reader)).value).toBe(before.value + acknowledged.length);
-}
-
-async function waitForCatchUp(position: number): Promise<void> {
-  const leader = await status(await leaderPosition(cluster));
-  await expect
-    .poll(async () => (await status(position)).appliedIndex, { timeout: 60_000 })
-    .toBeGreaterThanOrEqual(leader.commitIndex);
-}
 
 /** @returns the follower's position, once it has caught up */
 async function restartFollower(change: (disk: string) => Promise<void>): Promise<number> {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readWholeNumber } from "../support/seed.ts";
+import { seed as first, readWholeNumber } from "../support/seed.ts";
 import { drawScenario } from "./scenario.ts";
 import { simulate } from "./simulate.ts";
 import { reportFailure } from "./tracing/report.ts";
@@ -11,7 +11,7 @@ const seedCount = readWholeNumber("SIM_SEEDS", 120);
 
 test(`${seedCount} random fault runs break no invariant, and the cluster recovers`, async () => {
   const totals = await runSeeds(
-    { first: 1, last: seedCount },
+    { first, last: first + seedCount - 1 },
     ({ violation }) => violation === null,
   );
   const [failed] = totals.failed;

@@ -1,7 +1,6 @@
 /**
  * The seed of all tests with random inputs. `FUZZ_SEED` repeats a run; without it unit tests have a fixed seed, and the
- * others a new one in each run. `.ci/run` derives it from the sources, so that one commit gets the same inputs on every
- * machine.
+ * others a new one in each run. `.ci/run` sets it to 1, and `.ci/run --all` draws a new one.
  */
 import fc from "fast-check";
 

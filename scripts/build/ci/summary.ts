@@ -3,12 +3,14 @@
  * `N passed, N failed`.
  *
  * The argument is the folder that `.ci/run` fills. In it, `output` holds everything that the steps printed, `steps` has
- * one line per step, and `tests` holds Vitest's JSON reports. The exit code is 0 if tests ran and all passed, and 1
- * otherwise.
+ * one line per step, and `tests` holds Vitest's JSON reports. The exit code is 0 if tests ran, all passed, and none
+ * was skipped without a reason in skips.ts.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { countTests } from "./tally.ts";
+import { parseReports } from "./reports.ts";
+import { checkSkips, listAllowedSkips } from "./skips.ts";
+import { countForgeSkips, countTests } from "./tally.ts";
 import { describeSteps, parseSteps, slowestTests } from "./times.ts";
 
 const [folder] = process.argv.slice(2);
@@ -16,14 +18,35 @@ if (folder === undefined) throw new Error("expected the folder with the output o
 
 const steps = parseSteps(readFileSync(join(folder, "steps"), "utf8"));
 console.log(describeSteps(steps));
-const slowest = slowestTests(readReports(join(folder, "tests")), 20);
+const results = parseReports(readReports(join(folder, "tests")));
+const slowest = slowestTests(results, 20);
 if (slowest.length > 0) console.log(["", "The slowest tests:", ...slowest].join("\n"));
+
+const { DSTACK_VECTORS, DSTACK_QUOTES, ALLOW_SHALLOW_CLONE } = process.env;
+const skips = checkSkips(
+  results,
+  listAllowedSkips({
+    hasVectors: Boolean(DSTACK_VECTORS),
+    hasQuotes: Boolean(DSTACK_QUOTES),
+    needsHistory: !ALLOW_SHALLOW_CLONE,
+  }),
+);
+for (const line of skips.allowed) console.log(line);
+for (const test of skips.unexpected) console.log(`skipped without a listed reason: ${test}`);
+if (skips.unexpected.length > 0)
+  console.log(
+    "Install what they need with .ci/packages, or list them in scripts/build/ci/skips.ts.",
+  );
 
 const failedSteps = steps.filter(({ status }) => status !== 0);
 for (const { command } of failedSteps) console.log(`failed: ${command}`);
-const { passed, failed: failedTests } = countTests(readFileSync(join(folder, "output"), "utf8"));
+const output = readFileSync(join(folder, "output"), "utf8");
+const { passed, failed: failedTests } = countTests(output);
+const skippedByForge = countForgeSkips(output);
+if (skippedByForge > 0)
+  console.log(`skipped without a listed reason: ${skippedByForge} contract tests`);
 // A step can fail without a failed test, for example on a type error, or because no test could be loaded.
-const failed = Math.max(failedTests, failedSteps.length);
+const failed = Math.max(failedTests, failedSteps.length) + skips.unexpected.length + skippedByForge;
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
 

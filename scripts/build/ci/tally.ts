@@ -18,6 +18,11 @@ export function countTests(output: string): Tally {
   };
 }
 
+export function countForgeSkips(output: string): number {
+  const matches = [...output.matchAll(/(\d+) skipped \(\d+ total tests\)/g)];
+  return sum(matches.map(([, count]) => Number(count)));
+}
+
 export function isTotalsLine(line: string): boolean {
   const plain = stripVTControlCharacters(line);
   return (parseVitestTotals(plain) ?? parseForgeTotals(plain)) !== null;

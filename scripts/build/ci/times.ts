@@ -1,5 +1,5 @@
 /** Reports how long each step of a CI run took, and which tests were slowest. */
-import { relative } from "node:path";
+import type { TestResult } from "./reports.ts";
 
 export type Step = {
   readonly status: number;
@@ -7,14 +7,6 @@ export type Step = {
   /** CPU time, summed over all cores, of the child processes that the step waited for. */
   readonly coreSeconds: number;
   readonly command: string;
-};
-
-/** The fields of Vitest's JSON report that this file reads. */
-type Report = {
-  readonly testResults: readonly {
-    readonly name: string;
-    readonly assertionResults: readonly { readonly fullName: string; readonly duration?: number }[];
-  }[];
 };
 
 /** @param lines one line per step, with the exit status, the real, user and system seconds, and the command */
@@ -46,19 +38,11 @@ export function describeSteps(steps: readonly Step[]): string {
   return ["     time    cores", ...rows].join("\n");
 }
 
-/** @param reports Vitest's reports, as JSON text */
-export function slowestTests(reports: readonly string[], count: number): readonly string[] {
-  return reports
-    .flatMap((report) => (JSON.parse(report) as Report).testResults)
-    .flatMap(({ name, assertionResults }) =>
-      assertionResults.map(({ fullName, duration = 0 }) => ({
-        seconds: duration / 1000,
-        title: `${relative(process.cwd(), name)}: ${fullName.trim()}`,
-      })),
-    )
-    .sort((a, b) => b.seconds - a.seconds)
+export function slowestTests(results: readonly TestResult[], count: number): readonly string[] {
+  return results
+    .toSorted((a, b) => b.seconds - a.seconds)
     .slice(0, count)
-    .map(({ seconds, title }) => `${formatSeconds(seconds)}  ${title}`);
+    .map(({ seconds, file, title }) => `${formatSeconds(seconds)}  ${file}: ${title}`);
 }
 
 function formatSeconds(seconds: number): string {

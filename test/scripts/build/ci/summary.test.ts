@@ -1,7 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { parseReports } from "../../../../scripts/build/ci/reports.ts";
 import { countTests } from "../../../../scripts/build/ci/tally.ts";
 import { describeSteps, parseSteps, slowestTests } from "../../../../scripts/build/ci/times.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
@@ -67,32 +68,51 @@ test("the summary shows each step's times and their total", () => {
 });
 
 test("the slowest tests of all reports are named with their files", () => {
-  const report = (name: string, ...durations: readonly number[]) =>
-    JSON.stringify({
-      testResults: [
-        {
-          name: join(process.cwd(), name),
-          assertionResults: [
-            { fullName: " is skipped" },
-            ...durations.map((duration) => ({ fullName: ` takes ${duration}`, duration })),
-          ],
-        },
-      ],
-    });
-  expect(slowestTests([report("a.test.ts", 900, 12_000), report("b.test.ts", 4_000)], 2)).toEqual([
+  const reports = [makeReport("a.test.ts", 900, 12_000), makeReport("b.test.ts", 4_000)];
+  expect(slowestTests(parseReports(reports), 2)).toEqual([
     "     12 s  a.test.ts: takes 12000",
     "      4 s  b.test.ts: takes 4000",
   ]);
 });
 
+test("a skip without a listed reason counts as a failure", async () => {
+  const failure = { last: "310 passed, 1 failed", code: 1 };
+  expect(await summary(vitestPassed, [passedStep], makeReport("a.test.ts"))).toEqual(failure);
+  const skippedByForge = "310 tests passed, 0 failed, 1 skipped (311 total tests)";
+  expect(await summary(skippedByForge, [passedStep])).toEqual(failure);
+});
+
+test("a listed skip is allowed only while its reason holds", async () => {
+  const report = makeReport("test/node/tee/quote/realQuotes.test.ts");
+  const run = (DSTACK_QUOTES: string) =>
+    summary(vitestPassed, [passedStep], report, { DSTACK_QUOTES });
+  expect(await run("")).toEqual({ last: "310 passed, 0 failed", code: 0 });
+  expect(await run("/quotes")).toEqual({ last: "310 passed, 1 failed", code: 1 });
+});
+
+/** The report has one skipped test, and one that passed for each duration. */
+function makeReport(name: string, ...durations: readonly number[]): string {
+  const passed = durations.map((duration) => ({
+    fullName: ` takes ${duration}`,
+    status: "passed",
+    duration,
+  }));
+  const assertionResults = [{ fullName: " is skipped", status: "skipped" }, ...passed];
+  return JSON.stringify({ testResults: [{ name: join(process.cwd(), name), assertionResults }] });
+}
+
 async function summary(
   output: string,
   steps: readonly string[],
+  report = '{"testResults":[]}',
+  env: NodeJS.ProcessEnv = {},
 ): Promise<{ readonly last: string | undefined; readonly code: number | null }> {
   const folder = temporaryFolder();
   await writeFile(join(folder, "output"), output);
   await writeFile(join(folder, "steps"), steps.map((step) => `${step}\n`).join(""));
+  await mkdir(join(folder, "tests"));
+  await writeFile(join(folder, "tests/1.json"), report);
   const args = ["scripts/build/ci/summary.ts", folder];
-  const { stdout, status } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  const { stdout, status } = spawnSync(process.execPath, args, { encoding: "utf8", env });
   return { last: stdout.trimEnd().split("\n").at(-1), code: status };
 }
