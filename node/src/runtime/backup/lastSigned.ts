@@ -163,8 +163,9 @@ function* copyValues(replaced: readonly Replaced[], bytesMax: number): Steps<voi
       loadedEnd = yield* loadAhead(versions, index);
     }
     const target = inFiles[index];
-    if (target !== undefined && version.file.reader.isCached(version))
-      target.version = { ...replaceValue(version, version.value), salt: version.salt };
+    if (target === undefined || !version.file.reader.isCached(version)) continue;
+    target.version = { ...replaceValue(version, version.value), salt: version.salt };
+    target.valueHash = version.valueHash;
   }
 }
 

@@ -1,11 +1,13 @@
 /**
  * The file `last-signed`, format 1: JSON after its length (4), and then replaced versions. Each has its space (1), the
- * revision that replaced it (6), and a record as in store/snapshot.ts. A record without a salt has only its value's hash.
+ * revision that replaced it (6), a record as in store/snapshot.ts, and a text. A record without a salt has only its value's
+ * hash. The text is the hash of a value that was copied from a file, and is otherwise empty.
  *
  * The file needs no seal, because the state that is built with it must have the hash that the members signed.
  */
+import { hash } from "node:crypto";
 import { z } from "zod";
-import { noBytes } from "../../store/bytes.ts";
+import { type Bytes, noBytes, toBytes } from "../../store/bytes.ts";
 import {
   isFullyRead,
   reader,
@@ -19,6 +21,7 @@ import {
 import { readRecord, writeRecord } from "../../store/snapshot.ts";
 import type { Steps } from "../../store/steps.ts";
 import { StoredVersion } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import { createLostVersion } from "../state/rebuildState.ts";
 import type { MarkedState, Replaced } from "../state/replacedVersions.ts";
 import { type BackupHeader, headerSchema } from "./format.ts";
@@ -38,13 +41,14 @@ const versionsPerStep = 128;
 export function* encodeSignedMark({ replaced, ...head }: SignedMark): Steps<Uint8Array> {
   const output = writer();
   writeText(output, JSON.stringify({ format: 1, ...head }));
-  for (const [index, { space, replacedAt, version }] of replaced.entries()) {
+  for (const [index, { space, replacedAt, version, valueHash = "" }] of replaced.entries()) {
     writeNumber(output, space === "data" ? 0 : 1, 1);
     writeNumber(output, replacedAt, 6);
     writeRecord(
       output,
       version instanceof StoredVersion ? replaceValue(version, version.valueHash) : version,
     );
+    writeText(output, valueHash);
     if (index % versionsPerStep === 0) yield;
   }
   return writtenSoFar(output);
@@ -59,11 +63,18 @@ export function decodeSignedMark(bytes: Uint8Array): SignedMark | null {
   while (!input.failed && !isFullyRead(input)) {
     const space = readNumber(input, 1) === 0 ? "data" : "system";
     const [replacedAt, record] = [readNumber(input, 6), readRecord(input)];
-    const version =
-      record.salt === "" ? createLostVersion(record, record.value ?? noBytes) : record;
-    replaced.push({ space, replacedAt, version });
+    replaced.push({ space, replacedAt, ...checkValue(record, toBytes(readText(input))) });
   }
   return input.failed ? null : { ...head, replaced };
+}
+
+/** A damaged value counts as lost, so that the other keys can still be exported. */
+function checkValue(record: Version, valueHash: Bytes): Pick<Replaced, "version" | "valueHash"> {
+  if (record.salt === "") return { version: createLostVersion(record, record.value ?? noBytes) };
+  if (valueHash === "") return { version: record };
+  const salted = Buffer.from(record.salt + (record.value ?? ""), "latin1");
+  if (hash("sha256", salted, "binary") === valueHash) return { version: record, valueHash };
+  return { version: createLostVersion(record, valueHash) };
 }
 
 function parseHead(text: string): z.output<typeof headSchema> | null {

@@ -5,6 +5,7 @@
  * Signatures arrive after their mark, so the same is done for the last few marks. Each list has at most one version of
  * each key: the one that the key had at the mark.
  */
+import type { Bytes } from "../../store/bytes.ts";
 import { isDeletion, versionBytes } from "../../store/keyspace.ts";
 import type { Moment } from "../../store/store.ts";
 import { StoredVersion, valueSize } from "../../store/storedValues.ts";
@@ -17,6 +18,8 @@ export type Replaced = {
   readonly replacedAt: number;
   /** May be exchanged for a copy whose value is in memory. */
   version: Version;
+  /** Set in such a copy, so that damage to its saved value can be found. */
+  valueHash?: Bytes;
 };
 
 export type MarkedState = {

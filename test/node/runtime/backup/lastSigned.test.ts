@@ -174,3 +174,17 @@ test("a damaged file or a shortened log is refused, and never gives another stat
   await expect(read({ entries: [] })).rejects.toThrow("no longer has the state");
   await expect(read({ file: Buffer.alloc(99, 7) })).rejects.toThrow("has not seen a checkpoint");
 });
+
+test("a saved value that is damaged counts as lost, and the other keys are exported", async () => {
+  const disk: Disk = { entries: [] };
+  const member = await startMember(disk);
+  for (const key of ["a", "b"]) member.put("data", key, `signed ${key}`);
+  await (await member.mark())();
+  for (const key of ["a", "b"]) member.remove("data", key);
+  member.compact();
+  await member.takeSnapshot();
+  const file = Buffer.from(disk.file ?? []);
+  file.write("S", file.indexOf("signed a"));
+  const restarted = await startMember({ ...disk, file });
+  expect(await restarted.readSigned()).toEqual({ "data a": null, "data b": "signed b" });
+});
