@@ -10,6 +10,7 @@ import { withStore } from "../../scripts/commands/shared/openStore.ts";
 import { useCluster } from "../support/cluster.ts";
 import { tryCli } from "../support/commandLine.ts";
 import { temporaryFolder } from "../support/folders.ts";
+import { readManifest } from "../support/manifests.ts";
 import { patienceMs } from "../support/patience.ts";
 
 const identity = await generateIdentity();
@@ -20,6 +21,7 @@ const cluster = useCluster(async () => ({
     BACKUP_RECIPIENTS: await identityToRecipient(identity),
     ROOT_PASSWORD: await hashPassword("sesame"),
     CHECKPOINT_MS: "500",
+    SNAPSHOT_EVERY: "100",
   },
 }));
 
@@ -50,7 +52,12 @@ test("the last member exports its signed state to root, also after its own resta
   await withStore(parseBackupOptions(asRoot("unused")), async (etcd) => {
     await etcd.request("auth/user/add", { name: "ada", password: "sesame" });
     await etcd.request("auth/role/add", { name: "reader" });
+    for (let count = 0; count < 100; count += 1)
+      await etcd.request("kv/put", { key: btoa(`key${count}`), value: btoa("x".repeat(1_000)) });
   });
+  await expect
+    .poll(() => readManifest(cluster.nodes[0]?.dataDir ?? "")?.values.length)
+    .toBeGreaterThan(0);
   // This waits until the first member has a signed checkpoint with these writes.
   await backup(asRoot("ordinary"));
   await Promise.all([1, 2].map((position) => cluster.kill(position, "SIGKILL")));
@@ -60,6 +67,9 @@ test("the last member exports its signed state to root, also after its own resta
   await cluster.restart(0);
   const survivor = await findSurvivor();
   await exportAndCheck("restarted", survivor);
+  // It may hold the last copies, so it checks its files although it cannot rejoin.
+  const doctor = async () => (await tryCli(["doctor", "--timeout", "2", ...local])).stdout;
+  await expect.poll(doctor).toMatch(/node1: files +all values are intact/);
 
   const refused = [join(folder, "refused"), ...survivor];
   await expect(backup(refused)).rejects.toThrow("permissions are on");

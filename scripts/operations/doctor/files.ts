@@ -1,6 +1,7 @@
 /** Checks the store's files at each member, and whether a member can be restarted now. */
 import { z } from "zod";
 import { listNames } from "../../../node/src/runtime/contract/memberNames.ts";
+import { get } from "../../target/request.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
@@ -9,6 +10,7 @@ const filesSchema = z.object({
   reason: z.string().default(""),
   missingValues: z.number(),
   checkedAgoMs: z.number(),
+  repairedValues: z.number(),
 });
 /** Members of earlier releases lack the field. */
 const healthSchema = z.object({ files: filesSchema.nullish() });
@@ -16,27 +18,45 @@ const healthSchema = z.object({ files: filesSchema.nullish() });
 type Files = z.infer<typeof filesSchema>;
 type Report = { readonly name: string; readonly isHealthy: boolean; readonly files: Files | null };
 
+const rescueRemedy =
+  "keep the running members and all disks; if most members are lost for good, `dstack-cluster backup FILE --last-signed` backs up one that is left";
+
 export async function checkFiles(
   members: readonly { readonly name: string; readonly member: { readonly endpoint: string } }[],
   timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
+  if (members.length === 0) return [];
   const reports = await Promise.all(
-    members.map(async ({ name, member: { endpoint } }): Promise<Report> => {
-      const client = createNodeClient(endpoint, timeoutMs);
-      const health = await client.fetchJson(healthSchema, "/health?verbose");
-      if (health.kind === "none") return { name, isHealthy: false, files: null };
-      return { name, isHealthy: true, files: health.value.files ?? null };
-    }),
+    members.map(async ({ name, member }) => ({
+      name,
+      ...(await fetchHealth(member.endpoint, timeoutMs)),
+    })),
   );
-  if (!reports.some(({ isHealthy }) => isHealthy)) return [];
   return [
     ...reports.flatMap(({ name, files }) => (files === null ? [] : diagnoseFiles(name, files))),
     diagnoseRestart(reports),
   ];
 }
 
+/** A member that does not serve reports its files too, and they may be the last copies. */
+async function fetchHealth(endpoint: string, timeoutMs: number): Promise<Omit<Report, "name">> {
+  let isServing = false;
+  const client = createNodeClient(endpoint, timeoutMs, async (...request) => {
+    const response = await get(...request);
+    isServing = response.status === 200;
+    return response.status === 503 ? { ...response, status: 200 } : response;
+  });
+  const health = await client.fetchJson(healthSchema, "/health?verbose");
+  if (health.kind === "none") return { isHealthy: false, files: null };
+  return { isHealthy: isServing, files: health.value.files ?? null };
+}
+
 function diagnoseFiles(name: string, files: Files): Diagnosis {
   const check = `${name}: files`;
+  if (files.ok && files.repairedValues > 0) {
+    const found = `all values are intact, but since its start it has repaired ${files.repairedValues}`;
+    return doubtful(check, found, "if that number grows, replace its disk");
+  }
   if (files.ok)
     return healthy(
       check,
@@ -49,6 +69,8 @@ function diagnoseFiles(name: string, files: Files): Diagnosis {
 }
 
 function diagnoseRestart(reports: readonly Report[]): Diagnosis {
+  if (!reports.some(({ isHealthy }) => isHealthy))
+    return doubtful("restart", "not safe, because no member serves", rescueRemedy);
   const nameAll = (selected: readonly Report[]) => listNames(selected.map(({ name }) => name));
   const notReady = reports.filter(({ isHealthy, files }) => !isHealthy || files?.ok === false);
   if (notReady.length > 0) {

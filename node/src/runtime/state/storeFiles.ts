@@ -96,6 +96,8 @@ export type StoreFiles = {
    * the store is up to date.
    */
   maintain(store: Store): void;
+  /** In place of `maintain` until the store is up to date: checks and repairs the values, but deletes nothing. */
+  checkOnly(store: Store): void;
   /**
    * Verifies the values of another member's snapshot, and fetches those that are not intact here. One call at a time.
    *
@@ -135,4 +137,6 @@ export type FileIntegrity = {
   readonly uncheckedBytes: number;
   /** The time since a check of all values last ended, or since the start if none has. */
   readonly checkedAgoMs: number;
+  /** Since the start. */
+  readonly repairedValues: number;
 };

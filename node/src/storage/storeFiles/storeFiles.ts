@@ -56,6 +56,9 @@ export type StoreDirectoryOptions = StoreFilesOptions & {
  */
 export const storedBytesMin = 256;
 
+/** A starting member has this long to reach the others, before it checks values that it may have to fetch from them. */
+const rejoinMs = 10_000;
+
 export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirectory {
   const { directory } = options;
   const removals = new Set<Promise<unknown>>();
@@ -69,6 +72,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   let { durableFiles } = options;
   /** Until the store is up to date, unknown files are kept, because they may belong to an interrupted transfer. */
   let phase: "starting" | "running" | "closed" = "starting";
+  const openedMs = performance.now();
   let switchStore = (): void => undefined;
 
   function deleteUnneeded(): void {
@@ -150,6 +154,11 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       maintenance.run(data, mayClean);
       scrubber.run(data);
     },
+    checkOnly({ data }) {
+      if (phase === "closed" || performance.now() - openedMs < rejoinMs) return;
+      maintenance.run(data, false);
+      scrubber.run(data);
+    },
     ...createPeerMethods(components),
     ...createReports(directory, components),
   };
@@ -220,6 +229,7 @@ function createReports(
       missingValues: unavailable.size,
       uncheckedBytes: scrubber.uncheckedBytes(),
       checkedAgoMs: Math.round(scrubber.ageMs()),
+      repairedValues: repairs.countRepaired(),
     }),
   };
 }

@@ -19,11 +19,12 @@ export type ValueRepair = {
   repairIfNew(damaged: readonly StoredVersion[]): void;
   /** The number of damaged values that are not repaired yet, including the unavailable ones. */
   countDamaged(): number;
+  countRepaired(): number;
 };
 
 export type ValueRepairOptions = {
   readonly writeValues: WriteValues;
-  readonly log: Pick<Log, "warn" | "error">;
+  readonly log: Pick<Log, "info" | "warn" | "error">;
   readonly count: Count;
   readonly fetchValues: FetchValues;
   /** Called when damage is found. There is often more damage nearby. */
@@ -49,6 +50,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
   const shouldLog = createLogLimiter();
   /** The values whose first repair is in progress. */
   const repairing = new Set<StoredVersion>();
+  let repairedCount = 0;
   const isNew = (version: StoredVersion) =>
     isNeeded(version) && !unavailable.has(version) && !repairing.has(version);
 
@@ -81,6 +83,9 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
         repairing.delete(version);
       }
       count("values_repaired_total", undefined, repaired.length);
+      repairedCount += repaired.length;
+      if (repaired.length > 0 && shouldLog("repaired"))
+        log.info({ file: path, values: repaired.length }, "repaired damaged values");
     } catch (error) {
       if (!isSystemError(error)) throw error;
       for (const { version } of values) unavailable.add(version);
@@ -121,6 +126,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueRepair {
     repairIfNew(damaged) {
       if (damaged.some(isNew)) void repair(damaged.filter(isNew), () => undefined);
     },
+    countRepaired: () => repairedCount,
     countDamaged: () =>
       unavailable.size + [...repairing].filter((version) => !unavailable.has(version)).length,
   };

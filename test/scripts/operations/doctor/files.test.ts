@@ -4,7 +4,13 @@ import { checkFiles } from "../../../../scripts/operations/doctor/files.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
-const intact = { damagedValues: 0, missingValues: 0, uncheckedBytes: 0, checkedAgoMs: 5_000 };
+const intact = {
+  damagedValues: 0,
+  missingValues: 0,
+  uncheckedBytes: 0,
+  checkedAgoMs: 5_000,
+  repairedValues: 0,
+};
 const report = (changes: Partial<typeof intact>) => ({
   files: getFilesHealth({ ...intact, ...changes }),
 });
@@ -32,7 +38,22 @@ test.each([
       notSafe,
     ],
   ],
+  [
+    "has repaired values",
+    200,
+    report({ repairedValues: 2 }),
+    [
+      "doubtful: all values are intact, but since its start it has repaired 2",
+      "well: it is safe to restart one member",
+    ],
+  ],
   ["is unhealthy", 503, {}, [notSafe]],
+  [
+    "is unhealthy, with intact files",
+    503,
+    report({}),
+    ["well: all values are intact, checked 5 s ago", notSafe],
+  ],
   [
     "runs an earlier release",
     200,
@@ -53,3 +74,11 @@ test.each([
     expect(diagnoses.slice(2).map(({ result, found }) => `${result}: ${found}`)).toEqual(expected);
   },
 );
+
+test("doctor names the survivor's backup when no member serves", async () => {
+  const endpoint = await serveHttp((_request, response) => response.writeHead(503).end("{}"));
+  const diagnoses = await checkFiles([{ name: "node1", member: { endpoint } }], patienceMs);
+  expect(diagnoses).toMatchObject([
+    { check: "restart", remedy: expect.stringContaining("--last-signed") },
+  ]);
+});
