@@ -178,7 +178,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No member supplies the values that are damaged at {{ $labels.instance }}
-          description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys.
+          description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys, and compact.
       - alert: ValuesUnchecked
         expr: dstack_cluster_values_unchecked_bytes > 0 or dstack_cluster_store_check_age_seconds > 86400
         for: 15m

@@ -228,7 +228,7 @@ tests:
           - exp_labels: { severity: critical, instance: node2 }
             exp_annotations:
               summary: No member supplies the values that are damaged at node2
-              description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys.
+              description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys, and compact.
   - interval: 15s
     input_series:
       - { series: 'dstack_cluster_clock_offset_seconds{instance="node1"}', values: "-120x20" }

@@ -119,7 +119,7 @@ export class ValueUnavailableError extends ClusterError<{
   constructor(revision: number, isDiscarded = false) {
     const reason = isDiscarded
       ? "was compacted while it was being read, and this member could not keep it any longer: try again, and read faster or request fewer keys"
-      : "is damaged on this member's disk, and no other member has supplied it: try again when the others are up, or overwrite or delete its key";
+      : "is damaged on this member's disk, and no other member has supplied it: try again when the others are up, or overwrite or delete its key, and then compact at a later revision";
     super({ code: "value.unavailable", revision }, `${unavailableValueText} ${revision} ${reason}`);
   }
 }

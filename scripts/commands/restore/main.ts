@@ -3,7 +3,7 @@ import { damagedReason, replacedReason } from "../../../node/src/stateMachine/ba
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createProgressReporter } from "../../lib/progress.ts";
-import { printProgress } from "../../lib/terminal.ts";
+import { printError, printProgress } from "../../lib/terminal.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { defaultBump, type RestoreResult, restoreSource } from "../../operations/backup/restore.ts";
@@ -39,7 +39,7 @@ async function checkOrigin(
   if (!isAsked) {
     const note = `The file says that it is from the contract ${source.header.certified.contract}. Without --contract or --roster, that is not checked.`;
     // Also before the restore, while the operator can still stop it.
-    printProgress(note);
+    printError(`warning: ${note}`);
     return [note];
   }
   requireConfirmed(await checkBackupSigners(source.header, options));

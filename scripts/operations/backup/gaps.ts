@@ -18,7 +18,7 @@ export function describeGaps({ missingFiles, lostKeys }: Gaps): readonly string[
         ? " `dstack-cluster backup --check FILE --json` lists them all."
         : "";
     notes.push(
-      `The backup lacks keys whose values no reachable member had: ${formatList(lostKeys, quoteKey)}.${whereAll} Unless a member that is down has them, they have to be written again.`,
+      `The backup lacks keys whose values no reachable member had: ${formatList(lostKeys, quoteKey)}.${whereAll} Unless a member that is down has them, write them again or delete them, and then compact at a later revision.`,
     );
   }
   if (missingFiles.length > 0) {

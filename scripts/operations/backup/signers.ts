@@ -84,6 +84,6 @@ function checkBeginning(beginning: string, roster: SavedRoster): VerificationSte
     ? ok("beginning", `log origin ${beginning} is the contract's genesis or one of its cold starts`)
     : failed(
         "beginning",
-        `expected the contract's genesis or one of its cold starts, got ${beginning}`,
+        `expected the contract's genesis or one of its cold starts, got ${beginning}; a saved list of members lacks the cold starts after it was saved`,
       );
 }
