@@ -26,7 +26,7 @@ async function main(): Promise<void> {
   const { collectYoungBuffers } = await import("./telemetry/youngCollections.ts");
   const { describe } = await import("./errors.ts");
   const { getCurrentService } = await import("./runtime/hosting/serviceHost.ts");
-  const { readFiles } = await import("./files.ts");
+  const { readFiles } = await import("./startup/configuredFiles.ts");
   const { exitBadConfiguration, startNode } = await import("./startNode.ts");
   const { loadServices } = await import("./startup/services.ts");
   const configResult = readConfig(process.env, process.argv.slice(2));

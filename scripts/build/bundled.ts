@@ -9,8 +9,8 @@ import { spawnSync } from "node:child_process";
 import { dirname, join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { rolldown } from "rolldown";
-import { writeDurably } from "../../node/src/durableFile.ts";
-import { makeFolder } from "../../node/src/folder.ts";
+import { writeDurably } from "../../node/src/lib/durableFile.ts";
+import { makeFolder } from "../../node/src/lib/folder.ts";
 import { bundleName } from "../lib/bundles.ts";
 
 const root = join(import.meta.dirname, "../..");

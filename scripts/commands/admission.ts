@@ -2,16 +2,20 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
-import { makeFolder } from "../../node/src/folder.ts";
+import { makeFolder } from "../../node/src/lib/folder.ts";
 import { EnclaveError } from "../../node/src/tee/keyProof.ts";
+import { admit } from "../clusterAccess/admit.ts";
+import { findMembers } from "../clusterAccess/find.ts";
+import { createLayout, guestSocket } from "../clusterAccess/layout.ts";
+import {
+  type ClusterOptions,
+  withClusterOptions,
+  withUrlArgument,
+} from "../clusterAccess/options.ts";
+import { readRecord } from "../clusterAccess/record.ts";
+import { signInAtAnyMember } from "../clusterAccess/signIn.ts";
 import { folder, httpUrl } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
-import { admit } from "../target/admit.ts";
-import { findMembers } from "../target/find.ts";
-import { createLayout, guestSocket } from "../target/layout.ts";
-import { type ClusterOptions, withClusterOptions, withUrlArgument } from "../target/options.ts";
-import { readRecord } from "../target/record.ts";
-import { signInAtAnyMember } from "../target/signIn.ts";
 
 type ParsedOptions = ClusterOptions & {
   readonly dir: string;

@@ -1,11 +1,11 @@
 /** `canteen`: creates the contract that Canteen's programs call, and keeps its list of containers current. */
 import type { Command } from "commander";
+import { withClusterOptions } from "../clusterAccess/options.ts";
 import { tokenOption, wholeNumber } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { stopRequested } from "../lib/stopRequested.ts";
 import { printError } from "../lib/terminal.ts";
 import { type ReporterOptions, startReporter } from "../operations/canteen/reporter.ts";
-import { withClusterOptions } from "../target/options.ts";
 
 export function command(): Command {
   const baseCommand = newCommand({

@@ -2,19 +2,19 @@
 
 import type { Command } from "commander";
 import { z } from "zod";
-import { httpUrl, withSigner } from "../lib/arguments.ts";
-import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
-import { openTextSigner, type SignerOptions } from "../operations/deploy/signer.ts";
-import { findChain, findMembers } from "../target/find.ts";
+import { findChain, findMembers } from "../clusterAccess/find.ts";
 import {
   type ClusterOptions,
   requireHttpsForPin,
   rpcOption,
   withClusterOptions,
   withUrlArgument,
-} from "../target/options.ts";
-import { memberUrl, postPinned } from "../target/request.ts";
-import { signInAtAnyMember } from "../target/signIn.ts";
+} from "../clusterAccess/options.ts";
+import { memberUrl, postPinned } from "../clusterAccess/request.ts";
+import { signInAtAnyMember } from "../clusterAccess/signIn.ts";
+import { httpUrl, withSigner } from "../lib/arguments.ts";
+import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
+import { openTextSigner, type SignerOptions } from "../operations/deploy/signer.ts";
 
 type ParsedOptions = Omit<SignerOptions, "calldata"> & ClusterOptions & { readonly pin?: string };
 

@@ -1,14 +1,14 @@
 /** `status`: shows the state of this machine's cluster, node by node. */
 
 import type { Command } from "commander";
+import { nodeName } from "../clusterAccess/addresses.ts";
+import { withLocalOptions } from "../clusterAccess/options.ts";
 import { openCluster } from "../lab/faults/open.ts";
 import { describeChain, formatLongProblems, formatStatusTable } from "../lab/faults/table.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { printError } from "../lib/terminal.ts";
 import { fetchIdentities } from "../local/members/identities.ts";
-import { nodeName } from "../target/addresses.ts";
-import { withLocalOptions } from "../target/options.ts";
 
 type ParsedOptions = { readonly dataDir: string; readonly compose?: string };
 

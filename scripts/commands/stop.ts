@@ -1,12 +1,12 @@
 /** `stop`: stops a cluster in the background, or the processes left over from a killed `start`. */
 
 import type { Command } from "commander";
+import { findComposeProjects } from "../clusterAccess/find.ts";
+import { createLayout } from "../clusterAccess/layout.ts";
 import { dataDirOption } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { stopRecorded } from "../local/stopRecorded.ts";
 import { removeWorkloads } from "../local/workloads.ts";
-import { findComposeProjects } from "../target/find.ts";
-import { createLayout } from "../target/layout.ts";
 
 export function command(): Command {
   return newCommand({

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { constants, readdirSync } from "node:fs";
 import { cp, lstat, rm, statfs, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { makeFolder } from "../../node/src/folder.ts";
+import { makeFolder } from "../../node/src/lib/folder.ts";
 
 /** A node keeps a few segments of 16 MiB each, and snapshots. */
 const sizeMiB = 128;

@@ -7,11 +7,11 @@
  * operation logs what it did, and throws a ChangeError if this cluster does not support it.
  */
 
+import { nodeName } from "../clusterAccess/addresses.ts";
 import type { Contracts } from "../contracts/contracts.ts";
 import { ChangeError } from "../lib/failure.ts";
 import type { Blocks } from "../local/chain/blocks.ts";
 import type { EnvironmentFaultRequest } from "../local/control/messages.ts";
-import { nodeName } from "../target/addresses.ts";
 import type { Observation } from "./observation.ts";
 
 export type FaultInjector = {

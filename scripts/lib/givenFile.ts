@@ -1,5 +1,5 @@
 /** Reads a file that is named on the command line. */
-import { readText } from "../../node/src/textFile.ts";
+import { readText } from "../../node/src/lib/textFile.ts";
 import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
 

@@ -2,8 +2,8 @@
 
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { writeDurably } from "../../node/src/durableFile.ts";
-import { decodeText } from "../../node/src/textFile.ts";
+import { writeDurably } from "../../node/src/lib/durableFile.ts";
+import { decodeText } from "../../node/src/lib/textFile.ts";
 import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
 import { printLine } from "./terminal.ts";

@@ -1,6 +1,6 @@
 /** Writes a file that gets its name only once it is complete and durable, so that nobody takes a part for the whole. */
 import { existsSync, rmSync } from "node:fs";
-import { choosePartialPath, writeDurably } from "../../node/src/durableFile.ts";
+import { choosePartialPath, writeDurably } from "../../node/src/lib/durableFile.ts";
 import { UsageError } from "./command.ts";
 import { describeError } from "./failure.ts";
 

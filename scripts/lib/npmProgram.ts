@@ -8,7 +8,7 @@ import { mkdtemp, rename, rm } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { makeFolder } from "../../node/src/folder.ts";
+import { makeFolder } from "../../node/src/lib/folder.ts";
 import { describeError, StartError } from "./failure.ts";
 import { printError } from "./terminal.ts";
 

@@ -1,7 +1,7 @@
 /** Reads JSON files and messages that somebody else may have written. */
 
 import type { z } from "zod";
-import { parseJsonText } from "../../node/src/textFile.ts";
+import { parseJsonText } from "../../node/src/lib/textFile.ts";
 import { describeError } from "./failure.ts";
 
 export type ParseResult<Value> =

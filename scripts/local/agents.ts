@@ -1,9 +1,9 @@
 /** The guest-agent simulator. Each node has its own socket, and all nodes belong to one app. */
 import { connect, type NetConnectOpts } from "node:net";
+import { guestSocket, type Layout } from "../clusterAccess/layout.ts";
+import { host } from "../clusterAccess/ports.ts";
 import { compileCacheEnvironment } from "../lib/compileCache.ts";
 import type { Service } from "../lib/supervisor.ts";
-import { guestSocket, type Layout } from "../target/layout.ts";
-import { host } from "../target/ports.ts";
 import type { Programs } from "./programs.ts";
 
 type Agents = {

@@ -1,8 +1,8 @@
 /** The local chain: anvil, with its state on disk. */
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import type { Layout } from "../clusterAccess/layout.ts";
+import { getChainPort, host } from "../clusterAccess/ports.ts";
 import type { Service } from "../lib/supervisor.ts";
-import type { Layout } from "../target/layout.ts";
-import { getChainPort, host } from "../target/ports.ts";
 import type { Programs } from "./programs.ts";
 
 export type ChainOptions = {

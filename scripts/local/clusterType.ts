@@ -1,6 +1,6 @@
+import type { Layout } from "../clusterAccess/layout.ts";
+import type { ClusterRecord } from "../clusterAccess/record.ts";
 import type { RecordedProcess } from "../lib/supervisor.ts";
-import type { Layout } from "../target/layout.ts";
-import type { ClusterRecord } from "../target/record.ts";
 import type { FaultRequest, NodeFaultLabel } from "./control/messages.ts";
 import type { ChangeOptions, LeaveOptions } from "./members/changes.ts";
 

@@ -1,12 +1,8 @@
 /** The context that all steps of a cluster's start share. It is created after all preconditions have been checked. */
 import { rm } from "node:fs/promises";
-import { makeFolder } from "../../node/src/folder.ts";
+import { makeFolder } from "../../node/src/lib/folder.ts";
 import { StorageError } from "../../node/src/storage/faults.ts";
 import { lockDirectory } from "../../node/src/storage/lock.ts";
-import type { Command } from "../lib/child.ts";
-import { describeError, StartError } from "../lib/failure.ts";
-import { identifyProcess } from "../lib/identity.ts";
-import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
 import {
   createDirectories,
   createLayout,
@@ -14,9 +10,18 @@ import {
   makeSocketDir,
   removeData,
   removeTemporarySockets,
-} from "../target/layout.ts";
-import { getPorts, listPorts, requireFreePorts } from "../target/ports.ts";
-import { type ClusterRecord, nodeNumbers, readRecord, writeRecord } from "../target/record.ts";
+} from "../clusterAccess/layout.ts";
+import { getPorts, listPorts, requireFreePorts } from "../clusterAccess/ports.ts";
+import {
+  type ClusterRecord,
+  nodeNumbers,
+  readRecord,
+  writeRecord,
+} from "../clusterAccess/record.ts";
+import type { Command } from "../lib/child.ts";
+import { describeError, StartError } from "../lib/failure.ts";
+import { identifyProcess } from "../lib/identity.ts";
+import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
 import { repairChainState } from "./chain/chainState.ts";
 import type { FaultInjection } from "./control/injectors.ts";
 import { type ClusterSettings, planCluster, requireStopped } from "./plan.ts";

@@ -1,7 +1,7 @@
 /** The handle through which the `start` command, a test or a benchmark controls a running cluster. */
 
-import { localRpcUrl, nodeName, nodeUrl } from "../target/addresses.ts";
-import { nodeNumbers } from "../target/record.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
+import { nodeNumbers } from "../clusterAccess/record.ts";
 import { chainService, isChainReachable } from "./chain.ts";
 import type { Cluster, ClusterNode } from "./clusterType.ts";
 import type { Context } from "./context.ts";

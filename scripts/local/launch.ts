@@ -4,10 +4,10 @@
  * `npm start`, the cluster tests and the benchmark all use this launcher. Only the TDX hardware is simulated.
  */
 
+import { localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
+import { controlSocket, removeTemporarySockets } from "../clusterAccess/layout.ts";
+import { nodeNumbers } from "../clusterAccess/record.ts";
 import { describeError, StartError } from "../lib/failure.ts";
-import { localRpcUrl, nodeName, nodeUrl } from "../target/addresses.ts";
-import { controlSocket, removeTemporarySockets } from "../target/layout.ts";
-import { nodeNumbers } from "../target/record.ts";
 import { startChainStateBackups } from "./chain/chainState.ts";
 import type { Cluster } from "./clusterType.ts";
 import { type ClusterOptions, type Context, prepare } from "./context.ts";

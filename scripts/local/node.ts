@@ -2,14 +2,14 @@
 
 import { z } from "zod";
 import { restoringReason } from "../../node/src/stateMachine/backup/progress.ts";
+import { localRpcUrl, nodeName, nodeUrl, type UrlSettings } from "../clusterAccess/addresses.ts";
+import { attestationRoot, guestSocket, type Layout } from "../clusterAccess/layout.ts";
+import { getNodePorts, getPccsPort, host } from "../clusterAccess/ports.ts";
+import { get } from "../clusterAccess/request.ts";
 import { compileCacheEnvironment } from "../lib/compileCache.ts";
 import { describeError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
 import type { Service } from "../lib/supervisor.ts";
-import { localRpcUrl, nodeName, nodeUrl, type UrlSettings } from "../target/addresses.ts";
-import { attestationRoot, guestSocket, type Layout } from "../target/layout.ts";
-import { getNodePorts, getPccsPort, host } from "../target/ports.ts";
-import { get } from "../target/request.ts";
 import type { Programs } from "./programs.ts";
 
 export type NodeOptions = UrlSettings & {

@@ -1,10 +1,10 @@
 /** Starts the processes of a cluster's nodes and guest agents, and waits until they serve. */
 
 import { setTimeout as delay } from "node:timers/promises";
+import { nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
+import { getPccsPort } from "../clusterAccess/ports.ts";
 import { StartError } from "../lib/failure.ts";
 import { pollUntil } from "../lib/wait.ts";
-import { nodeName, nodeUrl } from "../target/addresses.ts";
-import { getPccsPort } from "../target/ports.ts";
 import { agentsService, areAgentsListening } from "./agents.ts";
 import type { Context } from "./context.ts";
 import { hasStarted, nodeService, whyNotServing } from "./node.ts";

@@ -1,11 +1,11 @@
 import { resolve } from "node:path";
+import { nodeName } from "../clusterAccess/addresses.ts";
+import type { Layout } from "../clusterAccess/layout.ts";
+import { getInitialNodeNumbers } from "../clusterAccess/ports.ts";
+import type { ClusterRecord, RecordedNode } from "../clusterAccess/record.ts";
+import { stopCommand } from "../clusterAccess/runningCluster.ts";
 import { StartError } from "../lib/failure.ts";
 import { isRunning } from "../lib/identity.ts";
-import { nodeName } from "../target/addresses.ts";
-import type { Layout } from "../target/layout.ts";
-import { getInitialNodeNumbers } from "../target/ports.ts";
-import type { ClusterRecord, RecordedNode } from "../target/record.ts";
-import { stopCommand } from "../target/runningCluster.ts";
 
 /** The user's options. An `undefined` option takes the value recorded in the data directory, or else the default. */
 export type ClusterSettings = {

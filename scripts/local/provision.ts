@@ -1,9 +1,9 @@
 /** The set-up step of a start: deploys or finds the contract, and reads each node's state in it. */
 
+import { localRpcUrl, nodeName } from "../clusterAccess/addresses.ts";
+import { guestSocket } from "../clusterAccess/layout.ts";
+import type { ClusterRecord, RecordedNode } from "../clusterAccess/record.ts";
 import { describeError, StartError } from "../lib/failure.ts";
-import { localRpcUrl, nodeName } from "../target/addresses.ts";
-import { guestSocket } from "../target/layout.ts";
-import type { ClusterRecord, RecordedNode } from "../target/record.ts";
 import type { Deployment, SetUp, SetUpRequest } from "./chain/setup.ts";
 import type { Context } from "./context.ts";
 import { blockDelayMs, startTimeoutMs } from "./nodes.ts";

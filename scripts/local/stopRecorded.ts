@@ -1,9 +1,10 @@
 /** Stops a local cluster that another process (the supervisor) runs, using the process ids in the cluster record. */
+
+import { type Layout, removeTemporarySockets } from "../clusterAccess/layout.ts";
+import { readRecord, writeRecord } from "../clusterAccess/record.ts";
 import { isRunning, type ProcessIdentity, signalVerified } from "../lib/identity.ts";
 import type { RecordedProcess } from "../lib/supervisor.ts";
 import { pollUntil } from "../lib/wait.ts";
-import { type Layout, removeTemporarySockets } from "../target/layout.ts";
-import { readRecord, writeRecord } from "../target/record.ts";
 
 /** A supervisor stops its processes within 5 s. Processes whose supervisor was killed get the same time. */
 const graceMs = 5_000;

@@ -12,10 +12,10 @@ import { findWorkloadHost } from "../../node/src/services/deployments/member/fin
 import { removeGuards } from "../../node/src/services/deployments/member/guard.ts";
 import { socketFolderName } from "../../node/src/services/deployments/member/replica.ts";
 import { listRelays } from "../../node/src/services/deployments/project/relayContainers.ts";
+import { nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
+import type { Layout } from "../clusterAccess/layout.ts";
+import { readRecord } from "../clusterAccess/record.ts";
 import { describeError } from "../lib/failure.ts";
-import { nodeName, nodeUrl } from "../target/addresses.ts";
-import type { Layout } from "../target/layout.ts";
-import { readRecord } from "../target/record.ts";
 
 /**
  * Removes the containers of this cluster's nodes, with their networks and files. The nodes must be stopped first, or

@@ -2,7 +2,7 @@
 import { chmod, lstat, unlink } from "node:fs/promises";
 import { connect, type Server as TcpServer } from "node:net";
 import { dirname } from "node:path";
-import { makeFolder } from "../../node/src/folder.ts";
+import { makeFolder } from "../../node/src/lib/folder.ts";
 
 export type Server = TcpServer & { closeAllConnections(): void };
 

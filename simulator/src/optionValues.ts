@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { hexToBytes } from "@noble/hashes/utils";
 import { InvalidArgumentError } from "commander";
-import { decodeText } from "../../node/src/textFile.ts";
+import { decodeText } from "../../node/src/lib/textFile.ts";
 import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";
 import { parseCompose } from "./app.ts";
 import {

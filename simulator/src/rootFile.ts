@@ -1,8 +1,8 @@
 /** Writes the development root certificate to a file, for verifiers that are configured to trust it. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { writeDurably } from "../../node/src/durableFile.ts";
-import { makeFolder } from "../../node/src/folder.ts";
+import { writeDurably } from "../../node/src/lib/durableFile.ts";
+import { makeFolder } from "../../node/src/lib/folder.ts";
 
 export function rootFilePath(socketDir: string): string {
   return join(socketDir, "attestation-root.pem");

@@ -4,6 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { chaosEnvironment } from "../../scripts/commands/chaos/main.ts";
 import { allFaults } from "../../scripts/lab/chaos/faults/all.ts";
 import type { Fault } from "../../scripts/lab/chaos/faults/fault.ts";
@@ -13,7 +14,6 @@ import { type Run, run } from "../../scripts/lab/chaos/run.ts";
 import { drawSchedule } from "../../scripts/lab/chaos/schedule/schedule.ts";
 import type { ClusterUnderTest } from "../../scripts/lab/clusterUnderTest.ts";
 import { startProcesses } from "../../scripts/lab/processes/start.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
 
 const seed = 1;
 const tolerableFaults = allFaults.filter(({ isBeyondFaultModel: beyond }) => beyond !== true);

@@ -6,6 +6,8 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createLayout } from "../../scripts/clusterAccess/layout.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { main as governance } from "../../scripts/commands/governance/main.ts";
 import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { developmentGovernanceCreation } from "../../scripts/contracts/governance.ts";
@@ -16,8 +18,6 @@ import {
   type FaultInjectionHandle,
   openFaultInjection,
 } from "../../scripts/local/network/faultInjection.ts";
-import { createLayout } from "../../scripts/target/layout.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
 import { findAccessibilityViolations, launchBrowser, noBrowser } from "../support/browser.ts";
 import { getJson, increment, leaderSeenBy } from "../support/clients.ts";
 import { createMarketClient } from "../support/market.ts";

@@ -2,9 +2,9 @@
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LiveReport, NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson } from "../support/clients.ts";
 import { sharedFolder } from "../support/folders.ts";

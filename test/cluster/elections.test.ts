@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
-import { findBasePort, getPccsPort } from "../../scripts/target/ports.ts";
+import { findBasePort, getPccsPort } from "../../scripts/clusterAccess/ports.ts";
 import { type Counter, getJson, increment, type Status } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
 

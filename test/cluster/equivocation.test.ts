@@ -14,9 +14,9 @@ import {
 import type { Checkpoint } from "../../node/src/consensus/checkpoints/checkpoint.ts";
 import { hash } from "../../node/src/consensus/state/ids.ts";
 import { openEnclave } from "../../node/src/tee/own/enclave.ts";
+import { guestSocket } from "../../scripts/clusterAccess/layout.ts";
+import { readRecord } from "../../scripts/clusterAccess/record.ts";
 import { readRoster } from "../../scripts/operations/receipts/roster.ts";
-import { guestSocket } from "../../scripts/target/layout.ts";
-import { readRecord } from "../../scripts/target/record.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";

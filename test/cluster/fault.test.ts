@@ -3,9 +3,9 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { ClockStatus } from "../../node/src/runtime/clock/clusterClock.ts";
-import { createLayout } from "../../scripts/target/layout.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
-import { readRecord } from "../../scripts/target/record.ts";
+import { createLayout } from "../../scripts/clusterAccess/layout.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
+import { readRecord } from "../../scripts/clusterAccess/record.ts";
 import { findLeader, startFaultCluster } from "../scripts/commands/fault/faultCluster.ts";
 import { increment } from "../scripts/commands/start/command.ts";
 import { getJson, type Status } from "../support/clients.ts";

@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
-import { findBasePort, getNodePorts, host } from "../../scripts/target/ports.ts";
-import { get } from "../../scripts/target/request.ts";
-import { createTransport } from "../../scripts/target/transport.ts";
+import { findBasePort, getNodePorts, host } from "../../scripts/clusterAccess/ports.ts";
+import { get } from "../../scripts/clusterAccess/request.ts";
+import { createTransport } from "../../scripts/clusterAccess/transport.ts";
 import { gatewayLimits, gatewayServers } from "../../simulator/src/gateway.ts";
 import { close } from "../../simulator/src/listen.ts";
 import { type Document, run } from "../scripts/commands/verify/run.ts";

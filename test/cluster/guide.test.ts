@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { findBasePort } from "../../scripts/target/ports.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 
 const guide = readFileSync("docs/services.md", "utf8");
 const steps = guide.slice(0, guide.indexOf("## Commands and queries"));

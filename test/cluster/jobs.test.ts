@@ -11,6 +11,8 @@ import { memberWord } from "../../node/src/framework/memberWord.ts";
 import { envKeyStatementText } from "../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../node/src/services/typedCall.ts";
 import { createWallet } from "../../node/src/tee/own/wallet.ts";
+import { guestSocket } from "../../scripts/clusterAccess/layout.ts";
+import { readRecord } from "../../scripts/clusterAccess/record.ts";
 import { main as doctor } from "../../scripts/commands/doctor/main.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../scripts/operations/jobs/account.ts";
@@ -25,8 +27,6 @@ import { type Market, openMarket } from "../../scripts/operations/worker/market.
 import { openMemberWallet } from "../../scripts/operations/worker/member.ts";
 import { createWasmProgram } from "../../scripts/operations/worker/wasm.ts";
 import { runWorker } from "../../scripts/operations/worker/worker.ts";
-import { guestSocket } from "../../scripts/target/layout.ts";
-import { readRecord } from "../../scripts/target/record.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";
 import { printsVariables } from "../support/printsVariables.ts";

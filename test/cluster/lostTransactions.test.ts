@@ -6,9 +6,9 @@
 import { keccak256 } from "viem";
 import { afterAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { localRpcUrl } from "../../scripts/clusterAccess/addresses.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { createBlockControls } from "../../scripts/local/chain/blocks.ts";
-import { localRpcUrl } from "../../scripts/target/addresses.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson, increment } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";

@@ -4,13 +4,13 @@ import * as AbiFunction from "ox/AbiFunction";
 import { expect, onTestFinished, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
+import { readRecord } from "../../scripts/clusterAccess/record.ts";
 import { membershipReader } from "../../scripts/contracts/membership.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { ClusterOptions } from "../../scripts/local/context.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
-import { readRecord } from "../../scripts/target/record.ts";
 import {
   type Counter,
   getJson,

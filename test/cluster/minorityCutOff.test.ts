@@ -9,13 +9,13 @@
 import { afterAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import { createLayout } from "../../scripts/clusterAccess/layout.ts";
 import { pollUntil } from "../../scripts/lib/wait.ts";
 import { fetchBlockNumber } from "../../scripts/local/chain/blocks.ts";
 import {
   type FaultInjectionHandle,
   openFaultInjection,
 } from "../../scripts/local/network/faultInjection.ts";
-import { createLayout } from "../../scripts/target/layout.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";

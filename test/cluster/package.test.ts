@@ -6,7 +6,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { findBasePort } from "../../scripts/target/ports.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { sharedFolder } from "../support/folders.ts";
 
 const execute = promisify(execFile);

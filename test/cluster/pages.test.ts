@@ -5,7 +5,7 @@ import { mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { findBasePort } from "../../scripts/target/ports.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { startFaultCluster } from "../scripts/commands/fault/faultCluster.ts";
 
 /** The order matters: one example kills a leader, and the next ones find the cluster healed. */

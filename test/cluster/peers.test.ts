@@ -2,10 +2,10 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import type { PeerStatus } from "../../node/src/runtime/nodeApi.ts";
+import { createLayout } from "../../scripts/clusterAccess/layout.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { openFaultInjection } from "../../scripts/local/network/faultInjection.ts";
-import { createLayout } from "../../scripts/target/layout.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
 import { getJson } from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
 

@@ -17,10 +17,10 @@ import {
 } from "../../node/src/services/privacy/keyStatement.ts";
 import { openEnclave } from "../../node/src/tee/own/enclave.ts";
 import { createWallet } from "../../node/src/tee/own/wallet.ts";
+import { attestationRoot, guestSocket } from "../../scripts/clusterAccess/layout.ts";
+import { getPccsPort } from "../../scripts/clusterAccess/ports.ts";
+import { readRecord } from "../../scripts/clusterAccess/record.ts";
 import { checkKeysBy } from "../../scripts/commands/receipt/library.ts";
-import { attestationRoot, guestSocket } from "../../scripts/target/layout.ts";
-import { getPccsPort } from "../../scripts/target/ports.ts";
-import { readRecord } from "../../scripts/target/record.ts";
 import { noBrowser } from "../support/browser.ts";
 import { getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";

@@ -19,12 +19,12 @@ import { listDataFiles } from "../../node/src/storage/storeFiles/dataFile.ts";
 import { readIndex } from "../../node/src/storage/storeFiles/readIndex.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import manifest from "../../package.json" with { type: "json" };
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { emptyFolder } from "../../scripts/lab/disks.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { AdaptNode } from "../../scripts/local/context.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { listValueFiles } from "../../scripts/operations/store/directoryValues.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
 import { flipBit } from "../node/storage/sample.ts";
 import {
   attemptMs,

@@ -5,8 +5,8 @@
 
 import { readFile } from "node:fs/promises";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
-import { localRpcUrl } from "../../scripts/target/addresses.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
+import { localRpcUrl } from "../../scripts/clusterAccess/addresses.ts";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import {

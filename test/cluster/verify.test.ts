@@ -3,9 +3,9 @@
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { attestationRoot, guestSocket } from "../../scripts/target/layout.ts";
-import { findBasePort, getPccsPort } from "../../scripts/target/ports.ts";
-import { readRecord } from "../../scripts/target/record.ts";
+import { attestationRoot, guestSocket } from "../../scripts/clusterAccess/layout.ts";
+import { findBasePort, getPccsPort } from "../../scripts/clusterAccess/ports.ts";
+import { readRecord } from "../../scripts/clusterAccess/record.ts";
 import { startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
 import { type Document, type Finding, type Member, run } from "../scripts/commands/verify/run.ts";
 import { call } from "../simulator/support.ts";

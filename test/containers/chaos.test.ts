@@ -4,6 +4,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { docker } from "../../scripts/clusterAccess/docker/docker.ts";
+import { buildReservationMs, findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { chaosEnvironment } from "../../scripts/commands/chaos/main.ts";
 import type { ClusterUnderTest } from "../../scripts/lab/clusterUnderTest.ts";
 import { inspectContainer } from "../../scripts/lab/containers/containers.ts";
@@ -12,8 +14,6 @@ import { startContainers } from "../../scripts/lab/containers/start.ts";
 import { whilePaused } from "../../scripts/lab/faultInjector.ts";
 import { clonedLabel, cloneName } from "../../scripts/local/control/faults.ts";
 import { isHealthy, whyNotServing } from "../../scripts/local/node.ts";
-import { docker } from "../../scripts/target/docker/docker.ts";
-import { buildReservationMs, findBasePort } from "../../scripts/target/ports.ts";
 
 const never = new AbortController().signal;
 const hourMs = 3_600_000;

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { delimiter } from "node:path";
 import { promisify } from "node:util";
-import { buildReservationMs, findBasePort } from "../../scripts/target/ports.ts";
+import { buildReservationMs, findBasePort } from "../../scripts/clusterAccess/ports.ts";
 
 const execute = promisify(execFile);
 const outputBytesMax = 32 * 1024 * 1024;

@@ -19,7 +19,6 @@ const nodeLayers: Layers = [
   ["main"],
   ["startNode"],
   ["startup", "testing"],
-  ["files"],
   ["chain", "config", "http", "storage", "tee", "telemetry", "transport"],
   ["runtime"],
   ["services"],
@@ -27,18 +26,7 @@ const nodeLayers: Layers = [
   ["stateMachine"],
   ["store"],
   ["consensus"],
-  [
-    "blockSearch",
-    "calendar",
-    "durableFile",
-    "errors",
-    "folderSize",
-    "folder",
-    "rangeSize",
-    "textFile",
-    "walletSignature",
-  ],
-  ["timeZone"],
+  ["errors", "lib"],
 ];
 /** The last layer is everything outside the scripts. */
 const scriptLayers: Layers = [
@@ -49,7 +37,7 @@ const scriptLayers: Layers = [
   ["lab"],
   ["local"],
   ["operations"],
-  ["target"],
+  ["clusterAccess"],
   ["contracts"],
   ["lib"],
   [".."],

@@ -3,10 +3,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, vi } from "vitest";
+import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { ClusterOptions } from "../../scripts/local/context.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
-import { findBasePort } from "../../scripts/target/ports.ts";
 import { attemptMs, getJson, type Status } from "./clients.ts";
 import { patienceMs } from "./patience.ts";
 

@@ -7,12 +7,12 @@
  */
 
 import type { Digest, MemberId } from "../consensus/state/ids.ts";
+import type { CallContract } from "../lib/walletSignature.ts";
 import type { KeyProof, ReadAdmission, Wallet } from "../runtime/attestation.ts";
 import type { ReadMandates } from "../runtime/contract/mandates.ts";
 import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
 import type { SharedWallet } from "../runtime/hosting/sharedWallet.ts";
 import type { Block, Chain, ChainView, Count, Log, RegistrationStatus } from "../runtime/ports.ts";
-import type { CallContract } from "../walletSignature.ts";
 import { createAdmissionReader } from "./contract/admission.ts";
 import { createContractCaller } from "./contract/anyContract.ts";
 import { createContractCalls } from "./contract/calls.ts";

@@ -1,7 +1,7 @@
 /** The variables of scheduled backups. */
 import { isIP } from "node:net";
 import { z } from "zod";
-import { calendarExpected, nextDueTime, parseCalendar } from "../calendar.ts";
+import { calendarExpected, nextDueTime, parseCalendar } from "../lib/calendar.ts";
 import {
   type Environment,
   oneOf,

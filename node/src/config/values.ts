@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { z } from "zod";
-import { extractPem } from "../textFile.ts";
+import { extractPem } from "../lib/textFile.ts";
 import { formatMebibytes, readSize } from "./sizes.ts";
 
 /** @param read returns undefined for an unexpected value */

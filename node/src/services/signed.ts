@@ -17,7 +17,7 @@ import * as Signature from "ox/Signature";
 import * as TypedData from "ox/TypedData";
 import { type Sent, table, z } from "../framework/service.ts";
 import type { WritableRows } from "../framework/tables.ts";
-import { keySignatureShape, recoverHashSigner } from "../walletSignature.ts";
+import { keySignatureShape, recoverHashSigner } from "../lib/walletSignature.ts";
 import { type NonceRow, readLastNonce } from "./forgottenNonces.ts";
 import { type Domain, typedCall } from "./typedCall.ts";
 

@@ -1,8 +1,8 @@
 /** Connects the schedule of backups to the member and to the S3 store. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { nextDueTime, parseCalendar } from "../calendar.ts";
 import type { BackupScheduleConfig } from "../config/backupSchedule.ts";
 import type { NoteProblem } from "../framework/atMember.ts";
+import { nextDueTime, parseCalendar } from "../lib/calendar.ts";
 import { createSchedule, type ScheduleOptions } from "../runtime/backup/schedule.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import { leads } from "../runtime/calls/currentLeader.ts";

@@ -4,11 +4,11 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClientTls, Config } from "../config/config.ts";
 import { getErrorMessage } from "../errors.ts";
-import { parseCertificateChain, parsePrivateKey } from "../files.ts";
 import type { CertificateStatus, ServerCertificate, ServerTls } from "../http/tls.ts";
 import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import type { Log } from "../runtime/ports.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
+import { parseCertificateChain, parsePrivateKey } from "./configuredFiles.ts";
 
 type CertificateFiles = Extract<ClientTls, { readonly kind: "files" }>;
 

@@ -1,10 +1,10 @@
 import type { Config } from "../config/config.ts";
 import { hostPattern } from "../config/placeholders.ts";
-import type { Files } from "../files.ts";
 import type { ServerTls } from "../http/tls.ts";
 import { noTlsKey } from "../runtime/attestation.ts";
 import { certifyClientAuthority } from "../transport/certificate.ts";
 import { createTlsIdentity } from "../transport/identity.ts";
+import type { Files } from "./configuredFiles.ts";
 
 /** The TLS settings for clients, and the hash of the key that the quote contains. */
 export async function createClientTls({

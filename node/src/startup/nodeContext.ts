@@ -4,8 +4,8 @@ import type { Watch } from "../chain/contract/watch.ts";
 import type { Config } from "../config/config.ts";
 import type { Quotas } from "../config/quotas.ts";
 import type { Environment } from "../config/values.ts";
-import type { Files } from "../files.ts";
 import type { AnyService } from "../framework/anyService.ts";
+import type { CallContract } from "../lib/walletSignature.ts";
 import type { Attestation } from "../runtime/nodeApi.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import type { Journal, Log } from "../runtime/ports.ts";
@@ -14,7 +14,7 @@ import type { ReadAppSecret } from "../runtime/secrets/appSecrets.ts";
 import type { AttestationServices } from "../tee/attestation.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { BootIdentity } from "../transport/identity.ts";
-import type { CallContract } from "../walletSignature.ts";
+import type { Files } from "./configuredFiles.ts";
 
 export type NodeOptions = {
   readonly config: Config;

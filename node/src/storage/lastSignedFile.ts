@@ -1,7 +1,7 @@
 /** Keeps the last signed checkpoint in the data directory: see runtime/backup/lastSigned.ts. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeDurably } from "../durableFile.ts";
+import { writeDurably } from "../lib/durableFile.ts";
 import type { LastSignedFile } from "../runtime/backup/lastSigned.ts";
 
 export function openLastSignedFile(directory: string): LastSignedFile {

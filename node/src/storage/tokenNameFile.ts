@@ -5,7 +5,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { writeDurably } from "../durableFile.ts";
+import { writeDurably } from "../lib/durableFile.ts";
 import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
 import type { Log } from "../runtime/ports.ts";
 

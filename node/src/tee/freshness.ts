@@ -11,8 +11,9 @@
  * old (though never for another key), or a quote whose image has since been removed from the contract's allowlists.
  * `graceMs` limits for how long.
  */
-import { findBlockByAge } from "../blockSearch.ts";
+
 import { ClusterError } from "../errors.ts";
+import { findBlockByAge } from "../lib/blockSearch.ts";
 import type { Admission, BootProof, ReadAdmission } from "../runtime/attestation.ts";
 import type { Block, Log } from "../runtime/ports.ts";
 import { QuoteError } from "./quote/quote.ts";

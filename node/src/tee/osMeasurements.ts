@@ -9,7 +9,7 @@
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { decodeText, parseJsonText } from "../textFile.ts";
+import { decodeText, parseJsonText } from "../lib/textFile.ts";
 
 export type OsMeasurements = {
   readonly name: string;

@@ -1,6 +1,6 @@
 /** Reports the size of the uploaded files on this member's disk, whether or not the replicated state lists them. */
 import { join } from "node:path";
-import { measureFolder } from "../folderSize.ts";
+import { measureFolder } from "../lib/folderSize.ts";
 import type { Metrics } from "./metrics.ts";
 
 const measureEveryMs = 30_000;

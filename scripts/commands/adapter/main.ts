@@ -2,6 +2,8 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { findMembers } from "../../clusterAccess/find.ts";
+import { host } from "../../clusterAccess/ports.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { loadOrCreateKey } from "../../lib/key.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
@@ -23,8 +25,6 @@ import { createWriteHandlers } from "../../operations/adapter/writes.ts";
 import { listen } from "../../operations/connect/tunnel.ts";
 import { openJobs } from "../../operations/jobs/open.ts";
 import { settleEarnings } from "../../operations/worker/earnings.ts";
-import { findMembers } from "../../target/find.ts";
-import { host } from "../../target/ports.ts";
 import { type AdapterOptions, command } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {

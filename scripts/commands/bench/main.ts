@@ -6,7 +6,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { startDstackCluster } from "../../lab/bench/dstackCluster.ts";
 import {
   describeEtcdVersion,

@@ -1,11 +1,11 @@
 /** The options of `chaos`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { basePortMax } from "../../clusterAccess/ports.ts";
 import { allFaults } from "../../lab/chaos/faults/all.ts";
 import type { Fault } from "../../lab/chaos/faults/fault.ts";
 import { unsupportedInContainers } from "../../lab/clusterUnderTest.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { basePortMax } from "../../target/ports.ts";
 
 export type ChaosOptions = {
   /** Run the nodes in containers instead of processes. */

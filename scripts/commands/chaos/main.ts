@@ -1,6 +1,7 @@
 /** `chaos`: runs a cluster with clients and faults, checks the history, and saves the evidence. */
 import { join, resolve } from "node:path";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { buildReservationMs, findBasePort } from "../../clusterAccess/ports.ts";
 import { closeConnections } from "../../lab/chaos/clients/call.ts";
 import { judge } from "../../lab/chaos/judge/judge.ts";
 import { plainSchedule, writeReport } from "../../lab/chaos/report/files.ts";
@@ -18,7 +19,6 @@ import { startContainers } from "../../lab/containers/start.ts";
 import { startProcesses } from "../../lab/processes/start.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { humanStream, printLine } from "../../lib/terminal.ts";
-import { buildReservationMs, findBasePort } from "../../target/ports.ts";
 import { type ChaosOptions, parseChaosOptions } from "./cli.ts";
 
 type Backend = {

@@ -1,7 +1,8 @@
 /** `connect`: accepts local connections without TLS, and forwards them to enclaves. */
+
+import { host } from "../../clusterAccess/ports.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
-import { host } from "../../target/ports.ts";
 import { parseConnectOptions } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {

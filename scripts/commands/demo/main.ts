@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as Value from "ox/Value";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findBasePort } from "../../clusterAccess/ports.ts";
+import { get } from "../../clusterAccess/request.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { loadOrCreateKey } from "../../lib/key.ts";
@@ -19,8 +21,6 @@ import { createContainerProgram } from "../../operations/worker/container.ts";
 import { workerId } from "../../operations/worker/folders.ts";
 import { createWasmProgram } from "../../operations/worker/wasm.ts";
 import { runWorker } from "../../operations/worker/worker.ts";
-import { findBasePort } from "../../target/ports.ts";
-import { get } from "../../target/request.ts";
 import { command, type DemoOptions } from "./cli.ts";
 
 const module = fileURLToPath(new URL("./words.wasm", import.meta.url));

@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { StateCosts } from "../../../node/src/chain/wallet/stateCosts.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";

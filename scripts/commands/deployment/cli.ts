@@ -1,5 +1,6 @@
 /** Defines and checks the options of `deployment` and of `run IMAGE`. */
 import type { Command } from "commander";
+import { withClusterOptions } from "../../clusterAccess/options.ts";
 import { address, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { OpenClusterOptions } from "../../operations/deployments/open.ts";
@@ -10,7 +11,6 @@ import {
   type SpecOptions,
 } from "../../operations/deployments/specOptions.ts";
 import type { AttestationPolicy } from "../../operations/verify/options.ts";
-import { withClusterOptions } from "../../target/options.ts";
 import {
   type AttestationOptions,
   toMilliseconds,

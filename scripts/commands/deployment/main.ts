@@ -1,5 +1,6 @@
 /** `deployment`: shows and changes the containers that run on a cluster's members. `run IMAGE` starts a deployment. */
 import { RefusedError } from "../../../node/client/index.ts";
+import { getNamedMembers } from "../../clusterAccess/options.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
@@ -53,7 +54,6 @@ import {
   resolveVerifyTarget,
 } from "../../operations/verify/findTarget.ts";
 import { loadAttestationPolicy } from "../../operations/verify/verify.ts";
-import { getNamedMembers } from "../../target/options.ts";
 import {
   type DeployImageOptions,
   parseDeploymentOptions,

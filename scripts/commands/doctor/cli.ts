@@ -1,10 +1,10 @@
 /** The options of `doctor`. */
 
 import type { Command } from "commander";
+import { withLocalOptions } from "../../clusterAccess/options.ts";
 import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { DoctorOptions } from "../../operations/doctor/target.ts";
-import { withLocalOptions } from "../../target/options.ts";
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseDoctorOptions(args: readonly string[]): DoctorOptions {

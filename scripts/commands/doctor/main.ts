@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readDatabase, withPassword } from "../../../node/src/config/values.ts";
+import type { Layout } from "../../clusterAccess/layout.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
@@ -31,7 +32,6 @@ import {
   type Target,
 } from "../../operations/doctor/target.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
-import type { Layout } from "../../target/layout.ts";
 import { parseDoctorOptions } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {

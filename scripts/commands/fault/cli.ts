@@ -1,10 +1,10 @@
 /** The command line of `fault`. */
 
 import { type Command, Option } from "commander";
+import { withLocalOptions } from "../../clusterAccess/options.ts";
 import type { FaultAction, FaultOptions } from "../../lab/faults/action.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { withLocalOptions } from "../../target/options.ts";
 import {
   addChainCommands,
   addInjectionCommands,

@@ -2,9 +2,9 @@
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
-import { calendarExpected, parseCalendar } from "../../../node/src/calendar.ts";
+import { calendarExpected, parseCalendar } from "../../../node/src/lib/calendar.ts";
+import { findTimeZoneProblem } from "../../../node/src/lib/timeZone.ts";
 import { tier } from "../../../node/src/services/jobs/tiers.ts";
-import { findTimeZoneProblem } from "../../../node/src/timeZone.ts";
 import {
   address,
   cores,

@@ -1,6 +1,9 @@
 /** The code that `join` and `leave` share: options, progress output and the result. */
 
 import { type Command, Option } from "commander";
+import { nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
+import { findLocalCluster } from "../../clusterAccess/find.ts";
+import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
 import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { type CommandHelp, exitCodes, newCommand, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
@@ -8,9 +11,6 @@ import { ChangeError } from "../../lib/failure.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { requestChange } from "../../local/control/client.ts";
 import { type ChangeRequest, timeoutSecondsMax } from "../../local/control/messages.ts";
-import { nodeName, nodeUrl } from "../../target/addresses.ts";
-import { findLocalCluster } from "../../target/find.ts";
-import { requireRunningRecord } from "../../target/runningCluster.ts";
 
 type ParsedOptions = {
   readonly dataDir: string;

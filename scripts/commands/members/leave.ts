@@ -1,7 +1,7 @@
 /** `leave`: takes a node out of the cluster that runs on a data directory. */
 import { Argument, type Command, InvalidArgumentError } from "commander";
+import { nodeNumberMax } from "../../clusterAccess/ports.ts";
 import type { Result } from "../../lib/command.ts";
-import { nodeNumberMax } from "../../target/ports.ts";
 import { changeCommand, runChange } from "./change.ts";
 
 export function command(): Command {

@@ -1,9 +1,9 @@
 /** Defines and checks the options of `move`. */
 import { type Command, Option } from "commander";
+import { rpcOption } from "../../clusterAccess/options.ts";
 import { httpUrl } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { ClusterAccess } from "../../operations/move/cluster.ts";
-import { rpcOption } from "../../target/options.ts";
 
 export type MoveOptions = {
   readonly from: ClusterAccess;

@@ -1,8 +1,8 @@
 /** Creates a repository for a service from the files in `template/`. */
 import { lstat, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
-import { makeFolder } from "../../../node/src/folder.ts";
 import { isServiceName } from "../../../node/src/framework/builder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";

@@ -1,7 +1,11 @@
 /** Defines and checks the options of `receipt`. */
 import type { Command } from "commander";
+import {
+  type ChainOptions,
+  type LocalOptions,
+  withClusterOptions,
+} from "../../clusterAccess/options.ts";
 import { newCommand } from "../../lib/command.ts";
-import { type ChainOptions, type LocalOptions, withClusterOptions } from "../../target/options.ts";
 
 export type ReceiptOptions = LocalOptions &
   ChainOptions & {

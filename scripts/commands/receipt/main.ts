@@ -1,7 +1,8 @@
 /** Verifies a receipt: reads it and the roster, runs the checks, and prints their results. */
 
 import { buffer } from "node:stream/consumers";
-import { decodeText } from "../../../node/src/textFile.ts";
+import { decodeText } from "../../../node/src/lib/textFile.ts";
+import { findChain, findContract, findRecord } from "../../clusterAccess/find.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
 import { readArgumentFile } from "../../lib/givenFile.ts";
@@ -18,7 +19,6 @@ import {
 } from "../../operations/receipts/roster.ts";
 import { verifyReceipt } from "../../operations/receipts/verify.ts";
 import { openContract } from "../../operations/verify/contract.ts";
-import { findChain, findContract, findRecord } from "../../target/find.ts";
 import { parseReceiptOptions, type ReceiptOptions } from "./cli.ts";
 
 const callTimeoutMs = 10_000;

@@ -2,6 +2,8 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
+import { attestationRoot } from "../../clusterAccess/layout.ts";
+import { getChainPort, getPccsPort } from "../../clusterAccess/ports.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { areAgentsListening } from "../../local/agents.ts";
@@ -14,8 +16,6 @@ import { address, fileNames, readDeployment } from "../../operations/deploy/depl
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { type Deploy, recordPlaceholderRelease } from "../../operations/deploy/rehearse.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
-import { attestationRoot } from "../../target/layout.ts";
-import { getChainPort, getPccsPort } from "../../target/ports.ts";
 
 export type Rehearsal = {
   readonly options: DeployOptions;

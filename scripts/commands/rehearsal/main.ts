@@ -6,7 +6,8 @@ import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { findBasePort, getInitialNodeNumbers, getPccsPort } from "../../clusterAccess/ports.ts";
 import { rejectOnAbort } from "../../lab/bench/interruption.ts";
 import type { Result } from "../../lib/command.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
@@ -27,7 +28,6 @@ import {
   rehearseTransactions,
 } from "../../operations/deploy/rehearse.ts";
 import { findSecrets } from "../../operations/release/appCompose.ts";
-import { findBasePort, getInitialNodeNumbers, getPccsPort } from "../../target/ports.ts";
 import { followGuide } from "./guide.ts";
 
 export async function rehearse(options: DeployOptions, deploy: Deploy): Promise<Result> {

@@ -1,8 +1,8 @@
 /** The options with which `backup --check` and `restore` open a backup, and check where it comes from. */
 import { type Command, Option } from "commander";
+import { type ChainOptions, rpcOption, withClusterOptions } from "../../clusterAccess/options.ts";
 import { address, httpUrl } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
-import { type ChainOptions, rpcOption, withClusterOptions } from "../../target/options.ts";
 import { type StoreAccessOptions, withStoreAccessOptions } from "./storeAccess.ts";
 
 export type BackupFileOptions = StoreAccessOptions &

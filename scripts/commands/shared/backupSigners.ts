@@ -1,5 +1,7 @@
 /** Checks the signers of a backup against the contract or the saved roster that the options name. */
 import type { BackupHeader } from "../../../node/src/runtime/backup/format.ts";
+import { findContract } from "../../clusterAccess/find.ts";
+import type { ChainOptions, LocalOptions } from "../../clusterAccess/options.ts";
 import { UsageError } from "../../lib/command.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
 import {
@@ -8,8 +10,6 @@ import {
   type SignerVerdict,
 } from "../../operations/backup/signers.ts";
 import { loadRoster } from "../../operations/receipts/roster.ts";
-import { findContract } from "../../target/find.ts";
-import type { ChainOptions, LocalOptions } from "../../target/options.ts";
 
 export type SignerOptions = LocalOptions & ChainOptions & { readonly roster?: string | undefined };
 

@@ -1,10 +1,15 @@
 /** Connects to the store that a command's options name, and signs in. */
+
+import { findMembers } from "../../clusterAccess/find.ts";
+import {
+  getNamedMembers,
+  type LocalOptions,
+  requireHttpsForPin,
+} from "../../clusterAccess/options.ts";
 import { UsageError } from "../../lib/command.ts";
 import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
 import type { MemberVerdict } from "../../operations/verify/examine.ts";
 import { verifyAndNameFailures } from "../../operations/verify/verifyTarget.ts";
-import { findMembers } from "../../target/find.ts";
-import { getNamedMembers, type LocalOptions, requireHttpsForPin } from "../../target/options.ts";
 import type { StoreAccessOptions } from "./storeAccess.ts";
 import { localVerifyOptions } from "./verifyOptions.ts";
 

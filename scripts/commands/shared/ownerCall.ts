@@ -2,6 +2,13 @@
 import type { Command } from "commander";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findContract } from "../../clusterAccess/find.ts";
+import {
+  type ChainOptions,
+  type LocalOptions,
+  rpcOption,
+  withClusterOptions,
+} from "../../clusterAccess/options.ts";
 import { withSigner } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -9,13 +16,6 @@ import { createViemActions } from "../../lib/viem.ts";
 import type { SendOptions } from "../../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../../operations/deploy/deployment.ts";
 import { isUnlocked, openSigner, type SignerOptions } from "../../operations/deploy/signer.ts";
-import { findContract } from "../../target/find.ts";
-import {
-  type ChainOptions,
-  type LocalOptions,
-  rpcOption,
-  withClusterOptions,
-} from "../../target/options.ts";
 
 type ParsedOptions = SignerOptions & LocalOptions & ChainOptions & { readonly yes: boolean };
 

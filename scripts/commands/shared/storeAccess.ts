@@ -1,7 +1,7 @@
 /** The options with which a command signs in to a cluster's store. */
 import { type Command, InvalidArgumentError } from "commander";
+import type { LocalOptions, MemberOptions } from "../../clusterAccess/options.ts";
 import { tokenOption } from "../../lib/arguments.ts";
-import type { LocalOptions, MemberOptions } from "../../target/options.ts";
 
 export type StoreAccessOptions = LocalOptions &
   MemberOptions & {

@@ -1,14 +1,14 @@
 /** The options of commands that verify a cluster: which cluster to verify, and which quotes to accept. */
 import { Command, InvalidArgumentError } from "commander";
 import { type TcbStatus, tcbGrace, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
-import { httpUrl, isHttpUrl } from "../../lib/arguments.ts";
-import type { AttestationPolicy, VerifyOptions } from "../../operations/verify/options.ts";
 import {
   type MemberOptions,
   rpcOption,
   withClusterOptions,
   withUrlArgument,
-} from "../../target/options.ts";
+} from "../../clusterAccess/options.ts";
+import { httpUrl, isHttpUrl } from "../../lib/arguments.ts";
+import type { AttestationPolicy, VerifyOptions } from "../../operations/verify/options.ts";
 
 export type ParsedOptions = Omit<VerifyOptions, "target" | "maxAgeMs" | "timeoutMs"> &
   TimesInSeconds &

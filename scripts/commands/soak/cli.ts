@@ -1,9 +1,9 @@
 /** The options of `soak`. */
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { nodeCountMax } from "../../clusterAccess/ports.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { nodeCountMax } from "../../target/ports.ts";
 
 export type SoakOptions = {
   readonly hours: number;

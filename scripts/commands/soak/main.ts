@@ -5,7 +5,8 @@
 import { createWriteStream, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { findBasePort } from "../../clusterAccess/ports.ts";
 import { createCounterClient, startLoad } from "../../lab/soak/load.ts";
 import { sampleNode } from "../../lab/soak/sampler.ts";
 import { type Sample, series } from "../../lab/soak/series.ts";
@@ -19,7 +20,6 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
-import { findBasePort } from "../../target/ports.ts";
 import { parseSoakOptions, type SoakOptions } from "./cli.ts";
 import { formatReport } from "./report.ts";
 

@@ -5,9 +5,9 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import type { Layout } from "../../clusterAccess/layout.ts";
 import type { Result } from "../../lib/command.ts";
 import { StartError } from "../../lib/failure.ts";
-import type { Layout } from "../../target/layout.ts";
 
 const program = fileURLToPath(new URL("../../main.ts", import.meta.url));
 

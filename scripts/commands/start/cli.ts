@@ -1,10 +1,10 @@
 /** Defines and checks the options of `start`, with their defaults. */
 import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
+import { basePortMax, nodeCountMax } from "../../clusterAccess/ports.ts";
 import { blockTime, dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { ClusterSettings } from "../../local/plan.ts";
-import { basePortMax, nodeCountMax } from "../../target/ports.ts";
 
 export type StartOptions = ClusterSettings & {
   readonly dataDir: string;

@@ -3,7 +3,7 @@
  * only while a job is open, because the chain stores every block.
  */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { get } from "../../target/request.ts";
+import { get } from "../../clusterAccess/request.ts";
 
 type Nodes = { readonly nodes: readonly { readonly url: string }[] };
 

@@ -4,11 +4,11 @@
  */
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { get, put, type TextResponse } from "../../clusterAccess/request.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { findJobBookSource, sources, toEventSource } from "../../operations/governance/sources.ts";
-import { get, put, type TextResponse } from "../../target/request.ts";
 
 export type DevelopmentChain = {
   readonly rpcUrl: string;

@@ -1,5 +1,8 @@
 /** Runs a whole cluster on this machine until Ctrl-C, or with `--detach` until `stop`. */
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createLayout } from "../../clusterAccess/layout.ts";
+import { get } from "../../clusterAccess/request.ts";
+import { formatDataDirOption, stopCommand } from "../../clusterAccess/runningCluster.ts";
 import { findContracts } from "../../contracts/contracts.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
@@ -10,9 +13,6 @@ import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { fetchIdentities } from "../../local/members/identities.ts";
 import type { FaultInjectionHandle } from "../../local/network/faultInjection.ts";
-import { createLayout } from "../../target/layout.ts";
-import { get } from "../../target/request.ts";
-import { formatDataDirOption, stopCommand } from "../../target/runningCluster.ts";
 import { connectToForeground, type ServingOutput, startInBackground } from "./background.ts";
 import { parseStartOptions, type StartOptions } from "./cli.ts";
 import { advanceClockForJobs } from "./clock.ts";

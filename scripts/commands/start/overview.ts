@@ -1,12 +1,12 @@
 /** The text for users once the cluster runs: where everything runs, and what to try. */
 import { relative } from "node:path";
+import { attestationRoot } from "../../clusterAccess/layout.ts";
+import { getPccsPort, host } from "../../clusterAccess/ports.ts";
+import { readRecord } from "../../clusterAccess/record.ts";
 import type { Contracts } from "../../contracts/contracts.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { Identity } from "../../local/members/identities.ts";
-import { attestationRoot } from "../../target/layout.ts";
-import { getPccsPort, host } from "../../target/ports.ts";
-import { readRecord } from "../../target/record.ts";
 
 export type OverviewDetails = {
   /** The address of the contract's owner, who is also the store's root user. */

@@ -1,8 +1,8 @@
 /** Defines and checks the options of `store`. */
 import { type Command, Option } from "commander";
+import { withClusterOptions } from "../../clusterAccess/options.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { ConflictPolicy } from "../../operations/store/restore.ts";
-import { withClusterOptions } from "../../target/options.ts";
 import { type StoreAccessOptions, withStoreAccessOptions } from "../shared/storeAccess.ts";
 
 export type Task =

@@ -1,10 +1,10 @@
 /** The options of `work`. */
 import { availableParallelism, totalmem } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { type ClusterOptions, withClusterOptions } from "../../clusterAccess/options.ts";
 import { cores, percent, tokenOption, wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { Policy } from "../../operations/worker/device/policy.ts";
-import { type ClusterOptions, withClusterOptions } from "../../target/options.ts";
 
 export type WorkOptions = ClusterOptions & {
   readonly key: string;

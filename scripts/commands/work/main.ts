@@ -1,4 +1,7 @@
 /** `work`: takes jobs from a cluster's market until it is stopped. */
+
+import { findChain, findMembers } from "../../clusterAccess/find.ts";
+import { getNamedMembers } from "../../clusterAccess/options.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { loadOrCreateKey } from "../../lib/key.ts";
@@ -21,8 +24,6 @@ import { type Market, openMarket } from "../../operations/worker/market.ts";
 import { openMemberWallet } from "../../operations/worker/member.ts";
 import { createWasmProgram } from "../../operations/worker/wasm.ts";
 import { runWorker } from "../../operations/worker/worker.ts";
-import { findChain, findMembers } from "../../target/find.ts";
-import { getNamedMembers } from "../../target/options.ts";
 import { command, offeredResources, type WorkOptions } from "./cli.ts";
 
 const callTimeoutMs = 30_000;

@@ -5,7 +5,7 @@
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import type { Program } from "../../operations/worker/program.ts";
 import { request } from "./exchange.ts";

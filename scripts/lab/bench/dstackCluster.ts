@@ -4,17 +4,22 @@
  */
 import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { createLayout } from "../../clusterAccess/layout.ts";
+import {
+  findBasePort,
+  getInitialNodeNumbers,
+  getNodePorts,
+  host,
+} from "../../clusterAccess/ports.ts";
+import { readRecord } from "../../clusterAccess/record.ts";
+import { get } from "../../clusterAccess/request.ts";
 import { printError } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { createBlockControls } from "../../local/chain/blocks.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { startCluster } from "../../local/launch.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { createLayout } from "../../target/layout.ts";
-import { findBasePort, getInitialNodeNumbers, getNodePorts, host } from "../../target/ports.ts";
-import { readRecord } from "../../target/record.ts";
-import { get } from "../../target/request.ts";
 import { createClientRequests } from "./gateway.ts";
 import { type BenchChain, mineAtInterval } from "./recovery/chain.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";

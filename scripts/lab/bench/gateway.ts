@@ -1,6 +1,6 @@
 /** Single calls to etcd's JSON gateway: a write, and a read that shows how far a member has caught up. */
 import { z } from "zod";
-import { post } from "../../target/request.ts";
+import { post } from "../../clusterAccess/request.ts";
 import type { HttpRequest } from "./subject.ts";
 
 /** The gateway encodes 64-bit numbers as JSON strings. */

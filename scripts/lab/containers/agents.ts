@@ -1,9 +1,10 @@
 /** Faults of a Compose project's guest agents. They run in one container, with one socket per node in a volume. */
+
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { type ClusterContainers, paths } from "../../clusterAccess/docker/clusterContainers.ts";
+import { docker } from "../../clusterAccess/docker/docker.ts";
+import { runOnVolumes } from "../../clusterAccess/docker/runOnVolumes.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { type ClusterContainers, paths } from "../../target/docker/clusterContainers.ts";
-import { docker } from "../../target/docker/docker.ts";
-import { runOnVolumes } from "../../target/docker/runOnVolumes.ts";
 import type { AgentFaults } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";
 

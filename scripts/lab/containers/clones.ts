@@ -1,18 +1,18 @@
 /** Clones: a second container for a member that is already running. */
 
-import { ChangeError } from "../../lib/failure.ts";
-import { pollUntil } from "../../lib/wait.ts";
-import { cloneName } from "../../local/control/faults.ts";
-import { nodeName } from "../../target/addresses.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import {
   type ClusterContainers,
   findNodeContainer,
   getPeerHostName,
   labels,
   type NodeContainer,
-} from "../../target/docker/clusterContainers.ts";
-import { docker } from "../../target/docker/docker.ts";
-import { toVolumeArgs } from "../../target/docker/runOnVolumes.ts";
+} from "../../clusterAccess/docker/clusterContainers.ts";
+import { docker } from "../../clusterAccess/docker/docker.ts";
+import { toVolumeArgs } from "../../clusterAccess/docker/runOnVolumes.ts";
+import { ChangeError } from "../../lib/failure.ts";
+import { pollUntil } from "../../lib/wait.ts";
+import { cloneName } from "../../local/control/faults.ts";
 import { type CloneFaults, cloneReadyWithinMs } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";
 import type { Mesh } from "./extras.ts";

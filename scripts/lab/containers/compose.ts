@@ -1,15 +1,15 @@
 /** A cluster that compose has started. Its faults are injected through Docker. */
 
-import { findContracts } from "../../contracts/contracts.ts";
-import { handOver } from "../../local/chain/blocks.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { castEndpoint } from "../../target/docker/cast.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { castEndpoint } from "../../clusterAccess/docker/cast.ts";
 import {
   findContainers,
   findNodeContainer,
   type NodeContainer,
-} from "../../target/docker/clusterContainers.ts";
-import { readContractAddress } from "../../target/docker/contract.ts";
+} from "../../clusterAccess/docker/clusterContainers.ts";
+import { readContractAddress } from "../../clusterAccess/docker/contract.ts";
+import { findContracts } from "../../contracts/contracts.ts";
+import { handOver } from "../../local/chain/blocks.ts";
 import {
   type DiskFaults,
   type FaultInjector,

@@ -1,6 +1,6 @@
 /** Controls containers by name or id, and reads their state. */
-import { type DockerOutput, docker, dockerWithStderr } from "../../target/docker/docker.ts";
-import { type ContainerState, parseContainerStates } from "../../target/docker/inspect.ts";
+import { type DockerOutput, docker, dockerWithStderr } from "../../clusterAccess/docker/docker.ts";
+import { type ContainerState, parseContainerStates } from "../../clusterAccess/docker/inspect.ts";
 
 /** @throws DockerError if there is no such container */
 export async function inspectContainer(container: string): Promise<ContainerState> {

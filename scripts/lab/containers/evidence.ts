@@ -1,6 +1,6 @@
 /** Reads the nodes' elections and exits from their containers' logs. */
 
-import type { DockerOutput } from "../../target/docker/docker.ts";
+import type { DockerOutput } from "../../clusterAccess/docker/docker.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
 
 /** The first line of each boot, as `node/src/main.ts` writes it. */

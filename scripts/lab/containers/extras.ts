@@ -1,8 +1,8 @@
 /** What a test adds to a Compose cluster to inject faults. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { NodeContainer } from "../../clusterAccess/docker/clusterContainers.ts";
 import type { Clocks } from "../../local/network/clocks.ts";
 import type { Endpoints } from "../../local/network/endpoints.ts";
-import type { NodeContainer } from "../../target/docker/clusterContainers.ts";
 
 /** A Docker network that connects only these nodes. */
 export type Mesh = {

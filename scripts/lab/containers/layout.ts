@@ -1,8 +1,13 @@
 /** The folders, ports and names of a containerized cluster under test. */
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/folder.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { getChainPort, getInitialNodeNumbers, getNodePorts, host } from "../../target/ports.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import {
+  getChainPort,
+  getInitialNodeNumbers,
+  getNodePorts,
+  host,
+} from "../../clusterAccess/ports.ts";
 
 /** All folders are absolute paths on the host, and are mounted into containers. */
 export type ContainerLayout = {

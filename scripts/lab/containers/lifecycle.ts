@@ -1,11 +1,11 @@
 /** The containers of a cluster under test: builds, starts, logs and removes them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { type DockerOutput, docker } from "../../clusterAccess/docker/docker.ts";
 import { StartError } from "../../lib/failure.ts";
 import { projectRoot } from "../../lib/projectRoot.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { isHealthy, whyNotServing } from "../../local/node.ts";
-import { type DockerOutput, docker } from "../../target/docker/docker.ts";
 import { readLogs } from "./containers.ts";
 import type { ContainerLayout } from "./layout.ts";
 import { baseSchema, buildComposeModel } from "./model.ts";

@@ -10,8 +10,8 @@
  */
 import { join } from "node:path";
 import { z } from "zod";
+import { host } from "../../clusterAccess/ports.ts";
 import { clockFileName, clockPreload, clockVariable } from "../../local/network/clocks.ts";
-import { host } from "../../target/ports.ts";
 import { conditionFileName, diskPreload, diskVariable } from "../diskFaults/conditions.ts";
 import { type ContainerLayout, listLinks, meshAlias, type NodeLayout } from "./layout.ts";
 import { engineGroup, engineSocket } from "./workloads.ts";

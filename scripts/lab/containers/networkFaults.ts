@@ -1,14 +1,14 @@
 /** The network faults that Docker can inject between containers, and the reasons why other faults are unsupported. */
 
-import { ChangeError } from "../../lib/failure.ts";
-import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/messages.ts";
-import { cutOffLabel } from "../../local/control/messages.ts";
-import { nodeName } from "../../target/addresses.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import {
   type ClusterContainers,
   getPeerHostName,
   type NodeContainer,
-} from "../../target/docker/clusterContainers.ts";
+} from "../../clusterAccess/docker/clusterContainers.ts";
+import { ChangeError } from "../../lib/failure.ts";
+import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/messages.ts";
+import { cutOffLabel } from "../../local/control/messages.ts";
 import type { FaultInjector } from "../faultInjector.ts";
 import type { FaultExtensions, Mesh } from "./extras.ts";
 import { connect, disconnect } from "./networks.ts";

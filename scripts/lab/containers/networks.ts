@@ -1,6 +1,6 @@
 /** Controls networks by their Docker names, which begin with the Compose project's name. */
 import { z } from "zod";
-import { docker } from "../../target/docker/docker.ts";
+import { docker } from "../../clusterAccess/docker/docker.ts";
 
 const ipamSchema = z.array(
   z.object({ IPAM: z.object({ Config: z.array(z.object({ Gateway: z.string().optional() })) }) }),

@@ -1,16 +1,16 @@
 /** The state of a cluster of containers, as docker and the nodes show it. */
 
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { fetchBlockNumber } from "../../local/chain/blocks.ts";
-import { clonedLabel } from "../../local/control/faults.ts";
-import type { FaultLabel } from "../../local/control/messages.ts";
 import {
   type ClusterContainers,
   type NodeContainer,
   paths,
-} from "../../target/docker/clusterContainers.ts";
-import type { ContainerDescription } from "../../target/docker/descriptions.ts";
-import { docker } from "../../target/docker/docker.ts";
+} from "../../clusterAccess/docker/clusterContainers.ts";
+import type { ContainerDescription } from "../../clusterAccess/docker/descriptions.ts";
+import { docker } from "../../clusterAccess/docker/docker.ts";
+import { fetchBlockNumber } from "../../local/chain/blocks.ts";
+import { clonedLabel } from "../../local/control/faults.ts";
+import type { FaultLabel } from "../../local/control/messages.ts";
 import { noAgentLabel, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
 /** @param listFaultLabels returns the labels of any further faults on a node */

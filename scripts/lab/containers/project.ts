@@ -1,5 +1,5 @@
 /** A compose project: its commands, its containers and networks. */
-import { DockerError, type DockerOptions, docker } from "../../target/docker/docker.ts";
+import { DockerError, type DockerOptions, docker } from "../../clusterAccess/docker/docker.ts";
 
 export type ProjectOptions = {
   /** As in `docker compose --project-name`. */

@@ -2,9 +2,10 @@
  * Makes the proxy between nodes and chain reachable for containers. It listens on the host's
  * address on docker's bridge, which other machines cannot reach.
  */
+
+import { docker } from "../../clusterAccess/docker/docker.ts";
 import { describeError } from "../../lib/failure.ts";
 import { type Endpoints, openEndpoints } from "../../local/network/endpoints.ts";
-import { docker } from "../../target/docker/docker.ts";
 import { findGateway } from "./networks.ts";
 
 const bridge = "bridge";

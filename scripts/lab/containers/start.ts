@@ -6,11 +6,11 @@ import { readdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createLayout, makeSocketDir, removeTemporarySockets } from "../../clusterAccess/layout.ts";
+import { host } from "../../clusterAccess/ports.ts";
 import { describeError, StartError } from "../../lib/failure.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { createClocks } from "../../local/network/clocks.ts";
-import { createLayout, makeSocketDir, removeTemporarySockets } from "../../target/layout.ts";
-import { host } from "../../target/ports.ts";
 import {
   type ClusterUnderTest,
   type ClusterUnderTestOptions,

@@ -6,9 +6,9 @@
  * volume with the cluster, which matters because a copy must not outlive the chain that it belongs to.
  */
 
-import { nodeName } from "../../target/addresses.ts";
-import { type NodeContainer, paths } from "../../target/docker/clusterContainers.ts";
-import { runOnVolumes } from "../../target/docker/runOnVolumes.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { type NodeContainer, paths } from "../../clusterAccess/docker/clusterContainers.ts";
+import { runOnVolumes } from "../../clusterAccess/docker/runOnVolumes.ts";
 
 export type CopyPurpose = "saved" | "clones";
 

@@ -1,7 +1,7 @@
 /** The workloads of nodes in containers, which run on the same engine as the nodes. */
 import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
-import { docker } from "../../target/docker/docker.ts";
+import { docker } from "../../clusterAccess/docker/docker.ts";
 import type { Workloads } from "../clusterUnderTest.ts";
 
 /** The socket is mounted into the nodes at the same path. */

@@ -1,10 +1,10 @@
 /** Makes the nodes' disks slow or full, through the files that `diskPreload.ts` reads. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { writeDurably } from "../../../node/src/durableFile.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import type { Command } from "../../lib/child.ts";
-import { nodeName } from "../../target/addresses.ts";
 import type { DiskCondition } from "./diskPreload.ts";
 
 export type DiskConditions = {

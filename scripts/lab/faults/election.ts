@@ -1,11 +1,11 @@
 /** Reports the election that a fault causes, from the members' own election events. */
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { get } from "../../clusterAccess/request.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { pollUntil } from "../../lib/wait.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { get } from "../../target/request.ts";
 import { findLeader, type Observation, observeNode } from "../observation.ts";
 
 export type ElectionStep = {

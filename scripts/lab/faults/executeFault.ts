@@ -1,9 +1,9 @@
 /** Executes a fault step by step, and returns how the cluster should react. */
 
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/messages.ts";
-import { nodeName } from "../../target/addresses.ts";
 import { type ChainFaults, type FaultInjector, whilePaused } from "../faultInjector.ts";
 import { findLeader, nodesInState, type Observation } from "../observation.ts";
 import type { FaultAction, NodeFault, Partition } from "./action.ts";

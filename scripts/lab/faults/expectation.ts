@@ -1,7 +1,7 @@
 /** Computes the state that the protocol guarantees a cluster will reach after a fault. */
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import { isLive } from "../../local/members/status.ts";
-import { nodeName } from "../../target/addresses.ts";
 import {
   isImpaired,
   nodesInState,

@@ -1,8 +1,8 @@
 /** Opens the running cluster that the `fault` or `status` command acts on. */
 
+import { findLocalCluster } from "../../clusterAccess/find.ts";
 import { fetchFaultLabels, requestChange } from "../../local/control/client.ts";
 import type { FaultRequest } from "../../local/control/messages.ts";
-import { findLocalCluster } from "../../target/find.ts";
 import type { FaultInjector } from "../faultInjector.ts";
 import { openProcesses } from "../processes/processes.ts";
 import type { FaultOptions } from "./action.ts";

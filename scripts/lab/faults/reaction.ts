@@ -1,5 +1,5 @@
 /** Checks whether a cluster has reached the expected state after a fault. */
-import { nodeName } from "../../target/addresses.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import { findLeader, isImpaired, type Observation, type ObservedNode } from "../observation.ts";
 
 /** The state that a cluster should reach. */

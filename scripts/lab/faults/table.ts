@@ -1,8 +1,8 @@
 /** Formats the state of a cluster as a table. */
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Identity } from "../../local/members/identities.ts";
-import { nodeName } from "../../target/addresses.ts";
 import type { Observation, ObservedNode } from "../observation.ts";
 
 /** Maximum length of a node's problem in the table. */

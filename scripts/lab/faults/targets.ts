@@ -1,8 +1,8 @@
 /** Resolves the targets on the command line, such as `leader` or `node2`, to nodes of the observed cluster. */
 import { InvalidArgumentError } from "commander";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { nodeNumberMax } from "../../clusterAccess/ports.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { nodeNumberMax } from "../../target/ports.ts";
 import { findLeader, type Observation } from "../observation.ts";
 import type { Target } from "./action.ts";
 

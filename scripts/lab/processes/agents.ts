@@ -1,12 +1,12 @@
 /** The simulated guest agents of a cluster of processes. */
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { guestSocket, type Layout } from "../../clusterAccess/layout.ts";
+import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import type { FaultRequest, NodeFaultLabel } from "../../local/control/messages.ts";
 import { agentsName } from "../../local/nodes.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { guestSocket, type Layout } from "../../target/layout.ts";
-import { requireRunningRecord } from "../../target/runningCluster.ts";
 import type { AgentFaults } from "../faultInjector.ts";
 
 const hiddenSuffix = ".away";

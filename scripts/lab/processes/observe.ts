@@ -1,13 +1,13 @@
 /** The state of a cluster of processes, as seen from outside. */
 import { existsSync } from "node:fs";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
+import { guestSocket } from "../../clusterAccess/layout.ts";
+import type { ClusterRecord } from "../../clusterAccess/record.ts";
 import { isRunning } from "../../lib/identity.ts";
 import { isStopped } from "../../lib/stopped.ts";
 import { fetchBlockNumber } from "../../local/chain/blocks.ts";
 import type { NodeFaultLabel } from "../../local/control/messages.ts";
-import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
-import { guestSocket } from "../../target/layout.ts";
-import type { ClusterRecord } from "../../target/record.ts";
 import { noAgentLabel, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
 const chainTimeoutMs = 2_000;

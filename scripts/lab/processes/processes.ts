@@ -7,7 +7,10 @@ import { existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { makePrivateFolder } from "../../../node/src/folder.ts";
+import { makePrivateFolder } from "../../../node/src/lib/folder.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
+import type { Layout } from "../../clusterAccess/layout.ts";
+import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
 import { findContracts } from "../../contracts/contracts.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
@@ -15,9 +18,6 @@ import { createBlockControls, handOver } from "../../local/chain/blocks.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { fetchStatus } from "../../local/members/status.ts";
 import { cloneDisk, cloneUrl } from "../../local/network/faultInjection.ts";
-import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
-import type { Layout } from "../../target/layout.ts";
-import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { copyInto, emptyFolder } from "../disks.ts";
 import {
   type CloneFaults,

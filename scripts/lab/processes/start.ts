@@ -2,14 +2,14 @@
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { createLayout, type Layout } from "../../clusterAccess/layout.ts";
+import { getInitialNodeNumbers } from "../../clusterAccess/ports.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { startCluster } from "../../local/launch.ts";
 import { openFaultInjection } from "../../local/network/faultInjection.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { createLayout, type Layout } from "../../target/layout.ts";
-import { getInitialNodeNumbers } from "../../target/ports.ts";
 import {
   type ClusterUnderTest,
   type ClusterUnderTestOptions,

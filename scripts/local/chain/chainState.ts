@@ -5,7 +5,7 @@
  * and then cannot start again.
  */
 import { readFileSync, renameSync, statSync } from "node:fs";
-import { writeDurably } from "../../../node/src/durableFile.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
 
 const copyIntervalMs = 5_000;
 

@@ -3,7 +3,7 @@
  * --env-file`).
  */
 import { readFileSync } from "node:fs";
-import { writeDurably } from "../../../node/src/durableFile.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
 
 /** Writes the file atomically, so that no reader sees a partial file. */
 export async function writeContractFile(path: string, contract: string): Promise<void> {

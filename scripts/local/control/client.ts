@@ -1,9 +1,9 @@
 /** The client side of the control channel: sends one request to the process that runs a cluster. */
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
+import { controlSocket, type Layout } from "../../clusterAccess/layout.ts";
+import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { controlSocket, type Layout } from "../../target/layout.ts";
-import { requireRunningRecord } from "../../target/runningCluster.ts";
 import {
   type ChangeRequest,
   type ChangeResponse,

@@ -3,10 +3,10 @@
  * processes. Each request is a single action, such as killing one node.
  */
 
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { waitUntilStopped } from "../../lib/stopped.ts";
 import type { Supervisor } from "../../lib/supervisor.ts";
-import { nodeName } from "../../target/addresses.ts";
 import type { Cluster, Faults } from "../clusterType.ts";
 import type { FaultInjection } from "./injectors.ts";
 import type { FaultLabel, FaultRequest, NodeFaultLabel } from "./messages.ts";

@@ -3,8 +3,8 @@
  * line. The client sends a request, and the supervisor responds with progress messages and then the result.
  */
 import { z } from "zod";
+import { nodeNumberMax } from "../../clusterAccess/ports.ts";
 import { readJson } from "../../lib/readJson.ts";
-import { nodeNumberMax } from "../../target/ports.ts";
 
 const timeoutMsMax = 86_400_000;
 /** `null` selects the supervisor's default timeout. */

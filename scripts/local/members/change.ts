@@ -1,6 +1,6 @@
 /** The context of a membership change. */
 
-import { nodeName } from "../../target/addresses.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import type { Context } from "../context.ts";
 
 export type MemberChange = {

@@ -1,7 +1,7 @@
 /** Membership changes of a running cluster. Only one change runs at a time, across all clients. */
 import { setTimeout as delay } from "node:timers/promises";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
-import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
 import { blockDelayMs } from "../nodes.ts";
 import { createNodeLogger, type WaitLimits } from "./change.ts";

@@ -5,9 +5,9 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import type { Membership } from "../../contracts/membership.ts";
 import { describeError } from "../../lib/failure.ts";
-import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
 import { removeWorkloads } from "../workloads.ts";
 import { agentServiceName, type MemberChange, pollIntervalMs } from "./change.ts";

@@ -1,7 +1,7 @@
 /** Each member's token, wallet and slot, as the running nodes list them. */
 import { z } from "zod";
+import { get } from "../../clusterAccess/request.ts";
 import { readJson } from "../../lib/readJson.ts";
-import { get } from "../../target/request.ts";
 
 const timeoutMs = 5_000;
 

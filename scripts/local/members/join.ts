@@ -2,9 +2,9 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
+import { guestSocket } from "../../clusterAccess/layout.ts";
 import { ChangeError, describeError } from "../../lib/failure.ts";
-import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
-import { guestSocket } from "../../target/layout.ts";
 import { setUp } from "../chain/setup.ts";
 import type { Context } from "../context.ts";
 import { isHealthy } from "../node.ts";

@@ -1,10 +1,10 @@
 /** The operator's calls to the contract: reads, and transactions for the tokens that the operator owns. */
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { localRpcUrl } from "../../clusterAccess/addresses.ts";
 import { type MembershipReader, membershipReader } from "../../contracts/membership.ts";
 import { type Outbox, openOutbox } from "../../contracts/outbox.ts";
 import { retire, takeBack } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { localRpcUrl } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
 import { blockDelayMs, startTimeoutMs } from "../nodes.ts";
 

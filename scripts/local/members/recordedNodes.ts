@@ -1,15 +1,15 @@
 /** Adds, updates and removes nodes in the cluster record, the file that describes a local cluster. */
 
-import { ChangeError } from "../../lib/failure.ts";
-import { nodeName } from "../../target/addresses.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import {
   getNodePorts,
   listNodePorts,
   nodeCountMax,
   nodeNumberMax,
   requireFreePorts,
-} from "../../target/ports.ts";
-import { nodeNumbers, type RecordedNode } from "../../target/record.ts";
+} from "../../clusterAccess/ports.ts";
+import { nodeNumbers, type RecordedNode } from "../../clusterAccess/record.ts";
+import { ChangeError } from "../../lib/failure.ts";
 import type { Context } from "../context.ts";
 
 /**

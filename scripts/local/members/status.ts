@@ -1,6 +1,6 @@
 /** Reads over HTTP the status that nodes report for themselves and each other. Membership changes use it. */
 import { z } from "zod";
-import { get } from "../../target/request.ts";
+import { get } from "../../clusterAccess/request.ts";
 
 const defaultTimeoutMs = 1_000;
 

@@ -3,6 +3,8 @@
  * first.
  */
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { localRpcUrl, nodeName } from "../../clusterAccess/addresses.ts";
+import { formatDataDirOption } from "../../clusterAccess/runningCluster.ts";
 import {
   computeTimelockAddress,
   findDevelopmentGovernance,
@@ -17,8 +19,6 @@ import {
 } from "../../contracts/proposal.ts";
 import { encodeMint } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { localRpcUrl, nodeName } from "../../target/addresses.ts";
-import { formatDataDirOption } from "../../target/runningCluster.ts";
 import type { Context } from "../context.ts";
 
 const callTimeoutMs = 5_000;

@@ -1,11 +1,11 @@
 /** Shifts the nodes' wall clocks, through the files that `clockPreload.ts` reads. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { writeDurably } from "../../../node/src/durableFile.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
-import { nodeName } from "../../target/addresses.ts";
 import type { FaultLabel } from "../control/messages.ts";
 
 export type Clocks = {

@@ -1,7 +1,7 @@
 /** Each node's RPC endpoint: a proxy to the chain that can change the responses. */
 
+import { host } from "../../clusterAccess/ports.ts";
 import type { Command } from "../../lib/child.ts";
-import { host } from "../../target/ports.ts";
 import type { FaultLabel, RpcBehaviour } from "../control/messages.ts";
 import { createLie } from "./lies.ts";
 import { lateLogs, overDailyLimit, stillIndexing } from "./providers.ts";

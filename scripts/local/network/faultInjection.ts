@@ -5,13 +5,13 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { localRpcUrl, nodeName } from "../../clusterAccess/addresses.ts";
+import type { Layout } from "../../clusterAccess/layout.ts";
+import { getNodePorts, host } from "../../clusterAccess/ports.ts";
+import { type ClusterRecord, readRecord } from "../../clusterAccess/record.ts";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
 import { ChangeError, describeError, StartError } from "../../lib/failure.ts";
-import { localRpcUrl, nodeName } from "../../target/addresses.ts";
-import type { Layout } from "../../target/layout.ts";
-import { getNodePorts, host } from "../../target/ports.ts";
-import { type ClusterRecord, readRecord } from "../../target/record.ts";
 import type { AdaptNode } from "../context.ts";
 import { cloneName } from "../control/faults.ts";
 import type { FaultInjection } from "../control/injectors.ts";

@@ -3,7 +3,7 @@
  * two ends.
  */
 
-import { nodeName } from "../../target/addresses.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
 import type { FaultLabel } from "../control/messages.ts";
 import { cutOffLabel } from "../control/messages.ts";
 import { type LinkState, openLink } from "./link.ts";

@@ -5,10 +5,10 @@
  * proxy listens on the advertised ports, and each node listens on another port behind it.
  */
 
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import { getNodePorts, host } from "../../clusterAccess/ports.ts";
+import type { ClusterRecord } from "../../clusterAccess/record.ts";
 import type { Command } from "../../lib/child.ts";
-import { nodeName } from "../../target/addresses.ts";
-import { getNodePorts, host } from "../../target/ports.ts";
-import type { ClusterRecord } from "../../target/record.ts";
 import { cloneName } from "../control/faults.ts";
 import type { FaultLabel } from "../control/messages.ts";
 import { createLinkFaults, type LinkFaults } from "./linkFaults.ts";

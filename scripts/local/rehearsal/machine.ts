@@ -5,11 +5,11 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { simulatedVariables } from "../../../node/src/config/measuredVariables.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { attestationRoot, guestSocket } from "../../clusterAccess/layout.ts";
+import { getNodePorts, host } from "../../clusterAccess/ports.ts";
 import { readEnvironment } from "../../operations/deploy/files.ts";
 import { fetchWallet } from "../../operations/deploy/wallets.ts";
-import { attestationRoot, guestSocket } from "../../target/layout.ts";
-import { getNodePorts, host } from "../../target/ports.ts";
 import { areAgentsListening } from "../agents.ts";
 import { checkHealth, replacedExitCode } from "../node.ts";
 import { type Container, createNodeContainer } from "./container.ts";

@@ -2,9 +2,9 @@
 import { fileURLToPath } from "node:url";
 import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { host } from "../../clusterAccess/ports.ts";
+import { createTransport } from "../../clusterAccess/transport.ts";
 import { describeError } from "../../lib/failure.ts";
-import { host } from "../../target/ports.ts";
-import { createTransport } from "../../target/transport.ts";
 import type { Processes } from "./processes.ts";
 
 export type OperatorOptions = {

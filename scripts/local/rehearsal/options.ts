@@ -1,8 +1,8 @@
 /** Changes a deployment's options so that simulated machines can run it, without contacting anything outside. */
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
 import { isThisMachine } from "../../../node/src/services/deployments/urls.ts";
+import { host, nodeCountMax } from "../../clusterAccess/ports.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { host, nodeCountMax } from "../../target/ports.ts";
 import { getDeviceId, osImageHash } from "./kms.ts";
 
 const unusableValues = [

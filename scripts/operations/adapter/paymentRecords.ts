@@ -9,8 +9,8 @@ import { access, constants, readdir, readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
-import { writeDurably } from "../../../node/src/durableFile.ts";
-import { makePrivateFolder } from "../../../node/src/folder.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
+import { makePrivateFolder } from "../../../node/src/lib/folder.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readJson } from "../../lib/readJson.ts";
 

@@ -5,10 +5,10 @@ import {
   downloadFrameKinds,
   summarySchema,
 } from "../../../node/src/runtime/backup/format.ts";
+import { MemberError } from "../../clusterAccess/failover.ts";
 import { describeError } from "../../lib/failure.ts";
 import { writeNewFile } from "../../lib/newFile.ts";
 import { readJson } from "../../lib/readJson.ts";
-import { MemberError } from "../../target/failover.ts";
 import type { Etcd } from "../store/etcd.ts";
 import { createByteReader, readFrame } from "./frames.ts";
 

@@ -2,7 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { readPem } from "../../../node/src/textFile.ts";
+import { readPem } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";

@@ -5,12 +5,12 @@
  */
 import { join } from "node:path";
 import { z } from "zod";
-import { writeDurably } from "../../../node/src/durableFile.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { ticketPath } from "../../../node/src/runtime/secrets/appSecretPaths.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
-import { postPinned } from "../../target/request.ts";
-import { anyKey } from "../../target/tls.ts";
+import { postPinned } from "../../clusterAccess/request.ts";
+import { anyKey } from "../../clusterAccess/tls.ts";
 import type { OwnOptions } from "./options.ts";
 
 const responseSchema = z.object({ secret: z.string().regex(/^[0-9a-f]{64}$/) });

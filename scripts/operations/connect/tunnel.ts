@@ -7,12 +7,12 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { healthTimeoutMs, readHealth } from "../../clusterAccess/health.ts";
+import { host } from "../../clusterAccess/ports.ts";
+import { get, ResponseTimeoutError } from "../../clusterAccess/request.ts";
+import { connectTls, PinMismatchError } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
-import { healthTimeoutMs, readHealth } from "../../target/health.ts";
-import { host } from "../../target/ports.ts";
-import { get, ResponseTimeoutError } from "../../target/request.ts";
-import { connectTls, PinMismatchError } from "../../target/tls.ts";
 import type { Identity } from "./identity.ts";
 import { createRotation } from "./rotation.ts";
 

@@ -5,9 +5,9 @@
 
 import { join } from "node:path";
 import { z } from "zod";
-import { writeDurably } from "../../../node/src/durableFile.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
-import { readTextIfExists } from "../../../node/src/textFile.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { furtherServicesSchema } from "../release/furtherServices.ts";
 

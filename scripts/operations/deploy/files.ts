@@ -6,8 +6,8 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { makeFolder } from "../../../node/src/folder.ts";
-import { readEnvironmentText } from "../../../node/src/textFile.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { readEnvironmentText } from "../../../node/src/lib/textFile.ts";
 import { computeComposeHash, parseAppCompose } from "../release/composeHash.ts";
 import { renderReleaseAppCompose } from "../release/machine.ts";
 import { type Address, type Bytes32, type Deployment, fileNames } from "./deployment.ts";

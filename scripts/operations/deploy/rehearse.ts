@@ -9,7 +9,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { deployDevelopmentKms } from "../../contracts/kms.ts";
 import type { Result } from "../../lib/command.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";

@@ -7,10 +7,10 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { host } from "../../clusterAccess/ports.ts";
+import { connectTls } from "../../clusterAccess/tls.ts";
 import { type Result, UsageError } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
-import { host } from "../../target/ports.ts";
-import { connectTls } from "../../target/tls.ts";
 import { listen, pipeSockets } from "../connect/tunnel.ts";
 import type { Cluster } from "./open.ts";
 import type { Port } from "./specOptions.ts";

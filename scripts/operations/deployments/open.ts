@@ -2,13 +2,13 @@
 import { readProblem } from "../../../node/client/problem.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
+import { openClient, transferBytes } from "../../clusterAccess/client.ts";
+import { createFailover, MemberError } from "../../clusterAccess/failover.ts";
+import { findContract, findMembers } from "../../clusterAccess/find.ts";
+import { fetchDomain } from "../../clusterAccess/identify.ts";
+import type { ClusterOptions } from "../../clusterAccess/options.ts";
+import { defaultTransport } from "../../clusterAccess/transport.ts";
 import { describeError } from "../../lib/failure.ts";
-import { openClient, transferBytes } from "../../target/client.ts";
-import { createFailover, MemberError } from "../../target/failover.ts";
-import { findContract, findMembers } from "../../target/find.ts";
-import { fetchDomain } from "../../target/identify.ts";
-import type { ClusterOptions } from "../../target/options.ts";
-import { defaultTransport } from "../../target/transport.ts";
 import { type SealingKey, verifyKeyAndSeal } from "../jobs/seal.ts";
 import { parseMemberNames } from "./memberName.ts";
 

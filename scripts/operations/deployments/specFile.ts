@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
-import { decodeText, TextError } from "../../../node/src/textFile.ts";
+import { decodeText, TextError } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { readArgumentFile } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";

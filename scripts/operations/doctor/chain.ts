@@ -1,7 +1,8 @@
 /** Checks each RPC endpoint of the chain, and whether the endpoints agree with each other. */
-import { findBlockByAge } from "../../../node/src/blockSearch.ts";
+
 import { readBlock, readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";
 import { type Endpoint, hexNumber, parseResult } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findBlockByAge } from "../../../node/src/lib/blockSearch.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
 import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";

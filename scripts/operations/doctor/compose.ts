@@ -1,12 +1,12 @@
 /** Checks the cluster that `docker compose up` runs on this machine. */
 
-import { nodeName } from "../../target/addresses.ts";
-import type { ComposeCluster } from "../../target/cluster.ts";
+import { nodeName } from "../../clusterAccess/addresses.ts";
+import type { ComposeCluster } from "../../clusterAccess/cluster.ts";
 import {
   type ClusterContainers,
   findContainers,
   labels,
-} from "../../target/docker/clusterContainers.ts";
+} from "../../clusterAccess/docker/clusterContainers.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkFiles } from "./files.ts";
 import { checkLocalContract } from "./local.ts";

@@ -1,7 +1,7 @@
 /** Checks the store's files at each member, and whether a member can be restarted now. */
 import { z } from "zod";
 import { listNames } from "../../../node/src/runtime/contract/memberNames.ts";
-import { get } from "../../target/request.ts";
+import { get } from "../../clusterAccess/request.ts";
 import { createNodeClient } from "../verify/node.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 

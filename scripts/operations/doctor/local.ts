@@ -1,11 +1,11 @@
 /** Checks the cluster that `start` runs on this machine. */
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
+import type { Layout } from "../../clusterAccess/layout.ts";
+import type { ClusterRecord } from "../../clusterAccess/record.ts";
+import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
 import { describeError } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
-import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
-import type { Layout } from "../../target/layout.ts";
-import type { ClusterRecord } from "../../target/record.ts";
-import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { openContract } from "../verify/contract.ts";
 import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkFiles } from "./files.ts";

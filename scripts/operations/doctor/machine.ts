@@ -2,8 +2,8 @@
 import type { Config } from "../../../node/src/config/config.ts";
 import { findWorkloadHost } from "../../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
+import { get } from "../../clusterAccess/request.ts";
 import { describeError } from "../../lib/failure.ts";
-import { get } from "../../target/request.ts";
 import type { Address } from "../deploy/deployment.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 

@@ -3,11 +3,11 @@
  * environment does, and the guest agent can be asked as well. Without either, it is the local cluster.
  */
 import { type Config, readConfig } from "../../../node/src/config/config.ts";
+import type { ComposeCluster } from "../../clusterAccess/cluster.ts";
+import { locateLocalCluster } from "../../clusterAccess/find.ts";
+import { createLayout, type Layout } from "../../clusterAccess/layout.ts";
+import type { LocalOptions } from "../../clusterAccess/options.ts";
 import { UsageError } from "../../lib/command.ts";
-import type { ComposeCluster } from "../../target/cluster.ts";
-import { locateLocalCluster } from "../../target/find.ts";
-import { createLayout, type Layout } from "../../target/layout.ts";
-import type { LocalOptions } from "../../target/options.ts";
 import { type Deployment, readDeployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
 

@@ -1,10 +1,10 @@
 /** Stakes, proposes, votes and executes proposals. The signing options are those of `deploy`. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findChain, findContract } from "../../clusterAccess/find.ts";
 import { developmentAccount } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { findChain, findContract } from "../../target/find.ts";
 import { confirmAndSend } from "../deploy/confirmAndSend.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { openSigner, type Signer, type SignerOptions } from "../deploy/signer.ts";

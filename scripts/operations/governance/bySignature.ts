@@ -11,13 +11,13 @@ import {
   clusterTokenAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { createContractCaller } from "../../../node/src/chain/contract/anyContract.ts";
-import { ballotToSign, domainFields } from "../../../node/src/services/governance/ballot.ts";
-import { uint256 } from "../../../node/src/services/governance/toSign.ts";
 import {
   normalizeSignature,
   recoverHashSigner,
   verifyContractSignature,
-} from "../../../node/src/walletSignature.ts";
+} from "../../../node/src/lib/walletSignature.ts";
+import { ballotToSign, domainFields } from "../../../node/src/services/governance/ballot.ts";
+import { uint256 } from "../../../node/src/services/governance/toSign.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readArgumentFile } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";

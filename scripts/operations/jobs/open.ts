@@ -1,12 +1,12 @@
 /** The market, the chain and the account that a command works with: the local cluster's, if no other is named. */
 import { randomBytes } from "node:crypto";
 import { RefusedError } from "../../../node/client/errors.ts";
+import { findChain, findMembers } from "../../clusterAccess/find.ts";
+import type { ClusterOptions } from "../../clusterAccess/options.ts";
 import { findJobAddresses } from "../../contracts/jobBook.ts";
 import { readVersion } from "../../contracts/version.ts";
 import { loadOrCreateKey } from "../../lib/key.ts";
 import { printLine } from "../../lib/terminal.ts";
-import { findChain, findMembers } from "../../target/find.ts";
-import type { ClusterOptions } from "../../target/options.ts";
 import { createContentClient } from "../worker/content.ts";
 import { type Market, openMarket } from "../worker/market.ts";
 import { createAccount, fundOnDevelopmentChain } from "./account.ts";

@@ -1,7 +1,7 @@
 /** Writes the files of a result into a folder. Their names come from a worker, and are not trusted. */
 import { constants, copyFile, lstat, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import { describeError } from "../../lib/failure.ts";
 import type { Content } from "../worker/content.ts";

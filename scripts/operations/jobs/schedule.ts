@@ -2,9 +2,9 @@
  * Recurring jobs. Paid jobs are funded in advance, one job per run. Unpaid jobs are posted by a schedule in the
  * cluster.
  */
-import { nextDueTime, parseCalendar } from "../../../node/src/calendar.ts";
+import { nextDueTime, parseCalendar } from "../../../node/src/lib/calendar.ts";
+import { describeTimeZone, formatLocalTime } from "../../../node/src/lib/timeZone.ts";
 import type { Schedule } from "../../../node/src/services/jobs/schema.ts";
-import { describeTimeZone, formatLocalTime } from "../../../node/src/timeZone.ts";
 import { columns } from "../../lib/columns.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Market } from "../worker/market.ts";

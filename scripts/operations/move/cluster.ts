@@ -6,12 +6,12 @@ import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { WorkloadRole } from "../../../node/src/runtime/ports.ts";
+import { memberUrl } from "../../clusterAccess/request.ts";
+import { defaultTransport } from "../../clusterAccess/transport.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { memberUrl } from "../../target/request.ts";
-import { defaultTransport } from "../../target/transport.ts";
 import { type Etcd, openEtcd } from "../store/etcd.ts";
 
 export type Cluster = {

@@ -15,7 +15,7 @@ import {
   parseResult,
 } from "../../../node/src/chain/endpoints/rpc.ts";
 import { noHash } from "../../../node/src/consensus/state/ids.ts";
-import { readText } from "../../../node/src/textFile.ts";
+import { readText } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 
 const address = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{40}$/)]);

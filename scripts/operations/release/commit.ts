@@ -1,7 +1,7 @@
 /** The source of a release: a commit, and never the working tree. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { run } from "./tools.ts";
 
 export type Commit = {

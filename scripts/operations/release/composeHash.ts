@@ -12,7 +12,7 @@ import {
   findForbiddenHostVariables,
   hostSettableVariables,
 } from "../../../node/src/config/hostVariables.ts";
-import { splitLines } from "../../../node/src/textFile.ts";
+import { splitLines } from "../../../node/src/lib/textFile.ts";
 
 /** @returns 64 hex digits, without 0x, as dstack spells it */
 export function computeComposeHash(file: Uint8Array): string {

@@ -6,7 +6,7 @@
  * is refused here.
  */
 import { z } from "zod";
-import { readText } from "../../../node/src/textFile.ts";
+import { readText } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { composeFields } from "./composeFields.ts";

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { z } from "zod";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { buildTemplate } from "./appCompose.ts";
 import { type Commit, exportCommit, readCommit, readFileAtCommit } from "./commit.ts";
 import { computeComposeHash, findUnpinnedInputs } from "./composeHash.ts";

@@ -3,8 +3,8 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
-import { writeDurably } from "../../../node/src/durableFile.ts";
-import { readTextIfExists } from "../../../node/src/textFile.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
+import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { computeComposeHash } from "./composeHash.ts";
 

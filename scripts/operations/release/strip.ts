@@ -12,7 +12,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { stripTypeScriptTypes } from "node:module";
 import { dirname, join, normalize } from "node:path";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 
 /**
  * Matches double quotes only, because Biome formats imports that way. It may break the line after a parenthesis. The

@@ -1,18 +1,18 @@
 /** Sends requests to the members of a cluster, or of any etcd, over its JSON API. */
 
 import { createSecureContext } from "node:tls";
+import { readPem } from "../../../node/src/lib/textFile.ts";
 import { readResponseBody } from "../../../node/src/runtime/calls/httpResponse.ts";
-import { readPem } from "../../../node/src/textFile.ts";
-import { describeError } from "../../lib/failure.ts";
-import { createFailover, MemberError, UnknownOutcomeError } from "../../target/failover.ts";
-import { memberUrl, unavailableStatuses } from "../../target/request.ts";
-import { pinAdvice } from "../../target/tls.ts";
+import { createFailover, MemberError, UnknownOutcomeError } from "../../clusterAccess/failover.ts";
+import { memberUrl, unavailableStatuses } from "../../clusterAccess/request.ts";
+import { pinAdvice } from "../../clusterAccess/tls.ts";
 import {
   createTransport,
   defaultTransport,
   isConnectionRefused,
   type Transport,
-} from "../../target/transport.ts";
+} from "../../clusterAccess/transport.ts";
+import { describeError } from "../../lib/failure.ts";
 
 export type Member = {
   readonly url: string;

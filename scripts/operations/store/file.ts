@@ -4,7 +4,7 @@
  */
 
 import { pipeline } from "node:stream/promises";
-import { linesIn } from "../../../node/src/textFile.ts";
+import { linesIn } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { writeNewFile } from "../../lib/newFile.ts";

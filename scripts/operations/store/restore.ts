@@ -2,7 +2,7 @@
  * Restores saved keys. A key that has the saved value already is skipped, so an interrupted restore can simply be
  * repeated.
  */
-import { UnknownOutcomeError } from "../../target/failover.ts";
+import { UnknownOutcomeError } from "../../clusterAccess/failover.ts";
 import type { Etcd } from "./etcd.ts";
 import type { SavedKey, SavedKeys } from "./file.ts";
 

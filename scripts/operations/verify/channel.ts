@@ -1,6 +1,6 @@
 /** Checks whether a member's responses came directly from its enclave, or through somebody who could change them. */
 import { noTlsKey } from "../../../node/src/runtime/attestation.ts";
-import type { TlsPeer } from "../../target/request.ts";
+import type { TlsPeer } from "../../clusterAccess/request.ts";
 import { type Finding, failed, ok, skipped } from "./finding.ts";
 
 /**

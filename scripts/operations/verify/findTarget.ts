@@ -5,13 +5,13 @@ import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/o
 import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
+import { localRpcUrl, nodeName } from "../../clusterAccess/addresses.ts";
+import { findMember, findRecord, locateLocalCluster } from "../../clusterAccess/find.ts";
+import { attestationRoot, createLayout } from "../../clusterAccess/layout.ts";
+import { type ClusterRecord, readRecord } from "../../clusterAccess/record.ts";
+import { requireRunningRecord } from "../../clusterAccess/runningCluster.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { localRpcUrl, nodeName } from "../../target/addresses.ts";
-import { findMember, findRecord, locateLocalCluster } from "../../target/find.ts";
-import { attestationRoot, createLayout } from "../../target/layout.ts";
-import { type ClusterRecord, readRecord } from "../../target/record.ts";
-import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { createNodeClient, statusSchema } from "./node.ts";
 import type { VerifyOptions } from "./options.ts";
 

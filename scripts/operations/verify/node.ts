@@ -2,8 +2,8 @@
 import { z } from "zod";
 import { unrecordedMax } from "../../../node/src/consensus/state/elections.ts";
 import { collateralSchema } from "../../../node/src/tee/collateral/collateral.ts";
+import { get, type TextResponse, type TlsPeer } from "../../clusterAccess/request.ts";
 import { describeError } from "../../lib/failure.ts";
-import { get, type TextResponse, type TlsPeer } from "../../target/request.ts";
 
 /** A response of the expected shape, or why there is none. */
 export type Fetched<Value> =

@@ -1,6 +1,6 @@
 /** What to verify, and against which policy. */
 import type { TcbStatus } from "../../../node/src/runtime/attestation.ts";
-import type { LocalOptions } from "../../target/options.ts";
+import type { LocalOptions } from "../../clusterAccess/options.ts";
 
 /** The options that `withAttestationOptions` defines. */
 export type AttestationPolicy = Omit<

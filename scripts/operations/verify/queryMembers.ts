@@ -1,7 +1,7 @@
 /** Queries every member that the contract lists, at its registered endpoint. */
 import { randomBytes } from "node:crypto";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
-import { createSingleConnectionGet } from "../../target/request.ts";
+import { createSingleConnectionGet } from "../../clusterAccess/request.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import {
   type AttestationResponse,

@@ -4,7 +4,7 @@ import { link, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils";
 import { RefusedError } from "../../../node/client/index.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { generateKeyPair } from "../../../node/src/services/hpke.ts";
 import { envRoute } from "../../../node/src/services/jobs/openEnv.ts";
 import { isPlainPath, resultPaths } from "../../../node/src/services/jobs/resultNames.ts";

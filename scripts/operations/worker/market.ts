@@ -6,9 +6,9 @@ import type { Account } from "../../../node/client/index.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { type Signer, signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
-import { openClient, type TransferOptions, transferBytes } from "../../target/client.ts";
-import { createFailover } from "../../target/failover.ts";
-import { fetchDomain } from "../../target/identify.ts";
+import { openClient, type TransferOptions, transferBytes } from "../../clusterAccess/client.ts";
+import { createFailover } from "../../clusterAccess/failover.ts";
+import { fetchDomain } from "../../clusterAccess/identify.ts";
 
 /** `contract`: the cluster's membership contract. */
 export type Market = Domain & {

@@ -1,8 +1,8 @@
 /** The wallet of a cluster's member, for a worker that runs beside it. */
 
+import { readText } from "../../../node/src/lib/textFile.ts";
 import type { Signer } from "../../../node/src/services/signed.ts";
 import { readSavedKeys, savedKeysPath } from "../../../node/src/tee/own/savedKeys.ts";
-import { readText } from "../../../node/src/textFile.ts";
 import { openCandidateEnclave } from "../../contracts/candidates.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";

@@ -5,7 +5,7 @@
 
 import { sha256, sha384 } from "@noble/hashes/sha2";
 import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
-import { parseJsonText } from "../../../node/src/textFile.ts";
+import { parseJsonText } from "../../../node/src/lib/textFile.ts";
 import type { MeasuredEvent, RegisterIndex } from "./register.ts";
 
 export type OsImage = {

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { findBasePort } from "../../../scripts/target/ports.ts";
+import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import { runScript, startArgs, waitForOutput } from "../../scripts/commands/start/command.ts";
 import {
   failureScripts,

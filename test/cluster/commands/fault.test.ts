@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createLayout } from "../../../scripts/target/layout.ts";
-import { findBasePort } from "../../../scripts/target/ports.ts";
-import { readRecord } from "../../../scripts/target/record.ts";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
+import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import { findLeader, startFaultCluster } from "../../scripts/commands/fault/faultCluster.ts";
 import { increment, runScript } from "../../scripts/commands/start/command.ts";
 import { temporaryFolder } from "../../support/folders.ts";

@@ -1,9 +1,9 @@
 /** `dstack-cluster join` and `dstack-cluster leave` as a person runs them. */
 import { writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { createLayout } from "../../../scripts/target/layout.ts";
-import { getNodePorts } from "../../../scripts/target/ports.ts";
-import { readRecord } from "../../../scripts/target/record.ts";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { getNodePorts } from "../../../scripts/clusterAccess/ports.ts";
+import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import {
   type ClusterLocation,
   increment,

@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { rm, writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { get } from "../../../scripts/clusterAccess/request.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import { pollUntil } from "../../../scripts/lib/wait.ts";
-import { createLayout } from "../../../scripts/target/layout.ts";
-import { get } from "../../../scripts/target/request.ts";
 import {
   increment,
   launchScript,

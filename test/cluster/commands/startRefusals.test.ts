@@ -2,9 +2,9 @@ import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createLayout } from "../../../scripts/target/layout.ts";
-import { getChainPort, getNodePorts } from "../../../scripts/target/ports.ts";
-import { type ClusterRecord, readRecord } from "../../../scripts/target/record.ts";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { getChainPort, getNodePorts } from "../../../scripts/clusterAccess/ports.ts";
+import { type ClusterRecord, readRecord } from "../../../scripts/clusterAccess/record.ts";
 import {
   type ClusterLocation,
   listenOn,

@@ -1,11 +1,11 @@
 /** The distributed counter: three members with keys from dstack, whose leader a contract names. */
 import { DstackClient } from "@phala/dstack-sdk";
 import { expect } from "vitest";
+import { guestSocket } from "../../../scripts/clusterAccess/layout.ts";
+import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import { main as status } from "../../../scripts/commands/status.ts";
 import { main as verify } from "../../../scripts/commands/verify/main.ts";
 import { membershipReader } from "../../../scripts/contracts/membership.ts";
-import { guestSocket } from "../../../scripts/target/layout.ts";
-import { readRecord } from "../../../scripts/target/record.ts";
 import {
   call,
   chain,

@@ -9,6 +9,7 @@ import * as ContractAddress from "ox/ContractAddress";
 import { expect } from "vitest";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { signCall } from "../../../node/src/services/signed.ts";
+import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import {
   followDeploymentBook,
   followGovernance,
@@ -17,7 +18,6 @@ import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import type { AdaptNode } from "../../../scripts/local/context.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
-import { findBasePort } from "../../../scripts/target/ports.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { leaderSeenBy } from "../../support/clients.ts";
 import { createServer, findPostgres, type Server } from "../../support/postgres.ts";

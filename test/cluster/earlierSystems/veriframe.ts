@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as Hex from "ox/Hex";
 import { expect } from "vitest";
-import { readRecord } from "../../../scripts/target/record.ts";
+import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import { runExample } from "../../support/example.ts";
 import {
   call,

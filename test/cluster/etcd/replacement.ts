@@ -4,8 +4,8 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { onTestFinished } from "vitest";
+import { findBasePort, host } from "../../../scripts/clusterAccess/ports.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
-import { findBasePort, host } from "../../../scripts/target/ports.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 export type Replacement = {

@@ -8,11 +8,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { nodeName } from "../../../scripts/clusterAccess/addresses.ts";
 import type { LargeCall } from "../../../scripts/lab/largestCalls/call.ts";
 import { send } from "../../../scripts/lab/largestCalls/call.ts";
 import type { Cluster, ClusterNode } from "../../../scripts/local/clusterType.ts";
 import type { AdaptNode } from "../../../scripts/local/context.ts";
-import { nodeName } from "../../../scripts/target/addresses.ts";
 import type { Status } from "../../support/clients.ts";
 import type { PutReport } from "./secondClient.ts";
 

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "vitest";
 import type { toDeploymentView } from "../../../node/src/services/deployments/views.ts";
+import { buildReservationMs, findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
-import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";
 
 export const engineSocket = "/var/run/docker.sock";

@@ -5,7 +5,7 @@ import { connect } from "node:tls";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
-import { get } from "../../../scripts/target/request.ts";
+import { get } from "../../../scripts/clusterAccess/request.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { runs } from "../support/runs.ts";
 import { sendRaw } from "./client.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { writeRecord } from "../../../scripts/clusterAccess/record.ts";
 import { main } from "../../../scripts/commands/admission.ts";
-import { createLayout } from "../../../scripts/target/layout.ts";
-import { writeRecord } from "../../../scripts/target/record.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { serveHttp } from "../../support/servers.ts";
 

@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { z } from "zod";
 import { formatLoginMessage } from "../../../node/src/http/auth/login.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
+import { postPinned } from "../../../scripts/clusterAccess/request.ts";
 import { main } from "../../../scripts/commands/login.ts";
-import { postPinned } from "../../../scripts/target/request.ts";
 import { listenLocally, portOf, serveHttp } from "../../support/servers.ts";
 
 const address = `0x${"17".repeat(20)}`;

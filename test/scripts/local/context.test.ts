@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import { type Context, prepare } from "../../../scripts/local/context.ts";
-import { findBasePort } from "../../../scripts/target/ports.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 test("only one of two concurrent starts gets the data directory, and the other's error names the holder", async () => {

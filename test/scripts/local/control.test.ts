@@ -3,6 +3,13 @@ import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
+import {
+  controlSocket,
+  createLayout,
+  type Layout,
+  makeSocketDir,
+} from "../../../scripts/clusterAccess/layout.ts";
+import { type ClusterRecord, writeRecord } from "../../../scripts/clusterAccess/record.ts";
 import { ChangeError } from "../../../scripts/lib/failure.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
@@ -10,13 +17,6 @@ import { fetchFaultLabels, requestChange } from "../../../scripts/local/control/
 import type { FaultRequest } from "../../../scripts/local/control/messages.ts";
 import { type Control, openControl } from "../../../scripts/local/control/server.ts";
 import type { Changes } from "../../../scripts/local/members/changes.ts";
-import {
-  controlSocket,
-  createLayout,
-  type Layout,
-  makeSocketDir,
-} from "../../../scripts/target/layout.ts";
-import { type ClusterRecord, writeRecord } from "../../../scripts/target/record.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 const joinRequest = { kind: "join", timeoutMs: null } as const;

@@ -1,8 +1,8 @@
 import { createServer } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { findBasePort, getNodePorts, host } from "../../../scripts/clusterAccess/ports.ts";
 import { prepare } from "../../../scripts/local/context.ts";
 import { blockDelayMs, describeStarting, waitUntilServing } from "../../../scripts/local/nodes.ts";
-import { findBasePort, getNodePorts, host } from "../../../scripts/target/ports.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 const waitMs = 1;

@@ -1,5 +1,5 @@
 /** Read-only calls of contracts other than the cluster's, such as wallets. */
-import type { CallContract } from "../../walletSignature.ts";
+import type { CallContract } from "../../lib/walletSignature.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { classifyError, type Endpoint } from "../endpoints/rpc.ts";
 

@@ -14,14 +14,14 @@ import { utf8ToBytes } from "@noble/hashes/utils";
 import * as Address from "ox/Address";
 import * as PersonalMessage from "ox/PersonalMessage";
 import { getErrorMessage, quoted } from "../../errors.ts";
-import { CallError, overloaded } from "../../runtime/calls/calls.ts";
-import type { NodeApi } from "../../runtime/nodeApi.ts";
-import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
   type CallContract,
   recoverHashSigner,
   verifyContractSignature,
-} from "../../walletSignature.ts";
+} from "../../lib/walletSignature.ts";
+import { CallError, overloaded } from "../../runtime/calls/calls.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { issuePasswordlessToken } from "../etcd/tokens.ts";
 import type { JobQueue } from "../load/jobQueue.ts";

@@ -7,8 +7,8 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
 import { quoted } from "../../errors.ts";
+import type { CallContract } from "../../lib/walletSignature.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
-import type { CallContract } from "../../walletSignature.ts";
 import { RequestError } from "../message/problem.ts";
 
 /**

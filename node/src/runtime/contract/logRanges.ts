@@ -1,6 +1,6 @@
 /** Searches a span of blocks for logs, in ranges as large as the endpoint allows. Free plans allow only 5 to 10 blocks. */
 import { ClusterError } from "../../errors.ts";
-import { createRangeSize } from "../../rangeSize.ts";
+import { createRangeSize } from "../../lib/rangeSize.ts";
 
 export type BlockRange = { readonly from: bigint; readonly to: bigint };
 

@@ -1,6 +1,6 @@
 /** The latest mandates and how they began, for display: who led, and who voted against whom. */
 import { setTimeout as pause } from "node:timers/promises";
-import { findBlockByAge } from "../../blockSearch.ts";
+import { findBlockByAge } from "../../lib/blockSearch.ts";
 import type { Block, ChainView, Log } from "../ports.ts";
 import { createLogRanges } from "./logRanges.ts";
 import type { MemberNames } from "./memberNames.ts";

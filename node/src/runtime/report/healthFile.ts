@@ -7,8 +7,9 @@
  *
  * @see https://github.com/Dstack-TEE/dstack, docs/app-health-checks.md
  */
-import { writeDurably } from "../../durableFile.ts";
+
 import { getErrorMessage } from "../../errors.ts";
+import { writeDurably } from "../../lib/durableFile.ts";
 import { trackRepeatedFailures } from "../lib/repeatedFailures.ts";
 import type { Log } from "../ports.ts";
 

@@ -3,8 +3,8 @@
  */
 import { open, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { writeDurably } from "../../durableFile.ts";
-import { makeFolder } from "../../folder.ts";
+import { writeDurably } from "../../lib/durableFile.ts";
+import { makeFolder } from "../../lib/folder.ts";
 import { cid as cidSchema } from "./cid.ts";
 import { partBytes } from "./parts.ts";
 

@@ -4,7 +4,7 @@
  */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { listFiles } from "../../folderSize.ts";
+import { listFiles } from "../../lib/folderSize.ts";
 import type { MemberContext } from "./table.ts";
 
 /** A restore may bring a file long before its row. */

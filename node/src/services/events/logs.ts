@@ -1,7 +1,7 @@
 /** Reads blocks and events from an RPC endpoint, up to the number of events that fit in one report. */
 import { ClusterError } from "../../errors.ts";
 import { z } from "../../framework/service.ts";
-import { createRangeSize, type RangeSize } from "../../rangeSize.ts";
+import { createRangeSize, type RangeSize } from "../../lib/rangeSize.ts";
 import { truncateEventData } from "./abi.ts";
 import { type Log, logSchema } from "./seals.ts";
 import type { Block, ReadPosition } from "./tables.ts";

@@ -2,7 +2,7 @@
  * Decides which blocks are settled, and which of the newer ones are worth reading one by one. A block is settled once
  * the endpoint can be assumed to have its logs. That is a matter of time, not of the number of blocks after it.
  */
-import { findBlockByAge } from "../../blockSearch.ts";
+import { findBlockByAge } from "../../lib/blockSearch.ts";
 import { fetchHeader, type ReadPlan, type Rpc } from "./logs.ts";
 import type { Block } from "./tables.ts";
 

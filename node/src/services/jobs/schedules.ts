@@ -3,9 +3,9 @@
  * funded in advance by their creator, each with its own `notBefore`.
  */
 
-import { calendarExpected, nextDueTime, parseCalendar } from "../../calendar.ts";
 import { type Service, type Timer, z } from "../../framework/service.ts";
-import { findTimeZoneProblem } from "../../timeZone.ts";
+import { calendarExpected, nextDueTime, parseCalendar } from "../../lib/calendar.ts";
+import { findTimeZoneProblem } from "../../lib/timeZone.ts";
 import { authenticateCall, signatureFields } from "../signed.ts";
 import { createJob } from "./createJob.ts";
 import { type JobCall, requireChainTime } from "./findJob.ts";

@@ -8,8 +8,8 @@
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { writeDurably } from "../../durableFile.ts";
-import { makeFolder } from "../../folder.ts";
+import { writeDurably } from "../../lib/durableFile.ts";
+import { makeFolder } from "../../lib/folder.ts";
 import type { Log } from "../../runtime/ports.ts";
 import type { Certificate } from "../quote/certificates.ts";
 import { formatModel, type Model } from "../quote/pck.ts";

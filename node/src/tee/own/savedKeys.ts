@@ -6,7 +6,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { z } from "zod";
-import { writeDurably } from "../../durableFile.ts";
+import { writeDurably } from "../../lib/durableFile.ts";
 import { secretsByRootSchema } from "../../runtime/secrets/secretExchange.ts";
 
 const hex = (bytes: number) => z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`));

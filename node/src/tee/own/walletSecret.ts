@@ -11,9 +11,9 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { syncFolder, writeDurably } from "../../durableFile.ts";
+import { syncFolder, writeDurably } from "../../lib/durableFile.ts";
+import { decodeText } from "../../lib/textFile.ts";
 import type { Log } from "../../runtime/ports.ts";
-import { decodeText } from "../../textFile.ts";
 
 /**
  * @param bytes the file's content, which a person may have restored from a backup

@@ -7,7 +7,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import type { MemberId } from "../../consensus/state/ids.ts";
-import { writeDurably } from "../../durableFile.ts";
+import { writeDurably } from "../../lib/durableFile.ts";
 import type { Rejections } from "../rejections.ts";
 import { createStreamListeners } from "./streamListeners.ts";
 import type { Streams } from "./streams.ts";

@@ -4,11 +4,11 @@
  * Linux only: /proc shows which member opened a connection.
  */
 
+import { host } from "../../../clusterAccess/ports.ts";
 import { StartError } from "../../../lib/failure.ts";
 import { openLink } from "../../../local/network/link.ts";
 import { startPeerProxy } from "../../../local/network/peerProxy.ts";
 import { canFindSocketOwners, findSocketOwner } from "../../../local/network/socketOwner.ts";
-import { host } from "../../../target/ports.ts";
 
 export type PeerNetwork = {
   /** The port that each member advertises to the others, by position. */

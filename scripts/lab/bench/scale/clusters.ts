@@ -1,7 +1,7 @@
 /** Starts fresh clusters for one part of `bench --scale`, and removes them afterwards. */
 import { copyFileSync, globSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import { makeFolder } from "../../../../node/src/folder.ts";
+import { makeFolder } from "../../../../node/src/lib/folder.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
 import type { AdaptNode } from "../../../local/context.ts";

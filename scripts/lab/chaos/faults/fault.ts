@@ -1,7 +1,8 @@
 /** Defines a fault: how it is injected into the cluster under test, and how it is healed. */
+
+import { getInitialNodeNumbers } from "../../../clusterAccess/ports.ts";
 import type { Random } from "../../../lib/random.ts";
 import type { EnvironmentFaultRequest } from "../../../local/control/messages.ts";
-import { getInitialNodeNumbers } from "../../../target/ports.ts";
 import type { Capability, ClusterUnderTest } from "../../clusterUnderTest.ts";
 import type { LongReadClient } from "../clients/longReadClient.ts";
 

@@ -6,8 +6,8 @@
  */
 import { createHmac } from "node:crypto";
 import { z } from "zod";
+import { findMembers } from "../../../clusterAccess/find.ts";
 import { loadOrCreateKey } from "../../../lib/key.ts";
-import { findMembers } from "../../../target/find.ts";
 import { type Market, openMarket } from "../../worker/market.ts";
 import { hardware, refuse, toCapabilities } from "../fields.ts";
 import { type Adapter, defineWrite, registerWorker, type WriteHandler } from "../writes.ts";

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { z } from "zod";
-import { writeDurably } from "../../../../node/src/durableFile.ts";
+import { writeDurably } from "../../../../node/src/lib/durableFile.ts";
 import { describeError } from "../../../lib/failure.ts";
 import { readJson } from "../../../lib/readJson.ts";
 

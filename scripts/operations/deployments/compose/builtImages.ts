@@ -1,9 +1,9 @@
 /** Finds the images of services with `build`. Members build nothing, so Compose has to build them first. */
 import { z } from "zod";
 import { isLoopback } from "../../../../node/src/config/rpcUrls.ts";
+import { DockerError, docker } from "../../../clusterAccess/docker/docker.ts";
 import { readJson } from "../../../lib/readJson.ts";
 import { shellWord } from "../../../lib/shellWord.ts";
-import { DockerError, docker } from "../../../target/docker/docker.ts";
 import type { Service } from "./schema.ts";
 
 /**

@@ -6,13 +6,17 @@ import { expect } from "vitest";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof } from "../../../../node/src/runtime/attestation.ts";
 import type { Block } from "../../../../node/src/runtime/ports.ts";
+import { localRpcUrl } from "../../../../scripts/clusterAccess/addresses.ts";
+import { guestSocket } from "../../../../scripts/clusterAccess/layout.ts";
+import {
+  findBasePort,
+  getNodePorts,
+  getPccsPort,
+} from "../../../../scripts/clusterAccess/ports.ts";
+import { readRecord } from "../../../../scripts/clusterAccess/record.ts";
 import type { Command } from "../../../../scripts/lib/child.ts";
 import type { Cluster } from "../../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../../scripts/local/launch.ts";
-import { localRpcUrl } from "../../../../scripts/target/addresses.ts";
-import { guestSocket } from "../../../../scripts/target/layout.ts";
-import { findBasePort, getNodePorts, getPccsPort } from "../../../../scripts/target/ports.ts";
-import { readRecord } from "../../../../scripts/target/record.ts";
 import {
   type Counter,
   getJson,

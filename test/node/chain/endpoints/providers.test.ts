@@ -2,11 +2,11 @@
 
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import type { ClusterChain } from "../../../../node/src/chain/chain.ts";
+import { verifyContractSignature } from "../../../../node/src/lib/walletSignature.ts";
 import { eventsByTopic } from "../../../../node/src/services/events/abi.ts";
 import { readSource } from "../../../../node/src/services/events/follow.ts";
 import { fetchHeader } from "../../../../node/src/services/events/logs.ts";
 import { membershipEvents } from "../../../../node/src/services/events/membership.ts";
-import { verifyContractSignature } from "../../../../node/src/walletSignature.ts";
 import {
   lateLogs,
   overDailyLimit,

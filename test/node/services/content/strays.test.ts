@@ -1,8 +1,8 @@
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { listFiles, measureFolder } from "../../../../node/src/folderSize.ts";
 import { service } from "../../../../node/src/framework/service.ts";
+import { listFiles, measureFolder } from "../../../../node/src/lib/folderSize.ts";
 import { computeCid } from "../../../../node/src/services/content/cid.ts";
 import { createStrayCollector, strayMsMax } from "../../../../node/src/services/content/strays.ts";
 import { declareReports, fields } from "../../../../node/src/services/content/table.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nextDueTime, parseCalendar } from "../../../../node/src/calendar.ts";
+import { nextDueTime, parseCalendar } from "../../../../node/src/lib/calendar.ts";
 
 function next(when: string, zone: string, after: string): string | null {
   const calendar = parseCalendar(when) ?? expect.unreachable();

@@ -7,7 +7,7 @@ import {
   relayProgramPath,
   sendToRelay,
 } from "../../../../node/src/transport/streams/relaySockets.ts";
-import { buildReservationMs, findBasePort } from "../../../../scripts/target/ports.ts";
+import { buildReservationMs, findBasePort } from "../../../../scripts/clusterAccess/ports.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { bob } from "../support.ts";

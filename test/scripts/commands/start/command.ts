@@ -5,12 +5,12 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
+import { createLayout } from "../../../../scripts/clusterAccess/layout.ts";
+import { findBasePort } from "../../../../scripts/clusterAccess/ports.ts";
+import { readRecord } from "../../../../scripts/clusterAccess/record.ts";
 import { isRunning } from "../../../../scripts/lib/identity.ts";
 import type { RecordedProcess } from "../../../../scripts/lib/supervisor.ts";
 import { pollUntil } from "../../../../scripts/lib/wait.ts";
-import { createLayout } from "../../../../scripts/target/layout.ts";
-import { findBasePort } from "../../../../scripts/target/ports.ts";
-import { readRecord } from "../../../../scripts/target/record.ts";
 import { program } from "../../../support/commandLine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 

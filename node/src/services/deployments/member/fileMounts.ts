@@ -2,7 +2,7 @@
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
-import { makeFolder, makePrivateFolder } from "../../../folder.ts";
+import { makeFolder, makePrivateFolder } from "../../../lib/folder.ts";
 import { type FileEntry, isBelow, unpackedBytesMax } from "../files.ts";
 import type { Deployment } from "../tables.ts";
 import type { FileMount } from "./containerConfig.ts";

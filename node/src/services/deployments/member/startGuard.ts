@@ -5,7 +5,7 @@
 import { connect } from "node:net";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { makeFolder } from "../../../folder.ts";
+import { makeFolder } from "../../../lib/folder.ts";
 import type { Replica } from "../tables.ts";
 import { createNamedContainer, emptyComposeLabels, type WorkloadHost } from "./containers.ts";
 import {

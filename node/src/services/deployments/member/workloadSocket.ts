@@ -10,8 +10,8 @@ import { chmod, rm } from "node:fs/promises";
 import { STATUS_CODES } from "node:http";
 import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import { makeFolder } from "../../../folder.ts";
 import type { At } from "../../../framework/service.ts";
+import { makeFolder } from "../../../lib/folder.ts";
 import { sortedJson } from "../../typedCall.ts";
 
 export type SocketContext = Pick<

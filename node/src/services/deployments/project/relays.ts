@@ -13,9 +13,9 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { makeFolder } from "../../../folder.ts";
 import type { At } from "../../../framework/service.ts";
 import type { MemberStreams, RelayEntrance } from "../../../framework/streams.ts";
+import { makeFolder } from "../../../lib/folder.ts";
 import type { WorkloadHost } from "../member/containers.ts";
 import { oneAtATime } from "../member/oneAtATime.ts";
 import type { deploymentTables } from "../tables.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { memberUrl, postPinned } from "../../../scripts/target/request.ts";
-import { signInAtAnyMember } from "../../../scripts/target/signIn.ts";
+import { memberUrl, postPinned } from "../../../scripts/clusterAccess/request.ts";
+import { signInAtAnyMember } from "../../../scripts/clusterAccess/signIn.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 const respondWith = (status: number) =>

@@ -5,9 +5,9 @@ import { text as readText } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
-import { get, postPinned } from "../../../scripts/target/request.ts";
-import { PinMismatchError } from "../../../scripts/target/tls.ts";
-import { createTransport, defaultTransport } from "../../../scripts/target/transport.ts";
+import { get, postPinned } from "../../../scripts/clusterAccess/request.ts";
+import { PinMismatchError } from "../../../scripts/clusterAccess/tls.ts";
+import { createTransport, defaultTransport } from "../../../scripts/clusterAccess/transport.ts";
 import { listenLocally, serveHttp } from "../../support/servers.ts";
 
 test("a member that accepts the connection and never responds is named in the error", async () => {

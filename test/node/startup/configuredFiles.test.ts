@@ -2,12 +2,12 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { FilePaths } from "../../node/src/config/config.ts";
-import { type Files, readFiles } from "../../node/src/files.ts";
-import { createTlsIdentity } from "../../node/src/transport/identity.ts";
-import { temporaryFolder } from "../support/folders.ts";
-import { recordingLog } from "../support/recorders.ts";
-import { createTestPki } from "./tee/simulatedPccs.ts";
+import type { FilePaths } from "../../../node/src/config/config.ts";
+import { type Files, readFiles } from "../../../node/src/startup/configuredFiles.ts";
+import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { recordingLog } from "../../support/recorders.ts";
+import { createTestPki } from "../tee/simulatedPccs.ts";
 
 const noFiles: FilePaths = {
   attestationRoot: undefined,

@@ -7,8 +7,8 @@ import {
 } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { expect, test } from "vitest";
-import { signatureFields } from "../../node/src/services/signed.ts";
-import { normalizeSignature, recoverHashSigner } from "../../node/src/walletSignature.ts";
+import { normalizeSignature, recoverHashSigner } from "../../../node/src/lib/walletSignature.ts";
+import { signatureFields } from "../../../node/src/services/signed.ts";
 
 const account = privateKeyToAccount(`0x${"17".repeat(32)}`);
 const order = 0xfffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141n;

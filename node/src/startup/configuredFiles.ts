@@ -3,16 +3,16 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import type { ClientTls, FilePaths } from "./config/config.ts";
-import type { ServerTls } from "./http/tls.ts";
-import type { Log } from "./runtime/ports.ts";
-import { type OsMeasurements, readOsMeasurements } from "./tee/osMeasurements.ts";
-import { readSavedKeys, type SavedKeys, savedKeysPath } from "./tee/own/savedKeys.ts";
-import { readWalletSecret } from "./tee/own/walletSecret.ts";
-import type { Certificate } from "./tee/quote/certificates.ts";
-import { readRoot } from "./tee/quote/chainOfTrust.ts";
-import { intelRoot } from "./tee/quote/intelRoot.ts";
-import { extractPem } from "./textFile.ts";
+import type { ClientTls, FilePaths } from "../config/config.ts";
+import type { ServerTls } from "../http/tls.ts";
+import { extractPem } from "../lib/textFile.ts";
+import type { Log } from "../runtime/ports.ts";
+import { type OsMeasurements, readOsMeasurements } from "../tee/osMeasurements.ts";
+import { readSavedKeys, type SavedKeys, savedKeysPath } from "../tee/own/savedKeys.ts";
+import { readWalletSecret } from "../tee/own/walletSecret.ts";
+import type { Certificate } from "../tee/quote/certificates.ts";
+import { readRoot } from "../tee/quote/chainOfTrust.ts";
+import { intelRoot } from "../tee/quote/intelRoot.ts";
 
 export type Files = {
   readonly attestationRoot: Certificate;

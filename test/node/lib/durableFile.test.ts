@@ -2,10 +2,10 @@ import { fstatSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { writeDurably } from "../../node/src/durableFile.ts";
-import { makeFolder } from "../../node/src/folder.ts";
-import { temporaryFolder } from "../support/folders.ts";
-import { listSources } from "../support/imports.ts";
+import { writeDurably } from "../../../node/src/lib/durableFile.ts";
+import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { listSources } from "../../support/imports.ts";
 
 test("the content is synced before the file has its name, and the folders afterwards", async () => {
   const outer = temporaryFolder();
@@ -39,7 +39,7 @@ test("a failed write keeps the old content, and leaves nothing else", async () =
 
 test("no other code renames, links or syncs files, except for these reasons", () => {
   const reasons = {
-    "node/src/durableFile.ts": "is the one function",
+    "node/src/lib/durableFile.ts": "is the one function",
     "node/src/storage/damagedFiles.ts": "moves a damaged file aside",
     "node/src/storage/disk.ts": "serves the journal, which writes into open files",
     "node/src/telemetry/logFile.ts": "rotates a log",

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readRecord } from "../../../scripts/target/record.ts";
+import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 /** As commit d805584 wrote it, except for the folder. */

@@ -1,7 +1,7 @@
 /** `cluster.json`: describes the cluster in a data directory, and lists its running processes. */
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { writeDurably } from "../../node/src/durableFile.ts";
+import { writeDurably } from "../../node/src/lib/durableFile.ts";
 import { StartError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
 import { nodeNumberMax } from "./ports.ts";

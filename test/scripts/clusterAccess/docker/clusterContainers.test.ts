@@ -4,8 +4,8 @@ import {
   findNodeContainer,
   getPeerHostName,
   labels,
-} from "../../../../scripts/target/docker/clusterContainers.ts";
-import type { ContainerDescription } from "../../../../scripts/target/docker/descriptions.ts";
+} from "../../../../scripts/clusterAccess/docker/clusterContainers.ts";
+import type { ContainerDescription } from "../../../../scripts/clusterAccess/docker/descriptions.ts";
 
 function container(
   service: string,

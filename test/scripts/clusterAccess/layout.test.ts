@@ -8,7 +8,7 @@ import {
   guestSocket,
   makeSocketDir,
   removeTemporarySockets,
-} from "../../../scripts/target/layout.ts";
+} from "../../../scripts/clusterAccess/layout.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 test("sockets are placed in the data directory if their paths are short enough", async () => {

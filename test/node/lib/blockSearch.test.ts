@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { findBlockByAge } from "../../node/src/blockSearch.ts";
+import { findBlockByAge } from "../../../node/src/lib/blockSearch.ts";
 
 async function search(newestNumber: number, getTimeMs: (number: number) => number, ageMs: number) {
   let calls = 0;

@@ -3,18 +3,18 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { main as store } from "../../../scripts/commands/store/main.ts";
-import { UsageError } from "../../../scripts/lib/command.ts";
-import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import {
   findContract,
   findLocalCluster,
   findMembers,
   locateLocalCluster,
-} from "../../../scripts/target/find.ts";
-import { createLayout } from "../../../scripts/target/layout.ts";
-import { getChainPort } from "../../../scripts/target/ports.ts";
-import { writeRecord } from "../../../scripts/target/record.ts";
+} from "../../../scripts/clusterAccess/find.ts";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { getChainPort } from "../../../scripts/clusterAccess/ports.ts";
+import { writeRecord } from "../../../scripts/clusterAccess/record.ts";
+import { main as store } from "../../../scripts/commands/store/main.ts";
+import { UsageError } from "../../../scripts/lib/command.ts";
+import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { listenLocally, serveHttp } from "../../support/servers.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseDescriptions } from "../../../../scripts/target/docker/descriptions.ts";
+import { parseDescriptions } from "../../../../scripts/clusterAccess/docker/descriptions.ts";
 
 test("a container's description has its configuration and its state", () => {
   const inspected = {

@@ -2,9 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readCertificate } from "../../node/src/config/values.ts";
-import { readRoot } from "../../node/src/tee/quote/chainOfTrust.ts";
-import { intelRoot } from "../../node/src/tee/quote/intelRoot.ts";
+import { readCertificate } from "../../../node/src/config/values.ts";
 import {
   extractPem,
   linesIn,
@@ -12,8 +10,10 @@ import {
   readEnvironmentText,
   readText,
   readTextIfExists,
-} from "../../node/src/textFile.ts";
-import { temporaryFolder } from "../support/folders.ts";
+} from "../../../node/src/lib/textFile.ts";
+import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
+import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 function writeTempFile(content: string | Uint8Array): string {
   const file = join(temporaryFolder(), "brought");

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { describeTimeZone, findTimeZoneProblem, formatLocalTime } from "../../node/src/timeZone.ts";
+import {
+  describeTimeZone,
+  findTimeZoneProblem,
+  formatLocalTime,
+} from "../../../node/src/lib/timeZone.ts";
 
 test.each([
   ["BST", "Asia/Dhaka"],

@@ -3,7 +3,7 @@ import { readdirSync, realpathSync, rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
-import { makePrivateFolder } from "../../node/src/folder.ts";
+import { makePrivateFolder } from "../../node/src/lib/folder.ts";
 import { StartError } from "../lib/failure.ts";
 import { nodeNumberMax } from "./ports.ts";
 

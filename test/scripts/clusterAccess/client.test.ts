@@ -1,9 +1,9 @@
 /** Calls to a cluster's services tell a wrong URL from a member that is unavailable for a moment. */
 import { expect, test } from "vitest";
 import { DoNotRetryError } from "../../../node/client/errors.ts";
-import { openClient, transferBytes } from "../../../scripts/target/client.ts";
-import { createFailover } from "../../../scripts/target/failover.ts";
-import { fetchDomain } from "../../../scripts/target/identify.ts";
+import { openClient, transferBytes } from "../../../scripts/clusterAccess/client.ts";
+import { createFailover } from "../../../scripts/clusterAccess/failover.ts";
+import { fetchDomain } from "../../../scripts/clusterAccess/identify.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 const [contract, otherContract] = [`0x${"11".repeat(20)}`, `0x${"22".repeat(20)}`];

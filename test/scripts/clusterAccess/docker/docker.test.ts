@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { describeFailure, docker } from "../../../../scripts/clusterAccess/docker/docker.ts";
+import { parseContainerStates } from "../../../../scripts/clusterAccess/docker/inspect.ts";
 import { parseContainers } from "../../../../scripts/lab/containers/project.ts";
-import { describeFailure, docker } from "../../../../scripts/target/docker/docker.ts";
-import { parseContainerStates } from "../../../../scripts/target/docker/inspect.ts";
 
 test("a failure names the command and includes Docker's last output", () => {
   const stderr = `${"pulling\n".repeat(50)}\nno such service: node7\n`;

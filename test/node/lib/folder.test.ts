@@ -1,9 +1,9 @@
 import { chmodSync, existsSync, globSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { makeFolder, makePrivateFolder } from "../../node/src/folder.ts";
-import { describeError } from "../../scripts/lib/failure.ts";
-import { temporaryFolder } from "../support/folders.ts";
+import { makeFolder, makePrivateFolder } from "../../../node/src/lib/folder.ts";
+import { describeError } from "../../../scripts/lib/failure.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 test("makeFolder creates missing parents and returns the folders that it created", async () => {
   const top = join(temporaryFolder(), "some");

@@ -5,8 +5,8 @@ import {
   MemberError,
   NoMemberError,
   UnknownOutcomeError,
-} from "../../../scripts/target/failover.ts";
-import { checkHealth, orderByHealth } from "../../../scripts/target/health.ts";
+} from "../../../scripts/clusterAccess/failover.ts";
+import { checkHealth, orderByHealth } from "../../../scripts/clusterAccess/health.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 const healthy = () => serveHttp((_request, response) => response.end('{"health":"true"}'));
