@@ -3,7 +3,7 @@
  * starts it, so its contracts, guest agents and data are the released ones too. The sources come from git's history.
  *
  * The cluster goes from 0.1.0 to 0.2.0, and then to the current sources. New features are tried after each step. A
- * second cluster begins with the release after 0.2.0.
+ * second cluster begins with 0.3.0.
  */
 
 import { hash } from "node:crypto";

@@ -72,7 +72,6 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   let { durableFiles } = options;
   /** Until the store is up to date, unknown files are kept, because they may belong to an interrupted transfer. */
   let phase: "starting" | "running" | "closed" = "starting";
-  const openedMs = performance.now();
   let switchStore = (): void => undefined;
 
   function deleteUnneeded(): void {
@@ -154,11 +153,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       maintenance.run(data, mayClean);
       scrubber.run(data);
     },
-    checkOnly({ data }) {
-      if (phase === "closed" || performance.now() - openedMs < rejoinMs) return;
-      maintenance.run(data, false);
-      scrubber.run(data);
-    },
+    checkOnly: createEarlyCheck(components, () => phase === "closed"),
     ...createPeerMethods(components),
     ...createReports(directory, components),
   };
@@ -193,6 +188,18 @@ function openStagedFiles(
     belongsInFile: (key, valueBytes) =>
       valueBytes >= storedBytesMin && !inMemoryKeys.some((keys) => isWithin(key, keys)),
   });
+}
+
+function createEarlyCheck(
+  { maintenance, scrubber }: Components,
+  isClosed: () => boolean,
+): StoreFiles["checkOnly"] {
+  const dueMs = performance.now() + rejoinMs;
+  return ({ data }) => {
+    if (isClosed() || performance.now() < dueMs) return;
+    maintenance.run(data, false);
+    scrubber.run(data);
+  };
 }
 
 function createPeerMethods({
