@@ -74,6 +74,8 @@ services:
       ROOT_PASSWORD: "none"
       # Services of your own: files of the image, separated by commas.
       SERVICES: ""
+      # The built-in services that run: "all" that the image has, "none", or names such as "counter,flags".
+      SERVICES_ON: "all"
       SERVICES_OFF: ""
       # PostgreSQL, for a mirror of events and jobs; this file is public, so the password has its own place.
       DATABASE_URL: ""

@@ -67,7 +67,7 @@ async function main(): Promise<void> {
   });
   const metrics = createMetrics();
   const { files } = filesResult;
-  const services = await loadServices(config.services, config, config.servicesOff);
+  const services = await loadServices(config.services, config, config);
   const node = await startNode({
     config,
     environment: process.env,

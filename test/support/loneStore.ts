@@ -6,8 +6,7 @@ import { createHandlers, type Host } from "../../node/src/framework/command.ts";
 import { CallError } from "../../node/src/runtime/calls/calls.ts";
 import type { StoreAccess } from "../../node/src/runtime/nodeApi.ts";
 import { measureStoreSize } from "../../node/src/runtime/state/replicated.ts";
-import { aliases } from "../../node/src/services/aliases.ts";
-import { services } from "../../node/src/services/registry.ts";
+import { aliases, services } from "../../node/src/services/registry.ts";
 import {
   createLookup,
   type ExternalAuth,

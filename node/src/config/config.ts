@@ -2,7 +2,8 @@
  * A node's configuration: environment variables, read once.
  *
  * All problems are reported together. Each problem names its variable, what was wrong and what was expected. Messages
- * never include a URL, as it may contain credentials. An empty variable counts as not set.
+ * never include a URL, as it may contain credentials. An empty variable counts as not set, except for
+ * SERVICES_ON: a list that is empty by mistake must not turn on every service.
  */
 
 import type { z } from "zod";
@@ -113,6 +114,8 @@ export type Config = {
   readonly rootPassword: string | null;
   /** Paths of modules that define additional services. */
   readonly services: readonly string[];
+  /** Names of the built-in services that this node loads; null for all that its image has. */
+  readonly servicesOn: readonly string[] | null;
   /** Names of built-in services that this node does not load. */
   readonly servicesOff: readonly string[];
   /** A PostgreSQL database for a mirror of events and jobs; null for none. */
@@ -185,7 +188,7 @@ export function readConfig(
   args: readonly string[] = [],
 ): ReadConfigResult {
   const nonEmpty = Object.fromEntries(
-    Object.entries(environment).filter(([, value]) => value !== ""),
+    Object.entries(environment).filter(([name, value]) => value !== "" || name === "SERVICES_ON"),
   );
   const options = parseArguments(args);
   const resolved = resolveAliases({ ...nonEmpty, ...options.variables });
@@ -274,6 +277,7 @@ function toConfig(variables: Variables): Config {
     healthFile: variables.HEALTH_FILE ?? null,
     hasSnakeCase: variables.SNAKE_CASE === "on",
     services: variables.SERVICES,
+    servicesOn: variables.SERVICES_ON === "all" ? null : variables.SERVICES_ON,
     servicesOff: variables.SERVICES_OFF,
     databaseUrl: withPassword(variables.DATABASE_URL, variables.DATABASE_PASSWORD),
     ipfsApiUrl: variables.IPFS_API_URL ?? null,

@@ -129,6 +129,7 @@ export const schema = z.object({
   HEALTH_FILE: text("a file's path", (value) => value).optional(),
   SNAKE_CASE: oneOf(["off", "on"]).default("off"),
   SERVICES: text("files, separated by commas", (value) => value.split(",")).default([]),
+  SERVICES_ON: text("all, none, or names separated by commas", readServicesOn).default("all"),
   SERVICES_OFF: text("names, separated by commas", (value) =>
     value.split(",").map((name) => name.trim()),
   ).default([]),
@@ -180,6 +181,13 @@ export function readTcbPolicy(value: string): TcbStatus[] | undefined {
 export function readDamageIds(value: string): string[] | undefined {
   const ids = value.split(",").map((id) => id.trim());
   return ids.every((id) => /^[0-9a-f]{16}$/.test(id)) ? ids : undefined;
+}
+
+function readServicesOn(value: string): "all" | string[] | undefined {
+  if (value === "all") return value;
+  if (value === "none") return [];
+  const names = value.split(",").map((name) => name.trim());
+  return names.includes("") ? undefined : names;
 }
 
 function readRecipients(value: string): string[] | undefined {

@@ -3,7 +3,13 @@ import { type HttpServer, httpLimits, startHttp } from "../http/server.ts";
 import type { Backups } from "../runtime/backup/backups.ts";
 import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
-import { aliases, replaceableRoutes, summaries } from "../services/load.ts";
+import {
+  availableNames,
+  listDisabled,
+  loadAliases,
+  replaceableRoutes,
+  summaries,
+} from "../services/load.ts";
 import { withCallLogging } from "../telemetry/debugLog.ts";
 import { certifyClient } from "../transport/certificate.ts";
 import { admitWorkload, getAttestation } from "./attestation.ts";
@@ -50,9 +56,9 @@ export async function serveClients(
     restores,
     service,
     services,
-    aliases,
+    aliases: await loadAliases(services),
     hasSnakeCase: config.hasSnakeCase,
-    servicesOff: config.servicesOff,
+    servicesOff: listDisabled(config, availableNames),
     summaries,
     replaceableRoutes,
     callContract: async (to, data) => (await context.callContract?.(to, data)) ?? null,

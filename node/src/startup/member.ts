@@ -18,7 +18,7 @@ import { toProofJson } from "../runtime/proofs/proof.ts";
 import { explainRecordingDelay } from "../runtime/report/unrecordedLeader.ts";
 import { secretsService } from "../runtime/secrets/secretExchange.ts";
 import { formatsService } from "../runtime/state/memberFormats.ts";
-import { aliases, formerIncrementAt } from "../services/load.ts";
+import { formerIncrementAt, loadAliases } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
 import { openLastSignedFile } from "../storage/lastSignedFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
@@ -65,7 +65,7 @@ export async function createMember(
     makeSalt,
     rootPassword: config.rootPassword,
     services,
-    aliases,
+    aliases: await loadAliases(services),
     listOtherMembers: formats.listOthers,
     sweepers: [formats],
     async handleMemberRequest(service, payload, from) {

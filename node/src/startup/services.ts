@@ -7,10 +7,13 @@ import { pathToFileURL } from "node:url";
 import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import {
+  availableNames,
   type ExternalSystems,
+  findSelectionProblem,
+  listDisabled,
   loadBuiltIn,
   noExternalSystems,
-  validateDisabledServices,
+  type ServiceSelection,
 } from "../services/load.ts";
 
 export type ServicesFault = { readonly code: "services.unusable" };
@@ -18,18 +21,17 @@ export class ServicesError extends ClusterError<ServicesFault> {}
 
 /**
  * @param files modules that export one or more services
- * @param disabledNames names of built-in services to leave out
+ * @param selection which built-in services to run
  * @throws ServicesError with the file's name, and what was expected
  */
 export async function loadServices(
   files: readonly string[],
   externalSystems: ExternalSystems = noExternalSystems,
-  disabledNames: readonly string[] = [],
+  selection: ServiceSelection = { servicesOn: null, servicesOff: [] },
 ): Promise<readonly AnyService[]> {
-  const refusal = validateDisabledServices(disabledNames, externalSystems);
-  if (refusal !== null)
-    throw new ServicesError({ code: "services.unusable" }, `SERVICES_OFF: ${refusal}`);
-  const builtIn = await loadBuiltIn(externalSystems, disabledNames);
+  const problem = findSelectionProblem(selection, externalSystems, availableNames);
+  if (problem !== null) throw new ServicesError({ code: "services.unusable" }, problem);
+  const builtIn = await loadBuiltIn(externalSystems, listDisabled(selection, availableNames));
   const loaded = (await Promise.all(files.map(loadServiceFile))).flat();
   for (const [index, { name }] of loaded.entries()) {
     const isDuplicate = loaded.findIndex((other) => other.name === name) < index;

@@ -16,7 +16,12 @@ import { pollUntil } from "../../lib/wait.ts";
 import { readContractFile } from "../../local/chain/contractFile.ts";
 import { hasStarted, whyNotServing } from "../../local/node.ts";
 import { advanceClockForJobs } from "./clock.ts";
-import { type DevelopmentChain, followDeploymentBook, followGovernance } from "./governance.ts";
+import {
+  type DevelopmentChain,
+  followDeploymentBook,
+  followGovernance,
+  lacksEvents,
+} from "./governance.ts";
 import { formatReadyMessage } from "./readyMessage.ts";
 
 const responseTimeoutMs = 30_000;
@@ -85,6 +90,7 @@ async function waitUntilServing(urls: readonly string[]): Promise<void> {
 
 /** The cluster is useful without these contracts, so a failure is only reported. */
 async function followContracts(chain: DevelopmentChain, member: string): Promise<void> {
+  if (await lacksEvents(member)) return;
   const warn = (contractName: string, command: string) => (error: unknown) =>
     printLine(
       `The nodes do not follow ${contractName}: ${describeError(error)}. Run: npx dstack-cluster ${command}`,

@@ -20,6 +20,14 @@ const responseTimeoutMs = 30_000;
 const leaderWaitMsMax = 30_000;
 const [ok, unauthorized, notFound, unavailable] = [200, 401, 404, 503];
 
+/** Whether the member runs without the service `events`, and so cannot follow any contract. */
+export async function lacksEvents(member: string): Promise<boolean> {
+  const url = `${member}/api/v1/events/summary/stats?consistency=local`;
+  // If the member is unreachable, the attempt to follow a contract reports that.
+  const response = await get(url, responseTimeoutMs).catch(() => null);
+  return response?.status === notFound;
+}
+
 /**
  * Makes the members follow the governance contracts, without waiting until they have read the events. Event sources
  * that an earlier start or a user has set are kept.

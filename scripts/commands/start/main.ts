@@ -136,7 +136,8 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
 /** A cluster is useful without governance, so a failure is only reported. */
 async function setUpGovernance(cluster: Cluster, report: (line: string) => void): Promise<void> {
   // Loaded only now, because it would delay the start.
-  const { followDeploymentBook, followGovernance } = await import("./governance.ts");
+  const { followDeploymentBook, followGovernance, lacksEvents } = await import("./governance.ts");
+  if (await lacksEvents(firstNodeUrl(cluster))) return;
   try {
     await followGovernance(cluster, firstNodeUrl(cluster));
   } catch (error) {

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { RefusedError } from "../../../node/client/errors.ts";
 import { parseSteps } from "../../../node/src/http/message/parse.ts";
-import { vramInMb } from "../../../node/src/services/aliasResponses.ts";
+import { vramInMb } from "../../../node/src/services/workers/aliasResponses.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { resolveAlias } from "../../../node/src/framework/alias.ts";
-import { aliases } from "../../../node/src/services/aliases.ts";
+import { aliases } from "../../../node/src/services/registry.ts";
 import { canteen } from "./canteen.ts";
 import { distributedCounter } from "./distributedCounter.ts";
 import {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { otherSystemsVariableNames } from "../../../node/src/config/aliases.ts";
 import { readConfig, variableNames } from "../../../node/src/config/config.ts";
 import type { Environment } from "../../../node/src/config/values.ts";
-import { validateDisabledServices } from "../../../node/src/services/load.ts";
+import { availableNames, findSelectionProblem } from "../../../node/src/services/load.ts";
 
 const required = {
   RPC_URLS: "https://a",
@@ -110,7 +110,7 @@ test("the warning for ENABLE_EVENT_INDEXING names a setting with which a node st
   const [warning = ""] = read({ ENABLE_EVENT_INDEXING: "false" }).warnings;
   const { config } = read({ SERVICES_OFF: /SERVICES_OFF=(\S+)/.exec(warning)?.[1] });
   expect(config.servicesOff).toContain("events");
-  expect(validateDisabledServices(config.servicesOff, config)).toBeNull();
+  expect(findSelectionProblem(config, config, availableNames)).toBeNull();
 });
 
 const canteen = {

@@ -39,6 +39,7 @@ test("only the required variables are needed, and the others have defaults", () 
     confirmations: 1,
     rootPassword: null,
     services: [],
+    servicesOn: null,
     servicesOff: [],
     trustedProxies: [],
     proxyProtocolFrom: [],

@@ -17,8 +17,7 @@ import type { SignedStateProof } from "../../../node/src/runtime/proofs/proof.ts
 import type { ProofFault } from "../../../node/src/runtime/proofs/proofs.ts";
 import type { Receipt } from "../../../node/src/runtime/proofs/receipt.ts";
 import type { ReceiptFault } from "../../../node/src/runtime/proofs/receipts.ts";
-import { aliases } from "../../../node/src/services/aliases.ts";
-import { services } from "../../../node/src/services/registry.ts";
+import { aliases, services } from "../../../node/src/services/registry.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
 import { certifyClient } from "../../../node/src/transport/certificate.ts";
 import { loneStore, loneUrl } from "../../support/loneStore.ts";

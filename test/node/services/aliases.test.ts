@@ -1,8 +1,7 @@
 /** Aliases map the routes of earlier systems to current calls, depending on the request. */
 import { expect, test } from "vitest";
 import { resolveAlias, translateFields } from "../../../node/src/framework/alias.ts";
-import { aliases } from "../../../node/src/services/aliases.ts";
-import { services } from "../../../node/src/services/registry.ts";
+import { aliases, services } from "../../../node/src/services/registry.ts";
 
 const calls = new Map(services.flatMap((of) => of.calls.map((call) => [call.route, call])));
 const findAlias = (route: string) => aliases.find((one) => one.route === route) ?? expect.fail();

@@ -1,10 +1,7 @@
 import { expect, test } from "vitest";
 import { listKeysWithOption } from "../../../node/src/framework/command.ts";
-import {
-  loadBuiltIn,
-  noExternalSystems,
-  validateDisabledServices,
-} from "../../../node/src/services/load.ts";
+import { service } from "../../../node/src/framework/service.ts";
+import { loadAliases, loadBuiltIn, noExternalSystems } from "../../../node/src/services/load.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { isWithin } from "../../../node/src/store/bytes.ts";
 
@@ -23,15 +20,16 @@ test.each([...names.map((name) => [[name]]), [names]])(
   },
 );
 
-test("a service can be disabled only together with the services that depend on it", () => {
-  expect(validateDisabledServices(names, noExternalSystems)).toBeNull();
-  expect(validateDisabledServices(["workers", "reputation"], noExternalSystems)).toMatch(
-    /^jobs needs workers/,
-  );
-  expect(validateDisabledServices(["job"], noExternalSystems)).toMatch(
-    /^expected some of counter, .* got "job"/,
-  );
-  expect(
-    validateDisabledServices(names, { ...noExternalSystems, databaseUrl: "postgres://a/b" }),
-  ).toMatch(/mirror/);
+test("a node has the aliases of the services that it runs, and its own", async () => {
+  const listRoutes = async (...on: readonly string[]) =>
+    (await loadAliases(services.filter(({ name }) => on.includes(name)))).map(({ route }) => route);
+  const own = ["GET /wallet-info", "GET /api/dashboard/stats", "GET /api/p2p/stats"];
+  expect(await listRoutes("counter")).toEqual(own);
+  expect(await listRoutes("workers")).toContain("GET /api/nodes");
+  expect(await listRoutes("workers")).not.toContain("GET /api/jobs");
+});
+
+test("a user's service that replaces a built-in one gets its aliases", async () => {
+  const aliases = await loadAliases([service("jobs", {})]);
+  expect(aliases.map(({ route }) => route)).toContain("GET /api/jobs");
 });

@@ -1,6 +1,6 @@
 /** Jobs, compute nodes and the scheduler's statistics as Fog Compute's clients send and read them. */
 import { z } from "zod";
-import type { schedulerStats } from "../../../../node/src/services/aliasResponses.ts";
+import type { schedulerStats } from "../../../../node/src/services/jobs/aliasResponses.ts";
 import type { HistoryEntry } from "../../../../node/src/services/jobs/schema.ts";
 import type { toJobView } from "../../../../node/src/services/jobs/views.ts";
 import type { WorkerView } from "../../../../node/src/services/workers/view.ts";

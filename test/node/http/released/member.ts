@@ -7,8 +7,8 @@ import {
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
-import { aliases, summaries } from "../../../../node/src/services/load.ts";
-import { services } from "../../../../node/src/services/registry.ts";
+import { summaries } from "../../../../node/src/services/load.ts";
+import { aliases, services } from "../../../../node/src/services/registry.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { loneHost, loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";

@@ -18,7 +18,7 @@ test("the dashboard has each service's statistics, or the reason why they are un
     privacy: "no service here serves anything itself",
   });
   expect(await (await app.request("/api/v1/benchmark")).text()).toContain(
-    "SERVICES_OFF disables benchmark",
+    "SERVICES_OFF or the core image disables benchmark",
   );
 });
 

@@ -3,10 +3,8 @@
  * possible.
  */
 import { z } from "zod";
-import { overview } from "./jobs/totals.ts";
-import { worker as storedWorker } from "./market/workers.ts";
-import type { Circuit } from "./privacy/members.ts";
-import type { WorkerView } from "./workers/view.ts";
+import { worker as storedWorker } from "../market/workers.ts";
+import type { WorkerView } from "./view.ts";
 
 const mbPerGb = 1_024;
 /** The threshold for guessing the unit: a GPU's memory is below this number in GB, and above it in MB. */
@@ -59,55 +57,5 @@ export function toComputeNode(worker: WorkerView): z.output<typeof computeNodeSc
     cpu: worker.capabilities.cpu,
     memory: worker.capabilities.memoryMb / mbPerGb,
     trust: worker.reputation / 1_000,
-  };
-}
-
-const percentage = z.number().nullable().describe("in percent; null while there is no data");
-
-export const schedulerStatsSchema = overview.extend({
-  queueLength: z.int(),
-  slaCompliance: z.record(z.string(), percentage),
-  resourceUtilization: z.object({ cpu: percentage }),
-  optimizationScore: z.number().nullable().describe("null: plans are not stored, so none is rated"),
-});
-
-export function schedulerStats(
-  stats: z.output<typeof overview>,
-): z.output<typeof schedulerStatsSchema> {
-  const { promises, capacity } = stats;
-  const compliance = Object.entries(promises).map(([tier, { kept, broken }]) => {
-    return [tier, percent(kept, kept + broken)] as const;
-  });
-  return {
-    ...stats,
-    queueLength: stats.queue.length,
-    slaCompliance: Object.fromEntries(compliance),
-    resourceUtilization: { cpu: capacity.usedShare === null ? null : 100 * capacity.usedShare },
-    optimizationScore: null,
-  };
-}
-
-function percent(part: number, total: number): number | null {
-  return total === 0 ? null : (100 * part) / total;
-}
-
-/** For these clients, a circuit exists only while requests use it. */
-export function circuitsInUse(circuits: readonly Circuit[]): readonly Circuit[] {
-  return circuits.filter(({ isInUse }) => isInUse);
-}
-
-type Status = {
-  readonly node: { readonly wallet: string | null; readonly instanceId: string | null };
-  readonly chain: { readonly id: number | null; readonly contract: string | null };
-};
-
-export function walletInfo({ node, chain }: Status) {
-  return {
-    address: node.wallet,
-    // The guest agent is the only source of a node's key.
-    wallet_type: "dstack",
-    instance_id: node.instanceId,
-    chain_id: chain.id,
-    contract_address: chain.contract,
   };
 }
