@@ -1,7 +1,7 @@
 /**
- * Copies programs, and every module that they import, as JavaScript: `strip.ts OUTPUT PROGRAM...`,
+ * Copies programs, and every module that they import, as JavaScript: `strip.ts [--core] OUTPUT PROGRAM...`,
  * from the root of the project. Files that no program imports are not copied, so untracked files do
- * not change the image.
+ * not change the image. `--core` leaves out the optional services.
  *
  * Other files that a module names by a URL, such as pages and scripts for browsers, are copied as they are.
  *
@@ -23,6 +23,11 @@ const relativeImport =
 
 /** Files that the module reads or runs, and never imports. */
 const namedFile = /\bnew URL\(\s*"(\.{1,2}\/[^"\n]+\.(?:html|css|js|jsonl|wasm|yaml))"/g;
+
+/** For `--core`: modules, and the files whose code they get. */
+const coreReplacements: ReadonlyMap<string, string> = new Map([
+  ["node/src/services/optional.ts", "node/src/services/noOptional.ts"],
+]);
 
 export type StrippedModule = {
   readonly code: string;
@@ -49,17 +54,20 @@ export function stripModule(file: string, source: string): StrippedModule {
 }
 
 /**
- * @returns the files read, in the order in which they were met
+ * @param replacements modules, each with another file of its folder whose code it gets
+ * @returns the modules copied, in the order in which they were met
  * @throws Error if a module cannot be read, or is not plain TypeScript
  */
 export async function stripPrograms(
   output: string,
   programs: readonly string[],
+  replacements: ReadonlyMap<string, string> = new Map(),
 ): Promise<readonly string[]> {
   const importers = new Map(programs.map((program) => [normalize(program), "the command line"]));
   // The map grows during the loop. Each module is read once, so cycles end.
   for (const [file, importer] of importers) {
-    const { code, imports, files } = stripModule(file, readSource(file, importer).toString("utf8"));
+    const source = readSource(replacements.get(file) ?? file, importer);
+    const { code, imports, files } = stripModule(file, source.toString("utf8"));
     for (const dependency of imports)
       if (!importers.has(dependency)) importers.set(dependency, file);
     await write(join(output, file.replace(/\.ts$/, ".js")), code);
@@ -83,11 +91,13 @@ function readSource(file: string, importer: string): Buffer {
 }
 
 if (import.meta.main) {
-  const [output, ...programs] = process.argv.slice(2);
+  const isCore = process.argv[2] === "--core";
+  const [output, ...programs] = process.argv.slice(isCore ? 3 : 2);
   if (output === undefined || programs.length === 0) {
     process.stderr.write("error: expected the output's folder, and at least one program\n");
     process.exitCode = 2;
   } else {
-    process.stdout.write(`${(await stripPrograms(output, programs)).length} modules\n`);
+    const modules = await stripPrograms(output, programs, isCore ? coreReplacements : undefined);
+    process.stdout.write(`${modules.length} modules\n`);
   }
 }
