@@ -118,7 +118,7 @@ async function upgrade(
   cluster: Cluster,
 ): Promise<{ readonly second: Rollout; readonly pruned: Result }> {
   const { options, machines } = cluster;
-  const release = `${options.release}-next`;
+  const release = (options.release ?? "").replace(/(\+core)?$/, "-next$1");
   const next = { release, record: await recordPlaceholderRelease(options.dir, release) };
   printLine(`\nUpgrade to ${release}, one member at a time`);
   await redeploy(cluster, next);

@@ -1,6 +1,7 @@
 /** Defines and checks the options of `release`. */
 import { type Command, InvalidArgumentError } from "commander";
 import { newCommand } from "../../lib/command.ts";
+import { toCoreVersion, toPackageVersion } from "../../operations/release/records.ts";
 
 export type ReleaseOptions = {
   readonly version?: string;
@@ -17,10 +18,14 @@ export type ReleaseOptions = {
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseReleaseOptions(args: readonly string[]): ReleaseOptions {
   const release = command().parse(args, { from: "user" });
-  const options = release.opts<ReleaseOptions>();
+  const { core, ...options } = release.opts<ReleaseOptions & { readonly core?: true }>();
   const problem = findOptionProblem(options, release.getOptionValueSource("commit") === "cli");
   if (problem !== null) release.error(`error: ${problem}`);
-  return options;
+  if (core === undefined) return options;
+  const { version = "", check } = options;
+  return check === undefined
+    ? { ...options, version: toCoreVersion(version) }
+    : { ...options, check: toCoreVersion(check) };
 }
 
 export function command(): Command {
@@ -38,11 +43,13 @@ export function command(): Command {
       "image's configuration. Docker 26.1 with buildx 0.13 reproduces releases.",
     examples: [
       ["release --version 1.0.0 --build ghcr.io/owner/name --oci image.tar", "builds and records"],
+      ["release --version 1.0.0 --core --build ghcr.io/owner/name", "records 1.0.0+core"],
       ["release --check 1.0.0", "builds it again, and compares"],
     ],
     exitMeanings: ["recorded or reproduced", "it failed, or the build differs"],
   })
     .option("--version <version>", "the release's version, as in package.json", parseVersion)
+    .option("--core", "the core image, without optional services; recorded as VERSION+core")
     .option("--build <name>", "build the image, to be pushed under this name", parseImageName)
     .option("--image <name@digest>", "record an image that is already pushed", parseImageDigest)
     .option(
@@ -79,7 +86,7 @@ function findOptionProblem(options: ReleaseOptions, commitGiven: boolean): strin
 }
 
 function parseVersion(text: string): string {
-  if (/^\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?$/.test(text)) return text;
+  if (/^\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?$/.test(toPackageVersion(text))) return text;
   throw new InvalidArgumentError("Expected a version like 1.2.3 or 1.2.3-rc.1.");
 }
 

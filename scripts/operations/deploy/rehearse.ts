@@ -18,7 +18,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import { formatFollowUpOptions } from "../governance/followUpOptions.ts";
 import { buildTemplate } from "../release/appCompose.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
-import { type Release, readReleases, writeReleases } from "../release/records.ts";
+import { isCoreVersion, type Release, readReleases, writeReleases } from "../release/records.ts";
 import { defaultMemberCount } from "./chooseDeployment.ts";
 import type { Address } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
@@ -150,7 +150,9 @@ export async function recordPlaceholderRelease(folder: string, version: string):
     new URL("../../../compose/dstack.yaml", import.meta.url),
     "utf8",
   );
-  const template = Buffer.from(buildTemplate(composeFile, image));
+  const template = Buffer.from(
+    buildTemplate(composeFile, image, { isCore: isCoreVersion(version) }),
+  );
   const release: Release = {
     version,
     gitCommit: "00".repeat(20),

@@ -7,12 +7,13 @@
  *
  * @see dstack: `AppCompose` in dstack-types; https://github.com/Dstack-TEE/dstack
  */
-import { readConfig } from "../../../node/src/config/config.ts";
+import { type ReadConfigResult, readConfig } from "../../../node/src/config/config.ts";
 import {
   containerVariables,
   hostSettableVariables,
 } from "../../../node/src/config/hostVariables.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
+import { coreNames, findSelectionProblem } from "../../../node/src/services/catalog.ts";
 import { parseAppCompose } from "./composeHash.ts";
 import { buildGatewaySettings, findGatewayProblems, withHealthMount } from "./gatewaySettings.ts";
 import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
@@ -26,14 +27,20 @@ const variablePattern = /\$\{([A-Za-z_][A-Za-z0-9_]*)[^}]*\}/g;
 /**
  * @param composeFile `compose/dstack.yaml`, whose image is a variable
  * @param image `name@sha256:…`
+ * @param options.isCore names the core's services in the file, so that its readers see what runs
  * @throws Error unless the compose file names that variable once
  */
-export function buildTemplate(composeFile: string, image: string): string {
+export function buildTemplate(
+  composeFile: string,
+  image: string,
+  { isCore = false }: { readonly isCore?: boolean } = {},
+): string {
   const occurrences = composeFile.match(imageVariablePattern)?.length ?? 0;
   if (occurrences !== 1) {
     throw new Error(`the compose file names \${NODE_IMAGE} ${occurrences} times; expected once`);
   }
-  const docker_compose_file = composeFile.replace(imageVariablePattern, () => image);
+  const text = composeFile.replace(imageVariablePattern, () => image);
+  const docker_compose_file = isCore ? withValue(text, ["SERVICES_ON", coreNames.join()]) : text;
   return serialize({
     manifest_version: 2,
     name: "dstack-cluster",
@@ -70,24 +77,37 @@ export function findValueProblems(values: ClusterValues): readonly string[] {
       : [];
   });
   if (misplacedProblems.length > 0) return misplacedProblems;
-  const { RPC_URLS: urls = "", REPUTATION_RPC_URLS: others = "" } = values;
   const { CONTRACT_ADDRESS: contract = "" } = values;
   if (/^0x0{40}$/.test(contract)) {
     return [
       "CONTRACT_ADDRESS: no contract is at the zero address; expected the membership contract's",
     ];
   }
-  const keys = Array.from({ length: countKeysNeeded([urls, others]) }, () => "key");
-  const member = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
-  const { NODE_MEMORY_LIMIT: limit = "", ...variables } = values;
-  const { STORE_MEMORY_QUOTA: quota = "" } = variables;
-  const parsed = readConfig({ ...variables, ...member, RPC_KEYS: keys.join() });
+  const { NODE_MEMORY_LIMIT: limit = "", STORE_MEMORY_QUOTA: quota = "" } = values;
+  const parsed = readAsMember(values);
   // Warnings count as problems, because all variables here are meant for the node.
   return [
     ...(parsed.ok ? parsed.warnings : parsed.problems),
     ...(parsed.ok ? findGatewayProblems(parsed.config) : []),
     ...findMemoryLimitProblems(limit, quota),
   ];
+}
+
+/**
+ * @param values must have passed `findValueProblems`
+ * @returns why a node of a core release would refuse the services that these values ask for; null if it would not
+ */
+export function findCoreProblem(values: ClusterValues): string | null {
+  const parsed = readAsMember({ SERVICES_ON: coreNames.join(), ...values });
+  return parsed.ok ? findSelectionProblem(parsed.config, parsed.config, coreNames) : null;
+}
+
+/** Reads the values as a node does, with placeholders for the variables that each member sets. */
+function readAsMember({ NODE_MEMORY_LIMIT: _, ...variables }: ClusterValues): ReadConfigResult {
+  const { RPC_URLS: urls = "", REPUTATION_RPC_URLS: others = "" } = variables;
+  const keys = Array.from({ length: countKeysNeeded([urls, others]) }, () => "key");
+  const member = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
+  return readConfig({ ...variables, ...member, RPC_KEYS: keys.join() });
 }
 
 const secretRemedies: Readonly<Record<string, string>> = {

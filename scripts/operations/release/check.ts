@@ -5,7 +5,7 @@ import { readCommit } from "./commit.ts";
 import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
 import { isByDigest, parseImageDigest } from "./image.ts";
 import { buildCommit } from "./make.ts";
-import { type Release, readReleases, requireRelease } from "./records.ts";
+import { isCoreVersion, type Release, readReleases, requireRelease } from "./records.ts";
 
 export type Check = { readonly what: string; readonly expected: string; readonly found: string };
 
@@ -33,7 +33,8 @@ export async function checkRelease(request: CheckRequest): Promise<readonly Chec
       `warning: ${release.baseImage} is recorded without digest: another one gives another image`,
     );
   }
-  const built = await buildCommit({ repository, commit, baseImage: release.baseImage }, oci);
+  const from = { repository, commit, baseImage: release.baseImage, isCore: isCoreVersion(version) };
+  const built = await buildCommit(from, oci);
   const { imageId, connect } = release;
   return [
     { what: "image digest", expected: release.imageDigest, found: built.node.digest },

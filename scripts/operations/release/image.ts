@@ -20,13 +20,14 @@ export type ImageSources = {
 };
 
 /** The targets of the Dockerfile that are released. */
-export type Target = "node" | "connect";
+export type Target = "node" | "core" | "connect";
 
-/** `connect` is built after `node`, and reuses the packages that the uncached build of `node` has just installed. */
-const noCacheOptions: Readonly<Record<Target, readonly string[]>> = {
-  node: ["--no-cache"],
-  connect: ["--no-cache-filter", "connect-program,connect"],
-};
+/** `connect` is built last, and reuses the packages that an uncached build has just installed. */
+function chooseCacheOptions(target: Target, after: Target | null): readonly string[] {
+  if (target !== "connect") return ["--no-cache"];
+  const packages = after === "node" ? [] : ["node-packages"];
+  return ["--no-cache-filter", [...packages, "connect-program", "connect"].join()];
+}
 
 const baseImagePattern = /^ARG NODE_IMAGE=(\S+)$/m;
 const digestSuffixPattern = /@sha256:[0-9a-f]{64}$/;
@@ -36,18 +37,27 @@ const digestsSchema = z.array(z.string()).nullable();
  * Builds without cache, so that layers of an earlier build cannot hide a difference.
  *
  * @param archive where to write the image as an OCI archive, to be pushed; `null` to skip writing it
+ * @param after the target that was just built from the same sources
  * @throws Error with the end of the build's log
  */
 export async function buildImage(
   { context, baseImage, epochSeconds }: ImageSources,
   target: Target,
   archive: string | null,
+  after: Target | null = null,
 ): Promise<ImageIdentity> {
   const tag = `dstack-cluster:release-${randomBytes(6).toString("hex")}`;
   const folder = await mkdtemp(join(tmpdir(), "image-"));
   try {
     await run("docker", [
-      ...["buildx", "build", ...noCacheOptions[target], "--load", "--platform", platform],
+      ...[
+        "buildx",
+        "build",
+        ...chooseCacheOptions(target, after),
+        "--load",
+        "--platform",
+        platform,
+      ],
       // Build attestations would be saved with the image, and they contain the time of the build.
       ...["--provenance=false", "--sbom=false"],
       ...["--build-arg", `NODE_IMAGE=${baseImage}`],

@@ -14,6 +14,7 @@ import { createEncrypter } from "../../../node/src/runtime/backup/encrypt.ts";
 import { UsageError } from "../../lib/command.ts";
 import {
   type ClusterValues,
+  findCoreProblem,
   findValueProblems,
   renderAppCompose,
   withComposeFile,
@@ -26,7 +27,13 @@ import {
   machineService,
   memberVolume,
 } from "./furtherServices.ts";
-import { type Release, readReleases, readTemplate, requireRelease } from "./records.ts";
+import {
+  isCoreVersion,
+  type Release,
+  readReleases,
+  readTemplate,
+  requireRelease,
+} from "./records.ts";
 import { hasMeasuredService, withHashedServiceNames } from "./serviceNames.ts";
 
 const nodeFileSchema = z.object({
@@ -67,6 +74,8 @@ export async function renderReleaseAppCompose(
 ): Promise<string> {
   const { record, release, gateway = true, publicLogs } = source;
   await checkRecipients(values);
+  const coreProblem = isCoreVersion(release) ? findCoreProblem(values) : null;
+  if (coreProblem !== null) throw new UsageError(`with release ${release}, ${coreProblem}`);
   const template = await readTemplate(record, release);
   const text = withSettings(
     await renderServices(source, template, values, furtherServices),

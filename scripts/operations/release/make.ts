@@ -16,7 +16,14 @@ import {
   platform,
 } from "./image.ts";
 import type { ImageIdentity } from "./oci.ts";
-import { type Release, readReleases, withRelease, writeReleases } from "./records.ts";
+import {
+  isCoreVersion,
+  type Release,
+  readReleases,
+  toPackageVersion,
+  withRelease,
+  writeReleases,
+} from "./records.ts";
 
 export type ImageSource =
   | { readonly kind: "pushed"; readonly image: string; readonly connect?: string | undefined }
@@ -26,6 +33,7 @@ export type ReleaseRequest = {
   readonly repository: string;
   /** The file with all releases. Generated files go beside it. */
   readonly record: string;
+  /** With the suffix `+core` for a release of the core image. */
   readonly version: string;
   readonly revision: string;
   readonly source: ImageSource;
@@ -33,6 +41,14 @@ export type ReleaseRequest = {
   readonly base: string | null;
   /** Progress and warnings. */
   readonly log: (text: string) => void;
+};
+
+type BuildSources = {
+  readonly repository: string;
+  readonly commit: Commit;
+  readonly baseImage: string;
+  /** Whether the nodes run the core image. */
+  readonly isCore: boolean;
 };
 
 type MadeImage = Pick<Release, "image" | "imageDigest" | "imageId" | "connect">;
@@ -50,13 +66,15 @@ export async function makeRelease(
   const { repository, record, version, revision, source, log } = request;
   const releases = await readReleases(record);
   const commit = await readCommit(repository, revision);
-  await requireVersion(repository, commit, version);
+  await requireVersion(repository, commit, toPackageVersion(version));
+  const isCore = isCoreVersion(version);
+  if (isCore) await requireCoreTarget(repository, commit);
   const baseImage = await chooseBaseImage(request, commit);
   log(`release ${version} of commit ${commit.id}, on ${baseImage}`);
 
-  const image = await obtainImage(repository, commit, baseImage, source);
+  const image = await obtainImage({ repository, commit, baseImage, isCore }, source);
   const composeFile = await readFileAtCommit(repository, commit, "compose/dstack.yaml");
-  const template = new TextEncoder().encode(buildTemplate(composeFile, image.image));
+  const template = new TextEncoder().encode(buildTemplate(composeFile, image.image, { isCore }));
   const unpinned = findUnpinnedInputs(template);
   if (unpinned.length > 0) throw new Error(`compose/dstack.yaml: ${unpinned.join("; ")}`);
   const path = `releases/${version}/template.json`;
@@ -91,6 +109,11 @@ async function requireVersion(repository: string, commit: Commit, version: strin
   );
 }
 
+async function requireCoreTarget(repository: string, commit: Commit): Promise<void> {
+  if (/ AS core$/m.test(await readFileAtCommit(repository, commit, "compose/Dockerfile"))) return;
+  throw new Error(`commit ${commit.id} has no core image; expected a commit of 0.4.0 or later`);
+}
+
 async function chooseBaseImage(
   { repository, base, source, log }: ReleaseRequest,
   commit: Commit,
@@ -106,19 +129,14 @@ async function chooseBaseImage(
   return pinned;
 }
 
-async function obtainImage(
-  repository: string,
-  commit: Commit,
-  baseImage: string,
-  source: ImageSource,
-): Promise<MadeImage> {
+async function obtainImage(from: BuildSources, source: ImageSource): Promise<MadeImage> {
   if (source.kind === "pushed") {
     const { image, connect } = source;
     const connectFields =
       connect === undefined ? {} : { connect: { image: connect, imageId: null } };
     return { image, imageDigest: parseImageDigest(image), imageId: null, ...connectFields };
   }
-  const { node, connect } = await buildCommit({ repository, commit, baseImage }, source.oci);
+  const { node, connect } = await buildCommit(from, source.oci);
   const toImageFields = ({ digest, imageId }: ImageIdentity) => ({
     image: `${source.name}@${digest}`,
     imageId,
@@ -137,7 +155,7 @@ async function obtainImage(
  * @returns `connect` is null for a commit that has no such image
  */
 export async function buildCommit(
-  from: { readonly repository: string; readonly commit: Commit; readonly baseImage: string },
+  from: BuildSources,
   oci: string | null,
 ): Promise<{ readonly node: ImageIdentity; readonly connect: ImageIdentity | null }> {
   const folder = await mkdtemp(join(tmpdir(), "release-"));
@@ -146,11 +164,12 @@ export async function buildCommit(
     await exportCommit(from.repository, from.commit, context);
     const { baseImage, commit } = from;
     const sources = { context, baseImage, epochSeconds: commit.epochSeconds };
-    const node = await buildImage(sources, "node", oci);
+    const target = from.isCore ? "core" : "node";
+    const node = await buildImage(sources, target, oci);
     const dockerfile = await readFileAtCommit(from.repository, commit, "compose/Dockerfile");
     if (!/ AS connect$/m.test(dockerfile)) return { node, connect: null };
     const archive = oci?.replace(/(\.tar)?$/, "-connect$1") ?? null;
-    return { node, connect: await buildImage(sources, "connect", archive) };
+    return { node, connect: await buildImage(sources, "connect", archive, target) };
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

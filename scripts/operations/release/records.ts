@@ -38,6 +38,25 @@ const releasesSchema = z.array(releaseSchema).readonly();
 
 export type Release = Readonly<z.infer<typeof releaseSchema>>;
 
+/**
+ * A core release is recorded as a release of its own, beside the full release of its version. In Semantic Versioning,
+ * this suffix marks another build of the same version.
+ */
+const coreSuffix = "+core";
+
+export function isCoreVersion(version: string): boolean {
+  return version.endsWith(coreSuffix);
+}
+
+export function toCoreVersion(version: string): string {
+  return `${toPackageVersion(version)}${coreSuffix}`;
+}
+
+/** The version in the package.json of the release's commit. */
+export function toPackageVersion(version: string): string {
+  return isCoreVersion(version) ? version.slice(0, -coreSuffix.length) : version;
+}
+
 /** The records cannot be read, or contradict what should be in them. */
 export class RecordError extends Error {
   override readonly name = "RecordError";

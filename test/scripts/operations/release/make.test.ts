@@ -1,10 +1,12 @@
 /** Releases of a small repository, with an image that has already been pushed. */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
+import { cp, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeEach, expect, test } from "vitest";
+import type { ClusterValues } from "../../../../scripts/operations/release/appCompose.ts";
+import { renderReleaseAppCompose } from "../../../../scripts/operations/release/machine.ts";
 import { makeRelease } from "../../../../scripts/operations/release/make.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { digest } from "../../commands/release/samples.ts";
@@ -116,4 +118,36 @@ test("a compose file with an unpinned image is refused", async () => {
 
 test("an unknown revision is refused with git's message", async () => {
   await expect(make({ revision: "v9" })).rejects.toThrow(/^git log failed: .*v9/s);
+});
+
+test("a core release is recorded beside the full one, and a cluster can ask only for its services", async () => {
+  await cp(new URL("../../../../compose", import.meta.url), join(repository, "compose"), {
+    recursive: true,
+  });
+  await write("compose/releases.json", "[]");
+  await commit();
+  const full = (await make()).release;
+  const coreImage = `ghcr.io/x/y@sha256:${"ef".repeat(32)}`;
+  const core = (await make({ version: "1.0.0+core", image: coreImage })).release;
+  expect(JSON.parse(await readFile(record, "utf8"))).toEqual([full, core]);
+
+  const values = { RPC_URLS: "https://a", CONTRACT_ADDRESS: `0x${"5f".repeat(20)}` };
+  const render = async (release: string, others: ClusterValues = {}) => {
+    const text = await renderReleaseAppCompose(
+      { record, release },
+      { ...values, ...others },
+      undefined,
+    );
+    return JSON.parse(text).docker_compose_file;
+  };
+  expect(await render("1.0.0")).toContain('"SERVICES_ON": "all"');
+  expect(await render("1.0.0+core")).toContain('"SERVICES_ON": "counter"');
+  expect(await render("1.0.0+core")).toContain(coreImage);
+  await expect(render("1.0.0+core", { SERVICES_ON: "flags" })).rejects.toThrow(
+    "with release 1.0.0+core, SERVICES_ON: asks for the service flags",
+  );
+});
+
+test("a core release of a commit without that image is refused", async () => {
+  await expect(make({ version: "1.0.0+core" })).rejects.toThrow("has no core image");
 });
