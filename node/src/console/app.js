@@ -15,7 +15,7 @@ import { sessionButton } from "./session.js";
 import { store } from "./store.js";
 import { follow } from "./stream.js";
 
-/** @import { Report } from "../../browser/responses.ts" */
+/** @import { Report, Route } from "../../browser/responses.ts" */
 /** @import { View } from "./dom.js" */
 
 /** @param {string} id */
@@ -34,6 +34,8 @@ const views = {
   services: services(),
   drills: drills(),
 };
+/** Each has the name of its service. */
+const optionalViews = ["jobs", "deployments", "governance"];
 const source = byId("source");
 const waiting = h("p", { class: "quiet" }, "Connecting…");
 
@@ -44,6 +46,7 @@ addEventListener("hashchange", route);
 byId("skip").addEventListener("click", skip);
 follow({ onReport, onUnreachable });
 route();
+hideUnavailableViews().catch(() => undefined);
 
 /**
  * @param {Report} newReport
@@ -84,6 +87,18 @@ function onUnreachable() {
 function announce(text) {
   setText(byId("spoken"), text);
   document.title = `${text} · dstack-cluster`;
+}
+
+/** Hides the links to the views whose service this node does not run. */
+async function hideUnavailableViews() {
+  const response = await fetch("./", { headers: { accept: "application/json" } });
+  /** @type {{ endpoints: Route[] }} */
+  const { endpoints } = await response.json();
+  for (const link of byId("views").querySelectorAll("a")) {
+    const name = link.hash.slice(1);
+    if (!optionalViews.includes(name)) continue;
+    link.hidden = !endpoints.some(({ path }) => path === `/api/v1/${name}`);
+  }
 }
 
 /** "#store/KEY" is the store with a key open. */
