@@ -51,7 +51,9 @@ export async function openProject(...files: readonly string[]): Promise<Project>
     containerOf: async (service) => (await compose("ps", "--all", "--quiet", service)).trim(),
     async remove() {
       await compose("down", "--volumes", "--timeout", "5");
-      const images = ["", "-testbed", "-connect", "-postgres"].map((ending) => `${image}${ending}`);
+      const images = ["", "-core", "-testbed", "-connect", "-postgres"].map(
+        (ending) => `${image}${ending}`,
+      );
       await docker(["image", "rm", "--force", ...images], env);
     },
   };
