@@ -2,11 +2,9 @@
  * Faults that can be enabled to test that a verifier detects them. A quote fault lasts as long as the process. A
  * collateral fault can be enabled and disabled while the PCCS is running.
  *
- * `@phala/dcap-qvl` detects `debug`, `foreign-root`, `bad-signature`, `tcb-revoked` and expired documents. It detects
- * `pck-revoked` only with the platform CA's revocation list, but its `getCollateral` always fetches the processor CA's
- * list. The library's caller has to compare the report data, replay the event log with its digests, and check the TCB
- * status and the dates of the revocation lists. No fault is needed to get a quote over unwanted data, because the agent
- * signs whatever it is given.
+ * `@phala/dcap-qvl` detects `debug`, `foreign-root`, `bad-signature`, `tcb-revoked`, `pck-revoked` and expired
+ * documents. The library's caller has to compare the report data, replay the event log with its digests, and check the
+ * TCB status. No fault is needed to get a quote over unwanted data, because the agent signs whatever it is given.
  */
 
 const quoteFaults = {

@@ -16,7 +16,6 @@ const core = [
   "age-encryption",
   "aws4",
   "croner",
-  "dcap-qvl-extended",
   "hono",
   "ox",
   "pino",

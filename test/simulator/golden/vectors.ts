@@ -199,7 +199,6 @@ export type Vectors = {
   readonly tdx_quote_verify_intel: VerifiedQuote;
   readonly tdx_quote_verify_dev: VerifiedQuote & {
     readonly root_der: Bytes;
-    readonly expected_error_with_intel_root: string;
   };
   readonly report_data: {
     readonly ratls_cert: Readonly<Record<"spki_der" | "expected", Bytes>>;

@@ -7,6 +7,8 @@ import { fetchQuote, startWithPccs } from "../pccs/support.ts";
 import { golden, vectors } from "./vectors.ts";
 
 const daySeconds = 24 * 60 * 60;
+/** The library first checks that the root has issued its revocation list. */
+const foreignRoot = "CRL issuer does not match the expected issuer certificate";
 
 describe("a quote from real hardware", () => {
   golden("a real quote verifies under Intel's root at its date, but not 60 days later", () => {
@@ -15,7 +17,7 @@ describe("a quote from real hardware", () => {
     const verifier = QuoteVerifier.newProd();
     expect(verifier.verify(bytes, collateral, verify_at_unix).status).toBe(expected_status);
     const later = verify_at_unix + 60 * daySeconds;
-    expect(() => verifier.verify(bytes, collateral, later)).toThrow("TCBInfo expired");
+    expect(() => verifier.verify(bytes, collateral, later)).toThrow("CRL is expired");
   });
 
   golden("a real quote is refused under a development root", () => {
@@ -28,7 +30,7 @@ describe("a quote from real hardware", () => {
         collateral,
         verify_at_unix,
       );
-    expect(verify).toThrow("Failed to verify certificate chain");
+    expect(verify).toThrow(foreignRoot);
   });
 });
 
@@ -42,7 +44,7 @@ describe("a quote under another development root", () => {
       const own = QuoteVerifier.newWithRootCa(Buffer.from(recorded.root_der, "hex"));
       expect(own.verify(quote, collateral, verify_at_unix).status).toBe(recorded.expected_status);
       expect(() => QuoteVerifier.newProd().verify(quote, collateral, verify_at_unix)).toThrow(
-        recorded.expected_error_with_intel_root,
+        foreignRoot,
       );
     },
   );

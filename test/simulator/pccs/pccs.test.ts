@@ -130,17 +130,15 @@ describe("a signed document", () => {
 });
 
 describe("a platform", () => {
-  test.each([
-    ["out-of-date", "OutOfDate"],
-    ["pck-revoked", "UpToDate"],
-  ] as const)("a platform with %s collateral has the status %s", async (fault, status) => {
-    const simulator = await startWithPccs({ collateralFaults: [fault] });
-    expect(await fetchQuoteStatus(simulator, await fetchQuote(simulator))).toBe(status);
+  test("a platform with out-of-date collateral has the status OutOfDate", async () => {
+    const simulator = await startWithPccs({ collateralFaults: ["out-of-date"] });
+    expect(await fetchQuoteStatus(simulator, await fetchQuote(simulator))).toBe("OutOfDate");
   });
 
   test.each([
     ["tcb-revoked", "TCB status is invalid: Revoked"],
-    ["expired-collateral", "TCBInfo expired"],
+    ["pck-revoked", "Certificate is revoked"],
+    ["expired-collateral", "CRL is expired"],
     ["not-found", "Failed to fetch PCK CRL: 404"],
     ["unavailable", "Failed to fetch PCK CRL: 503"],
   ] as const)("a platform with %s collateral is rejected", async (fault, reason) => {
@@ -151,8 +149,6 @@ describe("a platform", () => {
   test("a platform with a revoked certificate is rejected by a verifier that fetches the right revocation list", async () => {
     const simulator = await startWithPccs({ collateralFaults: ["pck-revoked"] });
     const quote = await fetchQuote(simulator);
-    // The standard client always requests the revocation list for processors, whichever authority issued the
-    // certificate.
     const collateral = await getCollateral(simulator.pccs, quote);
     const { rawData } = await fetchCrl(simulator, "platform");
     const complete = { ...collateral, pck_crl: Buffer.from(rawData).toString("hex") };

@@ -15,7 +15,8 @@ import {
 } from "../pccs/support.ts";
 import { decodeAttestation } from "./scale.ts";
 
-const foreignChain = "Failed to verify certificate chain - intermediate signature invalid";
+/** The library first checks that the root has issued and signed its revocation list. */
+const foreignChain = /^CRL (?:issuer does not match|signature is invalid)/;
 const hello = Buffer.from("hello".padEnd(64, "\0"));
 
 describe("a quote", () => {

@@ -1,9 +1,9 @@
 /**
  * How up to date a platform and the enclave that signs its quotes are, by Intel's algorithm.
  *
- * The library that verifies quotes has a TCB status too, which is not used: dcap-qvl 0.3.9 compares all TDX components
- * with the platform's TCB levels. The first two are the TDX module's own version. If the module has an identity of its
- * own, that identity has the levels for them (`tdxModule.ts`), and the platform's levels do not apply.
+ * The library that verifies quotes has a TCB status too, which is not used: the grace period needs the date of the level
+ * that a platform misses. The first two TDX components are the TDX module's own version. If the module has an identity of
+ * its own, that identity has the levels for them (`tdxModule.ts`), and the platform's levels do not apply.
  *
  * @see Intel SGX and TDX Provisioning Certification Service API, version 4, "Get TDX TCB Info"
  * @see Intel DCAP quote verification library, TcbLevelCheck and TdxModuleCheck

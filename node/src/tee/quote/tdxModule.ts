@@ -1,8 +1,6 @@
 /**
  * Checks the TDX module: its signer, and whether its version is up to date.
  *
- * The library that verifies quotes does not read this part of the TCB info.
- *
  * @see Intel TDX DCAP quote verification library, TdxModuleIdentities; tee_tcb_svn[1] is the
  * module's major version, tee_tcb_svn[0] its security version
  */

@@ -131,7 +131,6 @@ describe.skipIf(folder === "")("a quote from a real machine", () => {
   test("the signature of a version 5 quote covers the fields that TDX 1.5 added", async () => {
     const bytes = readQuote("dcap-qvl/tdx_quote_outdated");
     const request = {
-      bodyType: 3,
       root: root.x509.raw.toString("hex"),
       atSeconds: Date.parse("2026-02-18T11:58:51Z") / 1_000,
       collateral: readJson("dcap-qvl/tdx_quote_outdated_collateral.json"),
