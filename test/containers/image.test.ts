@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { z } from "zod";
 import { checkRelease } from "../../scripts/operations/release/check.ts";
 import { makeRelease } from "../../scripts/operations/release/make.ts";
-import { sharedFolder } from "../support/folders.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, "../..");
@@ -24,7 +24,6 @@ const sources = [
   "simulator/src",
 ];
 const note = () => undefined;
-const folder = sharedFolder();
 
 /** Commits the present files as the only commit of a repository. */
 async function commitSources(repository: string): Promise<void> {
@@ -42,37 +41,44 @@ async function git(repository: string, ...args: readonly string[]): Promise<void
   await execute("git", args, { cwd: repository });
 }
 
-test("the image is reproducible from another checkout, at a later time and with other file modes", async () => {
-  const [here, there] = [join(folder, "here"), join(folder, "there")];
-  await commitSources(here);
-  const record = join(folder, "releases.json");
-  const text = await readFile(join(here, "package.json"), "utf8");
-  const { version } = z.object({ version: z.string() }).parse(JSON.parse(text));
-  const { release } = await makeRelease({
-    repository: here,
-    record,
-    version,
-    revision: "HEAD",
-    source: { kind: "build", name: "example.org/node", oci: null },
-    base: null,
-    log: note,
-  });
+test.each([
+  ["node", ""],
+  ["core", "+core"],
+])(
+  "the %s image is reproducible from another checkout, at a later time and with other file modes",
+  async (_, suffix) => {
+    const folder = temporaryFolder();
+    const [here, there] = [join(folder, "here"), join(folder, "there")];
+    await commitSources(here);
+    const record = join(folder, "releases.json");
+    const text = await readFile(join(here, "package.json"), "utf8");
+    const version = z.object({ version: z.string() }).parse(JSON.parse(text)).version + suffix;
+    const { release } = await makeRelease({
+      repository: here,
+      record,
+      version,
+      revision: "HEAD",
+      source: { kind: "build", name: "example.org/node", oci: null },
+      base: null,
+      log: note,
+    });
 
-  // Only the owner may read the files that git writes into the second build's folder.
-  await git(folder, "clone", "--quiet", "--config", "tar.umask=0077", here, there);
-  const checks = await checkRelease({ repository: there, record, version, oci: null, log: note });
+    // Only the owner may read the files that git writes into the second build's folder.
+    await git(folder, "clone", "--quiet", "--config", "tar.umask=0077", here, there);
+    const checks = await checkRelease({ repository: there, record, version, oci: null, log: note });
 
-  const [, connectDigest] = release.connect?.image.split("example.org/node@") ?? [];
-  expect(connectDigest).not.toBe(release.imageDigest);
-  expect(checks).toEqual([
-    { what: "image digest", expected: release.imageDigest, found: release.imageDigest },
-    { what: "image id", expected: release.imageId, found: release.imageId },
-    { what: "connect's digest", expected: connectDigest, found: connectDigest },
-    { what: "template hash", expected: release.templateHash, found: release.templateHash },
-    {
-      what: "its image",
-      expected: release.image,
-      found: `example.org/node@${release.imageDigest}`,
-    },
-  ]);
-});
+    const [, connectDigest] = release.connect?.image.split("example.org/node@") ?? [];
+    expect(connectDigest).not.toBe(release.imageDigest);
+    expect(checks).toEqual([
+      { what: "image digest", expected: release.imageDigest, found: release.imageDigest },
+      { what: "image id", expected: release.imageId, found: release.imageId },
+      { what: "connect's digest", expected: connectDigest, found: connectDigest },
+      { what: "template hash", expected: release.templateHash, found: release.templateHash },
+      {
+        what: "its image",
+        expected: release.image,
+        found: `example.org/node@${release.imageDigest}`,
+      },
+    ]);
+  },
+);

@@ -75,7 +75,7 @@ function findOptionProblem(options: ReleaseOptions, commitGiven: boolean): strin
     return "--connect-image requires --image; --build builds both images";
   if (check !== undefined) {
     return hasRecordingOptions
-      ? "--check reads its settings from the record, so it accepts only --oci and --record"
+      ? "--check reads its settings from the record, so it accepts only --core, --oci and --record"
       : null;
   }
   if (version === undefined) return "expected --version, or --check with a recorded version";

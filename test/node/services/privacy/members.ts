@@ -2,9 +2,9 @@
 import { expect } from "vitest";
 import { service } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { aliases } from "../../../../node/src/services/registry.ts";
 import { counter } from "../../../../node/src/services/counter/index.ts";
 import { createPrivacyService } from "../../../../node/src/services/privacy/index.ts";
+import { aliases } from "../../../../node/src/services/registry.ts";
 import { type Answered, inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { fixture } from "../../http/fixture.ts";
 
