@@ -31,7 +31,7 @@ beforeAll(async () => {
 
 function listImportedPackages(image: string): readonly string[] {
   const imports =
-    /(?:^import |\bfrom |\bimport\(\s*|\brequire\()"((?:@[\w-]+\/)?[\w-]+)[\w/.-]*"[;,)\n]/gm;
+    /(?:^import |\bfrom |\bimport\(\s*|\brequire\(|\.url\)\()"((?:@[\w-]+\/)?[a-z][\w-]*)[\w/.-]*"[;,)\n]/gm;
   const names = globSync("node/src/**/*.js", { cwd: image }).flatMap((file) =>
     [...readFileSync(join(image, file), "utf8").matchAll(imports)].map(([, name = ""]) => name),
   );
