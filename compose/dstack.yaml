@@ -55,7 +55,7 @@ services:
       STORE_ANONYMOUS_QUOTA: ""
       # The public keys of age to which backups are encrypted. Without one, the cluster cannot be backed up.
       BACKUP_RECIPIENTS: ""
-      # "s3://bucket/prefix": the members write backups there by a schedule. See docs/scheduled-backups.md.
+      # "s3://bucket/prefix": the members write backups there by a schedule. See docs/backup.md.
       BACKUP_S3_URL: ""
       BACKUP_S3_ENDPOINT: ""
       BACKUP_S3_REGION: "us-east-1"
