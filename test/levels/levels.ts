@@ -1,4 +1,4 @@
-/** Which test files run at which level: `npm test`, `.ci/run` or `.ci/run --all`. See docs/testing.md. */
+/** Which test files run at which level: `npm test`, `.ci/run` or `.ci/run --all`. See CONTRIBUTING.md. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
