@@ -34,12 +34,10 @@ type ScaleRow = {
   readonly part: string;
   readonly label: string;
   readonly digits: number;
-  readonly goal: { readonly of: string; readonly is: string; readonly bound: number } | null;
   readonly ours: number;
   readonly etcd: number | null;
   readonly isEtcdEstimated: boolean;
   readonly ratio: number | null;
-  readonly isMet: boolean | null;
 };
 
 const root = join(import.meta.dirname, "../..");
@@ -150,15 +148,9 @@ function scaleTable(): Table {
         formatNumber(row.ours, row.digits),
         estimateMark + formatNumber(row.etcd ?? Number.NaN, row.digits),
         estimateMark + formatNumber(row.ratio ?? Number.NaN, 2),
-        describeGoal(row),
       ];
     });
-  return [["part", "figure", "dstack-cluster", "etcd", "ratio", "goal"], ...rows];
-}
-
-function describeGoal({ goal, isMet }: ScaleRow): string {
-  if (goal === null) return "none";
-  return `${goal.of} ${goal.is} ${goal.bound}: ${isMet ? "met" : "missed"}`;
+  return [["part", "figure", "dstack-cluster", "etcd", "ratio"], ...rows];
 }
 
 function largeStoreTable(): Table {
