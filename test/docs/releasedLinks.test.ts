@@ -1,0 +1,42 @@
+/**
+ * Released programs name pages of the manual in their messages, their help and the files that they generate. Those
+ * programs cannot be changed, so each page must keep the fact, or be a short page that links to its new home.
+ */
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+
+/** The page that is named, the first release that names it, and a text of what the reader is sent there for. */
+const references = [
+  ["compose/README.md", "0.1.0", "docs/dstack.md"],
+  ["node/src/tee/one-enclave.md", "0.1.0", "## A wallet for each member"],
+  ["node/src/tee/threat-model.md", "0.1.0", "### What the host chooses"],
+  ["docs/configuration.md", "0.2.0", "| variable | meaning | default |"],
+  ["docs/dstack.md", "0.2.0", "skopeo copy"],
+  ["docs/jobs.md", "0.2.0", "source name `jobbook`"],
+  ["docs/jobs.md", "0.2.0", "over NATS"],
+  ["docs/oblivious-requests.md", "0.2.0", "the *relay*"],
+  ["docs/ports.md", "0.2.0", "## Shared ports"],
+  ["docs/postgres.md", "0.2.0", "--with member.yaml"],
+  ["docs/security.md", "0.2.0", "## A wallet for each member"],
+  ["docs/security.md", "0.2.0", "### What the host chooses"],
+  ["docs/services.md", "0.2.0", "startBlock"],
+  ["docs/compose-files.md", "0.3.0", "### Projects in JSON"],
+  ["docs/kms-rotation.md", "0.3.0", "## If the old root was removed too early"],
+  ["docs/kms-rotation.md", "0.3.0", "upgrade them"],
+  ["docs/scheduled-backups.md", "0.3.0", "BACKUP_S3_URL"],
+  ["docs/services.md", "0.3.0", "## Write it"],
+  ["docs/store.md", "0.3.0", "[permissions](access.md)"],
+  ["docs/store.md", "0.3.0", "STORE_MEMORY_QUOTA"],
+] as const;
+
+test.each(references)("%s, which %s names, leads to %j", (page, _release, fact) => {
+  expect(readOrFollow(page)).toContain(fact);
+});
+
+/** The page's text. For a page that is only a heading and a link, the text of the page that it links to. */
+function readOrFollow(page: string): string {
+  const text = readFileSync(page, "utf8");
+  const [, target] = /^# .*\n\nSee \[.*?\]\(([^)#]+).*\n$/.exec(text) ?? [];
+  return target === undefined ? text : readFileSync(join(dirname(page), target), "utf8");
+}
