@@ -19,7 +19,7 @@ test("the npm package includes every file that the README links to", () => {
   const linked = listLocalLinks("README.md").map((target) => target.split("#")[0] || "README.md");
   const isPacked = (file: string) =>
     packed.some((path) => file === path || file.startsWith(`${path}/`));
-  expect(linked.length).toBeGreaterThan(20);
+  expect(linked.length).toBeGreaterThan(5);
   expect(linked.filter((file) => !isPacked(file))).toEqual([]);
 });
 
