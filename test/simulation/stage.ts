@@ -207,9 +207,4 @@ function call(
   return value;
 }
 
-/** The counter as this process has applied it. */
-export function valueAt(process: Process): number {
-  return process.applied.count();
-}
-
 export type Schedule = (set: SetStage) => void;

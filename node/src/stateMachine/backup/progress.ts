@@ -79,7 +79,6 @@ export type ReplacedKeys = readonly { readonly key: Bytes; readonly value: Bytes
 /** The hook runs again if there is `carried`. */
 export type AdaptResult = Pick<RestoreProgress, "notes" | "carried">;
 
-export const restorePrefix = toBytes("restore/");
 /** Holds a `RestoreProgress`, and exists only during a restore. */
 export const progressKey = toBytes("restore/progress");
 /** Holds the last `RestoreProgress` of a finished restore. */
