@@ -88,6 +88,7 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
   const overrides: Partial<NodeApi> = {
     store,
     command: async (request) => commit(request),
+    getServiceContext: () => ({}) as never,
     query: async (consistency, query) =>
       read((...args) => query(...args, { term: 1, index: 0, consistency, ageMs: 0 })),
   };

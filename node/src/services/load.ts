@@ -4,13 +4,12 @@
  */
 import type { Alias } from "../framework/alias.ts";
 import type { AnyService } from "../framework/anyService.ts";
-import { service, table, z } from "../framework/service.ts";
-import { serviceKey } from "../framework/tables.ts";
 import { nodeAliases } from "./aliases.ts";
 import { builtInNames, isClientWritable } from "./catalog.ts";
 import { type EarlierRelease, identifyRelease, readEarlierFormats } from "./earlierFormats.ts";
 import type { ExternalSystems } from "./externalSystems.ts";
 import { optional, type ServiceLoader } from "./optional.ts";
+import { createStandIn } from "./switchedOff.ts";
 
 // biome-ignore lint/performance/noBarrelFile: the rest of the node imports only this file of the services
 export { findSelectionProblem, listDisabled, type ServiceSelection } from "./catalog.ts";
@@ -57,7 +56,7 @@ export async function loadBuiltIn(
     services.push(await optional.loadMirror(external.databaseUrl));
   }
   if (disabled.length === 0) return services;
-  return [...services, createDisabledKeysGuard(disabled.filter((name) => !isClientWritable(name)))];
+  return [...services, createStandIn(disabled.filter((name) => !isClientWritable(name)))];
 }
 
 /** The aliases of the node and of these services. A user's service that replaces a built-in one gets its aliases. */
@@ -66,13 +65,4 @@ export async function loadAliases(services: readonly AnyService[]): Promise<read
     services.map(({ name }) => loaders.get(name)?.importAliases?.()),
   );
   return [...nodeAliases, ...modules.flatMap((module) => module?.aliases ?? [])];
-}
-
-/** Creates a service without calls. Its only purpose is to stop clients from writing the keys of disabled services. */
-function createDisabledKeysGuard(disabled: readonly string[]): AnyService {
-  // Several services share the nonces of signed calls.
-  const tables = [...disabled, "nonces"].map((name) => {
-    return [name, table(z.unknown(), { key: serviceKey(name), guarded: true })] as const;
-  });
-  return service("switched-off", Object.fromEntries(tables));
 }

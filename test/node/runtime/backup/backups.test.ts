@@ -1,6 +1,8 @@
+import { buffer } from "node:stream/consumers";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, test } from "vitest";
 import { createEncrypter } from "../../../../node/src/runtime/backup/encrypt.ts";
+import { loadBuiltIn, noExternalSystems } from "../../../../node/src/services/load.ts";
 import { readLastBackup } from "../../../../node/src/stateMachine/backup/lastBackup.ts";
 import { secretKey } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { createBackupCluster, toFile } from "../../../support/backupCluster.ts";
@@ -36,6 +38,24 @@ test("a backup waits for a checkpoint that has all acknowledged writes", async (
   const { header, close } = await cluster.backups.open();
   close();
   expect(header.revision).toBe(2);
+});
+
+test("a backup names the uploaded files that it lacks because their service is off", async () => {
+  const services = [...(await loadBuiltIn(noExternalSystems, ["content"]))];
+  // The stand-in is added afterwards, so that it does not guard these keys.
+  const standIn = services.splice(0).slice(-1);
+  const { ask, backups } = createBackupCluster({ services });
+  for (const [name, expiresMs] of [
+    ["kept", 2 ** 50],
+    ["expired", 0],
+  ] as const) {
+    const key = base64(`dstack-cluster/content/files/${name}`);
+    await ask("kv/put", { key, value: base64(JSON.stringify({ expiresMs })) });
+  }
+  services.push(...standIn);
+  const backup = await backups.open();
+  await buffer(backup.chunks).finally(backup.close);
+  expect(backup.summarize()).toMatchObject({ files: 0, missingFiles: ["kept"] });
 });
 
 test("each recipient can open a backup, and nobody else", async () => {
