@@ -7,8 +7,8 @@
  * parser are replaced by versions that remember their results. No verdict is cached: every signature, date and revocation
  * is checked each time.
  *
- * Safety assumes: the library does not change a parsed document. That holds for the pinned version; check it again
- * before an upgrade.
+ * Safety assumes: the library does not change a parsed document. A test checks that, but read the library's
+ * changes before an upgrade.
  */
 import { createRequire } from "node:module";
 import type { Collateral } from "@phala/dcap-qvl";
