@@ -22,7 +22,6 @@ const functions = {
   removeComposeHash: AbiFunction.fromAbi(membershipAbi, "removeComposeHash"),
 };
 
-
 export function createChainClient(rpcUrl: string, contract: string) {
   const endpoint = createRpcEndpoint(rpcUrl, 0, patienceMs);
   const reader = membershipReader(endpoint, contract);

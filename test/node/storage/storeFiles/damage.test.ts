@@ -34,7 +34,10 @@ test.each<[string, (place: ValueLocation) => void]>([
   expect(member.counted).toEqual(
     expect.arrayContaining(["values_damaged_total", "values_repaired_total"]),
   );
-  expect(member.lines).toMatchObject([{ level: "warn", fields: { file: place.path } }]);
+  expect(member.lines).toMatchObject([
+    { level: "warn", fields: { file: place.path } },
+    { level: "info", sentence: "repaired damaged values" },
+  ]);
   expect(member.journal.recovered.damage).toBeUndefined();
 });
 
