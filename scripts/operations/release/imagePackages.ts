@@ -98,14 +98,10 @@ function resolvePackage(lock: LockFile, importer: string, name: string): [string
 if (import.meta.main) {
   const [list = "", output] = process.argv.slice(2);
   const names = new Map(Object.entries(packageLists)).get(list);
-  if (names === undefined || output === undefined) {
-    const lists = Object.keys(packageLists).join(", ");
-    process.stderr.write(`error: expected one of ${lists}, and the output's folder\n`);
-    process.exitCode = 2;
-  } else {
-    const lock = pruneLockFile(JSON.parse(readFileSync("package-lock.json", "utf8")), names);
-    mkdirSync(output, { recursive: true });
-    writeFileSync(join(output, "package.json"), JSON.stringify(lock.packages[""]));
-    writeFileSync(join(output, "package-lock.json"), JSON.stringify(lock));
-  }
+  if (names === undefined || output === undefined)
+    throw new Error(`expected one of ${Object.keys(packageLists).join(", ")}, and a new folder`);
+  const lock = pruneLockFile(JSON.parse(readFileSync("package-lock.json", "utf8")), names);
+  mkdirSync(output);
+  writeFileSync(join(output, "package.json"), JSON.stringify(lock.packages[""]));
+  writeFileSync(join(output, "package-lock.json"), JSON.stringify(lock));
 }
