@@ -75,7 +75,7 @@ export function installSimulatedSystem(removed: Fix | null): void {
     resolve(specifier, context, next) {
       const file = pathInSources(context.parentURL ?? "");
       if (file === null) return next(specifier, context);
-      const isStorage = file.startsWith("storage/") || file === "folder.ts";
+      const isStorage = file.startsWith("storage/") || file === "lib/folder.ts";
       const replacement = (isStorage ? replacedInStorage : replacedEverywhere)[specifier];
       return next(replacement ? new URL(replacement, import.meta.url).href : specifier, context);
     },
