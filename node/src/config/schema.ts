@@ -184,10 +184,10 @@ export function readDamageIds(value: string): string[] | undefined {
 }
 
 function readServicesOn(value: string): "all" | string[] | undefined {
-  if (value === "all") return value;
-  if (value === "none") return [];
+  if (value.trim() === "all") return "all";
+  if (value.trim() === "none") return [];
   const names = value.split(",").map((name) => name.trim());
-  return names.includes("") ? undefined : names;
+  return names.some((name) => ["", "all", "none"].includes(name)) ? undefined : names;
 }
 
 function readRecipients(value: string): string[] | undefined {

@@ -5,7 +5,7 @@
 import type { ExternalSystems } from "./externalSystems.ts";
 
 type CatalogEntry = {
-  /** The services that this service depends on. */
+  /** The services that this service depends on, even indirectly. */
   readonly dependencies?: readonly string[];
   /**
    * Whether clients may write the service's keys. The keys of all other services stay guarded even while those services
@@ -20,11 +20,11 @@ const catalog = {
   flags: { isClientWritable: true },
   events: {},
   workers: { dependencies: ["events"] },
-  jobs: { dependencies: ["workers"] },
+  jobs: { dependencies: ["workers", "events"] },
   content: {},
   deployments: {},
   governance: { dependencies: ["events"] },
-  reputation: { dependencies: ["workers"] },
+  reputation: { dependencies: ["workers", "events"] },
   privacy: {},
   benchmark: {},
 } satisfies Record<string, CatalogEntry>;

@@ -23,7 +23,7 @@ export function describeGaps({ missingFiles, lostKeys }: Gaps): readonly string[
   }
   if (missingFiles.length > 0) {
     notes.push(
-      `The backup lacks uploaded files that no reachable member had: ${formatList(missingFiles, String)}. Unless a member that is down has them, upload them again.`,
+      `The backup lacks uploaded files that no reachable member had: ${formatList(missingFiles, String)}. If the service content is off, turn it on. Otherwise, unless a member that is down has them, upload them again.`,
     );
   }
   return notes;

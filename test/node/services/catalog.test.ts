@@ -32,7 +32,7 @@ function select(variables: Environment, available = builtInNames): readonly stri
 
 test.each([
   [{}, builtInNames],
-  [{ SERVICES_ON: "all", SERVICES_OFF: "" }, builtInNames],
+  [{ SERVICES_ON: "all ", SERVICES_OFF: "" }, builtInNames],
   [{ SERVICES_ON: "none" }, []],
   [{ SERVICES_ON: "workers, counter,events" }, ["counter", "events", "workers"]],
   [{ SERVICES_ON: "counter", SERVICES_OFF: "events" }, ["counter"]],
@@ -46,6 +46,8 @@ test.each([
 test.each([
   [{ SERVICES_ON: "" }, /^SERVICES_ON: .*expected all, none, or names separated by commas/],
   [{ SERVICES_ON: "counter," }, /^SERVICES_ON: .*expected all, none, or names/],
+  [{ SERVICES_ON: "all,counter" }, /^SERVICES_ON: .*expected all, none, or names/],
+  [{ SERVICES_ON: "jobs" }, /^SERVICES_ON: jobs needs workers, jobs needs events/],
   [{ SERVICES_ON: "job" }, /^SERVICES_ON: expected some of counter, .* got "job"$/],
   [{ SERVICES_ON: "constructor" }, /^SERVICES_ON: expected some of/],
   [{ SERVICES_ON: "jobs,events" }, /^SERVICES_ON: jobs needs workers: expected both to be on/],
