@@ -137,8 +137,16 @@ async function join(context: NodeContext, clients: Clients): Promise<void> {
   if (isControlledByHost(context, enclave)) return;
 
   const chain = await findContract(context, enclave);
-  const { chainId: id, contract, disagreeingEndpoints, funds, hasPermits } = chain;
-  nodeState.chain = { id, contract, disagreeingEndpoints, funds, hasPermits };
+  const { chainId: id, contract, disagreeingEndpoints, funds } = chain;
+  const { hasPermits, canExcuseFormerMembers } = chain;
+  nodeState.chain = {
+    id,
+    contract,
+    disagreeingEndpoints,
+    funds,
+    hasPermits,
+    canExcuseFormerMembers,
+  };
   context.callContract = chain.callContract;
 
   const secrets = await openSecrets(context, enclave, chain);

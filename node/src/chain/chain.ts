@@ -154,6 +154,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     return reader;
   }
 
+  const callContract = createContractCaller(endpoints, rpcQuorum);
   const send = createSender({
     endpoints: plainEndpoints,
     contract,
@@ -172,13 +173,13 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     read,
     readRegistrationStatus: readOwnStatus,
     ...createContractCalls(send, keyProof),
-    ...createPermitReader(failover(plainEndpoints), contract),
+    ...createPermitReader(failover(plainEndpoints), callContract, contract),
     canPayForColdStart: funds.canPayForColdStart,
     refreshBalance: () => void funds.refreshBalance(),
     disagreeingEndpoints: disagreeing,
     funds,
     call: failover(plainEndpoints).call,
-    callContract: createContractCaller(endpoints, rpcQuorum),
+    callContract,
     openSharedWallet: createSharedWallets(
       {
         endpoints: plainEndpoints,

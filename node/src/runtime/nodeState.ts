@@ -27,6 +27,8 @@ export type NodeState = {
     readonly contract: string;
     /** Whether the contract is known to let its owner permit a cold start without some members. */
     readonly hasPermits?: () => boolean;
+    /** Whether such a permit is known to be able to name members that the contract has removed. */
+    readonly canExcuseFormerMembers?: () => boolean;
     /** Endpoints that differed from a quorum at the last read. */
     readonly disagreeingEndpoints: () => readonly string[];
     readonly funds: {

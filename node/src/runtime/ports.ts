@@ -184,6 +184,8 @@ export type Chain = {
   coldStart(start: { mandate: Mandate; bootKeys: readonly BootKey[]; former: Hash }): Promise<void>;
   /** The slots of the members that the owner permits the next cold start to omit. */
   readColdStartPermit(): Promise<readonly number[]>;
+  /** The removed members that a cold start need not wait for, by a quorum of endpoints. Older contracts list none. */
+  readExcusedFormerMembers(): Promise<readonly MemberId[]>;
   /** By the last known balance and prices; true while they are unknown. */
   canPayForColdStart(memberCount: number): boolean;
   /** Fetches the wallet's balance in the background, unless that was done a moment ago. */

@@ -52,6 +52,7 @@ export function connectChain(chain: SimulatedChain, sender: MemberId): Chain {
     contract: memberAt(99),
     read: () => callEndpoint(chain, random().integer(1, 30), () => describeLedger(chain.ledger)),
     readColdStartPermit: async () => [],
+    readExcusedFormerMembers: async () => [],
     canPayForColdStart: () => true,
     refreshBalance: () => undefined,
     submitNoConfidence({ mandate, successorSlot, deadline, signatures: submitted }) {
