@@ -7,11 +7,11 @@
  *
  * Revision 1 of version 6 adds `damageId` and `superseded`. Revision 2 adds compact headers (compactHeader.ts), and
  * `confirmedTerm` in a request for a read index. Revision 3 adds `cannotPay` in a report, and the message
- * `elections`.
+ * `elections`. Revision 4 adds `rosterHash`, `changingSlots` and `excused` in a report.
  */
 import type { Message } from "../consensus/message.ts";
 
-export const newestRevision = 3;
+export const newestRevision = 4;
 export const compactRevision = 2;
 const space = 0x20;
 
@@ -31,8 +31,17 @@ export function isKnownInRevision({ kind }: Message, revision: number): boolean 
 
 /** The message without the fields that a peer of this revision would refuse. */
 export function forRevision(message: Message, revision: number): Message {
-  if (revision >= 3) return message;
-  return revision >= 1 ? withoutRevision3(message) : withoutRevision1(withoutRevision3(message));
+  if (revision >= 4) return message;
+  const upToThird = withoutRevision4(message);
+  if (revision >= 3) return upToThird;
+  const upToSecond = withoutRevision3(upToThird);
+  return revision >= 1 ? upToSecond : withoutRevision1(upToSecond);
+}
+
+function withoutRevision4(message: Message): Message {
+  if (message.kind !== "report") return message;
+  const { rosterHash: _, changingSlots: __, excused: ___, ...supportedFields } = message;
+  return supportedFields;
 }
 
 function withoutRevision3(message: Message): Message {

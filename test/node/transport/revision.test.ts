@@ -27,6 +27,9 @@ const messages: readonly Message[] = [
     promisedTerm: term(2),
     clusterVersionMax: 2,
     cannotPay: true,
+    rosterHash: beginning,
+    changingSlots: [0, 255],
+    excused: [bob],
     ...log,
   },
   { kind: "promise", term: term(2), ...log },
@@ -43,6 +46,8 @@ const messages: readonly Message[] = [
     bytes: Uint8Array.of(7),
   },
 ];
+
+const fourthFields = ["rosterHash", "changingSlots", "excused"];
 
 /** The header of a hello, as revision 0 writes it. */
 const formerHeader = `{"kind":"hello","version":6,"chainId":${cluster.chainId},"contract":"${cluster.contract}"}`;
@@ -66,6 +71,7 @@ test.each([
   { revision: 1, fields: ["damageId", "superseded"] },
   { revision: 2, fields: ["damageId", "superseded"] },
   { revision: 3, fields: ["damageId", "superseded", "cannotPay"] },
+  { revision: 4, fields: ["damageId", "superseded", "cannotPay", ...fourthFields] },
 ])(
   "a member of protocol revision $revision gets only the fields that it knows",
   async ({ revision, fields }) => {
@@ -93,8 +99,12 @@ test.each([
     await eventually(() =>
       messages.every(({ kind }) => frames.join().includes(`"kind":"${kind}"`)),
     );
-    const addedFields = ["damageId", "superseded", "cannotPay"];
-    expect(addedFields.filter((field) => frames.join().includes(field))).toEqual(fields);
+    // A snapshot's chunk has always had a `rosterHash`.
+    const received = frames
+      .map((frame) => (frame.includes("snapshot-chunk") ? frame.replace("rosterHash", "") : frame))
+      .join();
+    const addedFields = ["damageId", "superseded", "cannotPay", ...fourthFields];
+    expect(addedFields.filter((field) => received.includes(field))).toEqual(fields);
   },
 );
 
