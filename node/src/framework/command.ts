@@ -83,6 +83,8 @@ export type Host = {
   /** The leader's URL. */
   readonly leader: () => string | null;
   readonly cluster: () => Cluster;
+  /** For how much of the last `ms` this leader was able to serve. By default there are no outages. */
+  readonly servedMsInLast?: (ms: number) => number;
   /** The members whose services differ from the leader's. By default there are none. */
   readonly listOtherMembers?: (() => readonly OtherMember[]) | undefined;
   /** Processor time in milliseconds, for measuring commands. */

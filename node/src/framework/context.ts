@@ -19,6 +19,7 @@ import {
 type Host = {
   readonly leader: () => string | null;
   readonly cluster: () => Cluster;
+  readonly servedMsInLast?: (ms: number) => number;
 };
 
 export function createCommandContext(
@@ -36,6 +37,7 @@ export function createCommandContext(
   },
   host: Host,
 ): object {
+  const { servedMsInLast = (ms) => ms } = host;
   let dutyCount = 0;
   const addDuty = (duty: Omit<Duty, "id">): string => {
     dutyCount += 1;
@@ -43,6 +45,7 @@ export function createCommandContext(
   };
   const context = {
     now: position.timeMs,
+    servedMsSince: (timeMs: number) => servedMsInLast(Math.max(0, position.timeMs - timeMs)),
     index: sequence,
     logIndex: position.index,
     term: position.term,

@@ -18,6 +18,7 @@ export const events = [
   "disks nearly full",
   "state 2 restored",
   "state 2 converted",
+  "lease in an outage",
 ] as const;
 
 export type CoveredEvent = (typeof events)[number];
@@ -31,6 +32,7 @@ export const commonEvents: readonly CoveredEvent[] = [
   "files fetched after damage",
   "cold read",
   "value repaired",
+  "lease in an outage",
 ];
 
 const seen = new Set<CoveredEvent>();

@@ -76,11 +76,8 @@ const faults: Readonly<Record<string, Fault>> = {
     await sleep(drawDurationMs());
     machine.disk.readFailureShare = 0;
   },
-  async pause(_clients, { running }) {
-    if (running === null) return;
-    const { process } = running;
-    process.busyUntilMs = Math.max(process.busyUntilMs, nowMs() + drawDurationMs());
-    await sleep(process.busyUntilMs - nowMs());
+  async pause(_clients, machine) {
+    if (machine.running !== null) await pause(machine, drawDurationMs());
   },
   async partition({ cluster }, { site }) {
     cluster.network.isolated.add(memberAt(site));
@@ -199,7 +196,7 @@ function waitForWrite({ disk }: Machine, ending: string, msMax = 2_000): Promise
   });
 }
 
-function findLeader({ cluster: { machines, chain } }: Clients): Machine | undefined {
+export function findLeader({ cluster: { machines, chain } }: Clients): Machine | undefined {
   return machines.find(({ site }) => memberAt(site) === chain.ledger.leader);
 }
 
@@ -281,6 +278,13 @@ async function restart(
     void pollRestarted(clients, machine);
   });
   await Promise.all(starts);
+}
+
+export async function pause({ running }: Machine, durationMs: number): Promise<void> {
+  if (running === null) return;
+  const { process } = running;
+  process.busyUntilMs = Math.max(process.busyUntilMs, nowMs() + durationMs);
+  await sleep(process.busyUntilMs - nowMs());
 }
 
 export async function slowDisk(

@@ -58,6 +58,39 @@ export const fixes: readonly Fix[] = [
     ],
   },
   {
+    name: "a lease's time stops while no quorum confirms the leader",
+    protects: "a lease survives an outage",
+    edits: [
+      {
+        file: "runtime/calls/currentLeader.ts",
+        find: "return awakeMs - leadership.quorumAwakeMs + (atMs - nowMs);",
+        replace: "return 0;",
+      },
+    ],
+  },
+  {
+    name: "a lease expires only if a quorum has confirmed the leader after its end",
+    protects: "a lease survives an outage",
+    edits: [
+      {
+        file: "runtime/lib/servingClock.ts",
+        find: "const confirmedMs = servingMs - unconfirmedMs;",
+        replace: "const confirmedMs = servingMs;",
+      },
+    ],
+  },
+  {
+    name: "clients have time to reconnect after an outage",
+    protects: "a lease survives an outage",
+    edits: [
+      {
+        file: "runtime/lib/servingClock.ts",
+        find: "isInGrace ? confirmedMs - graceMs : confirmedMs",
+        replace: "confirmedMs",
+      },
+    ],
+  },
+  {
     name: "a watch that is ahead of its member gets no progress report",
     protects: "a watch's progress never goes back",
     edits: [

@@ -26,6 +26,7 @@ import type { Machine } from "./cluster/machine.ts";
 import { takeCovered } from "./coverage.ts";
 import { requireEventually } from "./eventually.ts";
 import { causeFaults, upgrade } from "./faults.ts";
+import { checkLeasesInOutages } from "./leaseOutage.ts";
 import { findMissingValues, findWaste } from "./oracle/fileChecks.ts";
 import { Oracle } from "./oracle/oracle.ts";
 import { WatchCheck } from "./oracle/watchCheck.ts";
@@ -96,7 +97,9 @@ async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> 
     waitsForOperator = problem !== null && mayWaitForOperator(clients, problem);
     return waitsForOperator ? null : problem;
   });
-  if (!waitsForOperator) await checkRecovered(clients, watches);
+  if (waitsForOperator) return { clients, waitsForOperator };
+  await checkRecovered(clients, watches);
+  if (scenario.memberCount > 1 && random().chance(0.4)) await checkLeasesInOutages(clients);
   return { clients, waitsForOperator };
 }
 

@@ -78,6 +78,13 @@ export function hasConfirmedLeader(replica: Replica): boolean {
   return awakeMs - confirmedMs <= setup.suspectAfterMs;
 }
 
+/** The time since a quorum last confirmed this replica as its leader; Infinity if it is not the active leader. */
+export function timeUnconfirmedMs({ leadership, awakeMs, nowMs }: Replica, atMs: number): number {
+  if (leadership?.stage !== "active") return Number.POSITIVE_INFINITY;
+  // The replica's clocks show the time of its last tick.
+  return awakeMs - leadership.quorumAwakeMs + (atMs - nowMs);
+}
+
 /**
  * True if this replica is not waiting for a decision of the contract, such as a new leader, a new mandate or its own
  * rejoin.

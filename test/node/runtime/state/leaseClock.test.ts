@@ -31,6 +31,7 @@ function leadingIn(inTerm: number): ServingLeader {
 /** A leader whose store has one lease, of 10 s. The clock's proposals wait until `carryOutAsked`. */
 function leader() {
   let seconds = 0;
+  let cutoffSeconds = Number.POSITIVE_INFINITY;
   let index = 0;
   const proposals: Uint8Array[] = [];
   const clock = createLeaseClock({
@@ -40,6 +41,7 @@ function leader() {
     }),
     isTermApplied: () => true,
     nowMs: () => seconds * 1_000,
+    cutoffMs: () => Math.min(seconds, cutoffSeconds) * 1_000,
     propose: (request) => void proposals.push(request),
   });
   const machine = createStateMachine({ ...storeOptions, leaseTimes: clock });
@@ -79,6 +81,9 @@ function leader() {
     pass(more: number) {
       seconds += more;
     },
+    holdCutoffAt(heldSeconds: number) {
+      cutoffSeconds = heldSeconds;
+    },
     carryOutAsked: () => proposals.splice(0).forEach(execute),
   };
 }
@@ -103,6 +108,15 @@ test("a lease survives if it is renewed before its revocation is executed", () =
   clock.sweep(leadingIn(1));
   expect(keepAlive()).toBe(TTL);
   carryOutAsked();
+  expect(keepAlive()).toBe(TTL);
+});
+
+test("a lease that has ended after the cutoff is not expired, and can still be renewed", () => {
+  const { clock, keepAlive, asked, pass, holdCutoffAt } = leader();
+  holdCutoffAt(9);
+  pass(12);
+  clock.sweep(leadingIn(1));
+  expect(asked()).toBe(0);
   expect(keepAlive()).toBe(TTL);
 });
 
