@@ -17,6 +17,7 @@ import {
   currentMoment,
   type JobTables,
   padDigits,
+  remainingLeaseMs,
 } from "./tables.ts";
 
 /** The tables that a plan needs, for commands and queries alike. */
@@ -104,14 +105,13 @@ function endOverdue(context: JobTables): number {
   const ids = new Set<string>();
   const moment = currentMoment(context);
   if (moment === null) return 0;
-  const { nowMs, chainNow } = moment;
-  const clocks = [
-    [context.lookup.entries("lease/"), nowMs],
-    [context.lookup.entries("ends/"), chainNow],
+  const indexes = [
+    ["lease/", (endsMs: number) => remainingLeaseMs(context, endsMs)],
+    ["ends/", (endsAt: number) => endsAt - moment.chainNow],
   ] as const;
-  for (const [entries, time] of clocks) {
-    for (const [key, id] of entries) {
-      if (parseDueTime(key) > time || ids.size >= overdueMax) break;
+  for (const [prefix, timeUntil] of indexes) {
+    for (const [key, id] of context.lookup.entries(prefix)) {
+      if (timeUntil(parseDueTime(key)) > 0 || ids.size >= overdueMax) break;
       ids.add(id);
     }
   }
@@ -138,7 +138,7 @@ function reviewPostponed(context: JobTables): void {
 
 /** Returns the time until the next deadline; null if there is none. */
 function timeUntilNextDeadlineMs(context: JobTables): number | null {
-  const [nextDeadlineKey, ...clusterTimeKeys] = ["ends/", "lease/", "notBefore/"].map(
+  const [nextDeadlineKey, leaseKey, notBeforeKey] = ["ends/", "lease/", "notBefore/"].map(
     (prefix) => context.lookup.entries(prefix).next().value?.[0],
   );
   if (nextDeadlineKey === undefined) return null;
@@ -150,7 +150,8 @@ function timeUntilNextDeadlineMs(context: JobTables): number | null {
   );
   return Math.min(
     endMs,
-    ...clusterTimeKeys.map((key) => (key ? parseDueTime(key) - context.now : endMs)),
+    leaseKey ? remainingLeaseMs(context, parseDueTime(leaseKey)) : endMs,
+    notBeforeKey ? parseDueTime(notBeforeKey) - context.now : endMs,
   );
 }
 

@@ -75,7 +75,7 @@ function resetLeaseTerms(context: Context): readonly string[] {
   return [];
 }
 
-/** A lease is renewed after a change of leader. Terms begin again, so the old term could pass for the current one. */
+/** A lease without a term is renewed once, instead of being lost. */
 function resetLeaseTerm(context: Context, job: Job): Job {
   if (!isHeld(job)) return job;
   const changed = { ...job, leaseTerm: null };

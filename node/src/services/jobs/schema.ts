@@ -194,7 +194,7 @@ export const job = z.object({
   fence: z.int().nullable(),
   /** When the offer or claim ends without a heartbeat. */
   leaseEndsMs: z.number().nullable(),
-  /** The term in which the lease was granted or last renewed. */
+  /** The term in which the lease was granted or last renewed; null after a restore. Earlier releases compare it. */
   leaseTerm: z.int().nullable(),
   /** When the current state times out, in seconds of chain time. */
   endsAt: z.int(),

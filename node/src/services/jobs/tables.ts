@@ -227,12 +227,18 @@ export function saveJob(context: JobTables, before: Job | null, job: Job): void 
   context.jobs.set(job.id, job);
 }
 
+/** A lease lasts beyond its `leaseEndsMs` by the time in which the worker could not renew it. */
+export function remainingLeaseMs({ servedMsSince }: JobTables, leaseEndsMs: number): number {
+  return leaseMs - servedMsSince(leaseEndsMs - leaseMs);
+}
+
 /** Applies everything that is due by now, even if the timer has not fired yet. */
 export function applyOverdueEvents(context: JobTables, job: Job): Job {
   const moment = currentMoment(context);
   const event = moment === null ? null : findOverdueEvent(job, moment);
-  if (moment !== null && event?.kind === "lost" && job.leaseTerm !== context.term) {
-    // The leader has changed. Workers could not send heartbeats while there was no leader, so restart the lease.
+  if (event?.kind === "lost" && remainingLeaseMs(context, job.leaseEndsMs ?? 0) > 0) return job;
+  if (moment !== null && event?.kind === "lost" && job.leaseTerm === null) {
+    // The job comes from a backup. Its worker could not send heartbeats before the restore, so restart the lease.
     const leased = { ...job, ...newLease(moment) };
     saveJob(context, job, leased);
     return leased;

@@ -65,8 +65,8 @@ const leaseTimer = base.timer("leave", z.object({ address }), (context) => {
   const worker = context.workers.get(context.input.address);
   if (worker === undefined) return;
   chooseBudget(context, worker);
-  const endsMs = worker.lastSeenMs + leaseMs;
-  if (context.now < endsMs) context.at(endsMs, leaseTimer, context.input);
+  const remainingMs = leaseMs - context.servedMsSince(worker.lastSeenMs);
+  if (remainingMs > 0) context.at(context.now + remainingMs, leaseTimer, context.input);
   else {
     const isVerified = worker.verifiedBy === operator;
     context.workers.set(worker.address, { ...worker, active: false, verified: isVerified });

@@ -175,20 +175,26 @@ test("a worker that restarts may claim its job once more, but is not offered the
   expect(third.body).toMatchObject({ code: "job.unfit" });
 });
 
-test("a worker loses neither its job nor reputation for time in which the cluster had no leader", async () => {
+test("a worker loses neither its job nor reputation for time in which the cluster could not serve", async () => {
   const market = createMarket();
   market.register(ann);
   const id = market.create();
   const fence = claim(market, ann, id);
-  market.cluster.killLeader();
-  await market.cluster.advance(31_000);
+  await market.cluster.advance(10_000);
+  market.cluster.simulateOutage(60_000);
+  await market.cluster.advance(19_000);
+  expect(market.get(`/api/v1/workers/${annsAddress}`)).toMatchObject({ active: true });
   const beat = { fence, state: "running" };
   expect(market.say(ann, `POST /api/v1/jobs/${id}/heartbeat`, beat).status).toBe(200);
   expect(getReputation(market, annsAddress)).toBe(500);
 
-  // A worker that does not contact the next leader either is gone.
-  market.cluster.killLeader();
-  await market.cluster.advance(61_000);
+  // A worker that is silent between the outages too is gone.
+  for (let count = 0; count < 31; count += 1) {
+    market.cluster.simulateOutage(2_000);
+    market.cluster.killLeader();
+    await market.cluster.advance(1_000);
+  }
+  expect(market.get(`/api/v1/workers/${annsAddress}`)).toMatchObject({ active: false });
   expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({ status: "open" });
   expect(getReputation(market, annsAddress)).toBe(475);
 });
