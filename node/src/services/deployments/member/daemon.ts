@@ -28,7 +28,7 @@ import { removeFiles } from "./fileMounts.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
 import { nowMs } from "./guard.ts";
 import { resolveImage } from "./image.ts";
-import { createLastHeard } from "./lastHeard.ts";
+import { createLastHeard, heartbeatIntervalMs } from "./lastHeard.ts";
 import { oneAtATime } from "./oneAtATime.ts";
 import { buildRegistryAuth, decryptEnv, decryptFile } from "./openSecrets.ts";
 import { pendingReports, pendingWithoutEngine } from "./pendingReports.ts";
@@ -46,8 +46,6 @@ import { deleteVolume } from "./volumes.ts";
 type MemberContext = At<typeof deploymentTables>;
 
 const pollIntervalMs = { busy: 250, idle: 1_000 } as const;
-/** Interval between heartbeats while there is anything to run. */
-const heartbeatIntervalMs = 3_000;
 /** Interval for retries and for expensive checks. */
 const retryMs = 10_000;
 
@@ -92,7 +90,7 @@ export async function runWorkloads(
     const isCurrent = heartbeats.isViewCurrent(self);
     boot.observe(self);
     // Do not count other members as silent while this member is itself cut off.
-    if (isBusy && disconnectedMs < lostMs) lastHeard.observe(otherMembers);
+    if (isBusy && disconnectedMs < lostMs) lastHeard.observe(otherMembers, disconnectedMs);
     else lastHeard.reset();
     const { engineState, reason } = pollEngine();
     if (engineState !== null) {
