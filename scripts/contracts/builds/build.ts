@@ -15,6 +15,7 @@ import { clusterGovernanceBytecode, clusterTokenBytecode } from "../governance.b
 import { jobBookBytecode } from "../jobBook.bytecode.ts";
 import { receiptVerifierBytecode } from "../receiptVerifier.ts";
 import { reputationBookBytecode } from "../reputationBook.bytecode.ts";
+import { release as release030 } from "./90b2704d.ts";
 import { release as release020 } from "./4838b3b4.ts";
 import { release as release010 } from "./e48c7c7e.ts";
 
@@ -82,7 +83,7 @@ export const currentBuild: Build = {
 /**
  * The builds of the releases that changed the contracts, oldest first. Each file is named after the release's commit.
  */
-const released: readonly PackedBuild[] = [release010, release020];
+const released: readonly PackedBuild[] = [release010, release020, release030];
 
 /**
  * @param getCreation returns the contract's address and creation data for a given build
